@@ -76,8 +76,9 @@ class Asker:
             self._forget_late(number)
 
     def answered(self, number: int, answer: str) -> None:
-        """Keep an answer until it has arrived."""
-        self._answers[number] = answer
+        """Keep an answer until it has arrived; who is told once more that he waits knows that already."""
+        if number > self._settled:
+            self._answers[number] = answer
 
     def given(self, number: int, answer: str) -> None:
         """The same for a request that had to wait: its asker counts it as settled since it knows that."""

@@ -174,8 +174,7 @@ class LedTerm:
         was_silent, asker.heard_at = at - asker.heard_at > SILENT_S, at
         for who, request in tuple(self._parked.items()) if was_silent else ():
             if request.asker is asker and self._waiters.leave(who) is not None:
-                del self._parked[who]
-                self._wait(request)
+                self._wait(request)  # it stays parked until it is answered, or its answer would count as lost
 
     def _lost(self, asker: Asker, forward: Forward) -> Iterator[Answer]:
         """Requests whose client waits though they were answered, and nobody knows what."""

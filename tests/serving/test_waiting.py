@@ -34,7 +34,11 @@ class Nodes:
         forward = Forward(**names, term=1, first=first, asked=asked, **more)
         self.leader.led.take([forward], Instant(at), NOW_MS)
         self.leader.commit()
-        return {(message.dst, number): text for message in self.leader.wire.take() for number, text in message.answers}
+        told: dict[tuple[str, int], str] = {}
+        for message in self.leader.wire.take():
+            for number, text in message.answers:  # a gateway believes the first that says anything
+                told[message.dst, number] = told.get((message.dst, number)) or text
+        return told
 
 
 def given(key: str, word: str) -> str:
@@ -109,6 +113,15 @@ def test_clients_of_a_node_that_is_not_heard_are_passed_over_until_it_is() -> No
     nodes.ask("0003", "BLPOP", "l", "0", at=later)
     assert nodes.ask("0003", "RPUSH", "l", "a", "b", at=later)["0003", 1] == given("l", "a")
     assert nodes.say("0002", later, 2, (), waiting=(1,))["0002", 1] == given("l", "b")
+
+
+def test_who_finds_nothing_when_his_node_is_heard_again_waits_on() -> None:
+    nodes = Nodes()
+    nodes.ask("0002", "BLPOP", "l", "0")
+    later = 1.0 + SILENT_S + 0.1
+    assert nodes.say("0002", later, 2, (), waiting=(1,)) == {("0002", 1): ""}
+    assert nodes.ask("0003", "RPUSH", "l", "a", at=later)["0002", 1] == given("l", "a")
+    assert nodes.say("0002", later, 2, (), waiting=()) == {}, "nothing of it is kept"
 
 
 def test_who_has_gone_meanwhile_takes_nothing_when_his_node_is_heard_again() -> None:
