@@ -134,9 +134,9 @@ def _opened(directory: Path, me: NodeId, members: tuple[NodeId, ...] | None, con
                 raise StorageError(f"{directory} was never used, so it does not say who belongs to its cluster.")
             identity = Identity(replica=me, members=members, disk=DiskId(secrets.token_hex(_DISK_BYTES)))
             _create(directory, identity, version)
-        read_ahead(directory / layout.DATABASE)
         # Looked at by a connection that only reads: another would throw the write-ahead log away when it is closed.
-        fault = next(faults(directory), None)
+        with read_ahead(directory / layout.DATABASE):
+            fault = next(faults(directory), None)
         if fault is not None:
             raise DamageError.of(directory, fault)
         if layout.WAL in layout.data_files(directory):

@@ -1,10 +1,10 @@
 """Having a file read before it is needed: who looks for one page after another waits for each."""
 
 import os
-import time
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
-from threading import Thread
+from threading import Event, Thread
 from typing import Final
 
 _AT_ONCE: Final = 128 * 1024
@@ -15,15 +15,29 @@ _PAUSE_S: Final = 0.0003
 """
 
 
-def read_ahead(path: Path) -> None:
-    """Have all of a file in memory soon; where the system cannot do that, reading takes longer, and no more."""
-    if hasattr(os, "posix_fadvise"):
-        Thread(target=ask_for_all, args=(path,), name="read ahead", daemon=True).start()
+@contextmanager
+def read_ahead(path: Path) -> Iterator[None]:
+    """Have a file brought into memory meanwhile; where the system cannot do that, reading takes longer, and no more.
+
+    The file is closed when this ends, and only then may it be opened for writing: a process that closes any descriptor
+    of a file loses all its POSIX locks on it, SQLite's too.
+    """
+    enough = Event()
+    thread = Thread(target=ask_for_all, args=(path, enough), name="read ahead", daemon=True)
+    thread.start()
+    try:
+        yield
+    finally:
+        enough.set()
+        thread.join()
 
 
-def ask_for_all(path: Path) -> None:
+def ask_for_all(path: Path, enough: Event) -> None:
     """Ask the system for one part after another."""
+    if not hasattr(os, "posix_fadvise"):
+        return
     with suppress(OSError), path.open("rb") as file:
         for start in range(0, os.fstat(file.fileno()).st_size, _AT_ONCE):
             os.posix_fadvise(file.fileno(), start, _AT_ONCE, os.POSIX_FADV_WILLNEED)
-            time.sleep(_PAUSE_S)
+            if enough.wait(_PAUSE_S):
+                return
