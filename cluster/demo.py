@@ -227,7 +227,7 @@ def _judge(clients: list[Counting], value: object) -> bool:
     acknowledged, unknown = _counted(clients), sum(client.unknown for client in clients)
     held = isinstance(value, str) and acknowledged <= int(value) <= acknowledged + unknown
     longest_ms = 1000 * max(client.longest_s for client in clients)
-    of_unknown = f", and {unknown} with an unknown outcome" if unknown else ""
+    of_unknown = f", and {unknown} others may have been done or not" if unknown else ""
     _say(f"{acknowledged} increments were acknowledged{of_unknown}; the counter says {value}.")
     _say(f"The longest that any client waited was {longest_ms:.0f} ms. {'Nothing was lost.' if held else 'WRONG.'}")
     return held

@@ -17,7 +17,7 @@ from cluster.protection import Files, Protection, password_in
 from cluster.start_arguments import DEFAULT, addresses
 from cluster.tls import CREDENTIALS
 from messages.ids import HEXADECIMAL, NOBODY, NodeId
-from storage.layout import data_files
+from storage.layout import DATABASE, data_files
 from typed_raft.texts import text_of
 
 
@@ -51,8 +51,7 @@ def plan_of(parsed: argparse.Namespace) -> Plan:
 
 def _plan_of(parsed: argparse.Namespace) -> Plan:
     directory: Path = parsed.directory
-    if directory.is_file():
-        raise ClusterError(f"{directory} is a file; name a directory.")
+    _check_place(directory)
     cluster = addresses(parsed.cluster)
     _check_entry(parsed, cluster)
     before = _known(directory) if (directory / FILE).exists() else None
@@ -84,6 +83,15 @@ def _plan_of(parsed: argparse.Namespace) -> Plan:
         protection=protection,
         metrics=metrics,
     )
+
+
+def _check_place(directory: Path) -> None:
+    """Raise ClusterError for what is no node's directory, and is not to become one."""
+    if directory.is_file():
+        raise ClusterError(f"{directory} is a file; name a directory.")
+    above = directory.resolve().parent
+    if not (directory / FILE).exists() and (directory / DATABASE).exists() and (above / FILE).exists():
+        raise ClusterError(f"{directory} is only a part of a node's directory; name {above} to start that node.")
 
 
 def _known(directory: Path) -> Identity | None:

@@ -151,7 +151,7 @@ def remarks(plan: Plan) -> Iterator[str]:
     elif not plan.is_to_join and plan.cluster and len(plan.cluster) != size:
         yield (
             f"{plan.directory} belongs to a cluster of {'one' if size == 1 else size} already: --cluster only says "
-            "where to look for them. New nodes join it with --join."
+            "where to look for its nodes. New nodes join it with --join."
         )
     if isinstance(plan.joining, Joining) and plan.joining.replaces in before.members:
         yield (

@@ -34,10 +34,11 @@ whatever has happened: a client that waits for less does not hear what the error
 
 ## Waiting for something to take
 
-`BLPOP` and its kind wait for as long as they are told to, and then 4 seconds at most. While one node leads, clients of
+`BLPOP` and its kind wait for as long as they are told to, and at most 4 seconds more. While one node leads, clients of
 all nodes are served in the order of asking; the next leader asks their nodes who waits. Each element is given once:
 whoever has left, or has waited for long enough, takes none. Where it cannot be known whether something was taken, the
-answer is `UNKNOWN`, as everywhere.
+answer is `UNKNOWN`, as everywhere. A client's own timeout, such as redis-py's `socket_timeout`, has to be longer than
+all that: otherwise it hangs up first.
 
 An element is in no list any more when it is on its way to a client, and lost if that dies. `BLMOVE` keeps it in another
 list until the work is done.

@@ -17,6 +17,7 @@ from cluster.start_arguments import parser
 from cluster.status import access_from
 from cluster.tls import CREDENTIALS
 from messages.ids import NodeId
+from storage.layout import DATABASE
 from storage.lock import Lock
 from tests.cluster.secured import credentials
 
@@ -67,6 +68,14 @@ def test_a_start_that_cannot_be_is_refused_with_the_reason(arguments, sentence, 
     assert sentence in said
     assert said.count("\n") == 1
     assert not (tmp_path / "new").exists()
+
+
+def test_the_folder_of_a_nodes_database_becomes_no_cluster_of_its_own(tmp_path) -> None:
+    inner = Papers(tmp_path / "data").directory / "0001"
+    inner.mkdir()
+    (inner / DATABASE).touch()
+    with pytest.raises(ClusterError, match=r"only a part of a node's directory; name .*/data to start that node"):
+        plan_of(parser().parse_args([str(inner)]))
 
 
 def test_a_cluster_that_was_begun_without_certificates_of_its_own_stays_so(tmp_path, capfd) -> None:
