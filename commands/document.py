@@ -116,6 +116,7 @@ for index, key, type, ends, what in changes:
 - `type` is as `TYPE` has it, or `none` when there is no such key any more; `ends` is in milliseconds since 1970, or -1.
 - `what` is a text, or the fields, members or elements that have changed, each with what it holds now, or nothing. Of a
   key that has got its name from `RENAME`, nothing is said but that it is there.
+- Where a hash, set or list takes the place of another one, the key is told twice at one index: first as `none`.
 - Elements of a list are named by places, such as `8000000000000006`: in their order, and the same as long as an element
   is there.
 - Without a key, all keys of the database are gone.
@@ -132,6 +133,8 @@ what is older, an error says which index is the first: ask another node, or read
 What is published at one node is heard by the clients of all, in the same order everywhere: messages go through the log
 like changes, and so take as long. Nothing is kept for who is not there, as in Redis. So it is with keyspace events,
 which `CONFIG SET notify-keyspace-events` turns on for all nodes. With `CHANGES`, one can go on from where one was.
+
+A node that catches up by a snapshot has missed messages, and closes the connections of all who listen.
 
 ## Commands
 

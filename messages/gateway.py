@@ -3,7 +3,7 @@
 from typing import TypeAlias
 
 from messages.batch import Answered
-from messages.ids import Instant, NodeId, Term
+from messages.ids import Instant, LogIndex, NodeId, Term
 from messages.message import Message
 from messages.timer import Rang
 from messages.wire import Answers
@@ -82,6 +82,12 @@ class Published(Message, frozen=True, kw_only=True):
     messages: tuple[tuple[str, str], ...]
 
 
+class Skipped(Message, frozen=True, kw_only=True):
+    """A snapshot has taken the place of entries up to `last`: what was published in them is never heard here."""
+
+    last: LogIndex
+
+
 class UsersChanged(Message, frozen=True, kw_only=True):
     """From now on, the cluster knows these users: the name of each, and what it may."""
 
@@ -89,5 +95,5 @@ class UsersChanged(Message, frozen=True, kw_only=True):
 
 
 GatewayMessage: TypeAlias = (
-    Traffic | Serving | LeaderHeard | Settled | Answers | Seen | Followed | Published | UsersChanged | Rang
+    Traffic | Serving | LeaderHeard | Settled | Answers | Seen | Followed | Published | Skipped | UsersChanged | Rang
 )

@@ -8,7 +8,7 @@ from typing import Final
 from commands.following import wish_of
 from messages.address import Address
 from messages.call import Call
-from messages.gateway import Followed, Published
+from messages.gateway import Followed, Published, Skipped
 from messages.ids import Instant, LogIndex
 from messages.store import Follow
 from resp import answers
@@ -58,8 +58,10 @@ class Following:
         if follow is not None and follow.waits:
             self._store.tell(replace(follow, waits=False))
 
-    def told(self, message: Followed | Published) -> Iterable[int]:
+    def told(self, message: Followed | Published | Skipped) -> Iterable[int]:
         """The store has told what has changed, or what was said; the connections that are to be sent something."""
+        if isinstance(message, Skipped):
+            return [connection for connection, session in self._sessions.items() if session.leave_if_listening()]
         if isinstance(message, Published):
             touched: dict[int, None] = {}
             for each in self.subscriptions.told(message.messages):

@@ -21,6 +21,7 @@ from messages.gateway import (
     Seen,
     Serving,
     Settled,
+    Skipped,
     Traffic,
     UsersChanged,
 )
@@ -115,7 +116,7 @@ class Gateway(Actor):
                 self._settled(message)
             case Seen():
                 self._seen(message)
-            case Followed() | Published():
+            case Followed() | Published() | Skipped():
                 self._go_on(self._following.told(message))
             case UsersChanged():
                 self.users.records = dict(message.users)
@@ -268,10 +269,8 @@ class Gateway(Actor):
         waiting = self._open.unsent
         while waiting and self._leader is not None:
             self._tell_leader(*self._open.send(fitting(waiting)))
-        if self._open.sent or waiting or self._guesses:
+        if self._open.sent or waiting or self._guesses or self._open.parked or self._following.is_waited:
             self._alarm.ring_by(Instant(self._now + LOOK_EVERY_S))
-        elif self._open.parked or self._following.is_waited:
-            self._alarm.ring_by(Instant(self._now + SAY_WHO_WAITS_EVERY_S))
 
     def _tell_leader(
         self, first: int, requests: Iterable[OpenRequest], waiting: tuple[LogIndex, ...] | UnsetType = UNSET

@@ -7,6 +7,7 @@ from typing import Final
 
 from commands import records
 from commands.following import CHANGED_CHARACTERS_MAX, CHANGED_ENTRIES_MAX
+from commands.keyspace import Keyspace
 from commands.records import GENERATION, KEY, MEMBER, STRING, TYPES
 from messages.ids import LogIndex
 from messages.snapshot import Change
@@ -69,8 +70,22 @@ class History:
         return looked_at, answers.array([answers.integer(looked_at), answers.array(items)])
 
 
+def with_removals(changes: tuple[Change, ...], before: Keyspace) -> tuple[Change, ...]:
+    """The changes of an entry, behind a removal of each key whose members all give way to those of another owner."""
+    replaced = [
+        (name, None)
+        for name, content in changes
+        if content and content[0] != STRING and name.startswith(KEY) and _has_another(before.content(name), content)
+    ]
+    return (*replaced, *changes) if replaced else changes
+
+
+def _has_another(old: str | None, new: str) -> bool:
+    return old is not None and old[0] != STRING and records.owner_of(old) != records.owner_of(new)
+
+
 def _told(index: int, changes: Iterable[Change], follow: Follow) -> Iterator[str]:
-    """What one entry says of the keys of a database: each once, with what it holds from then on."""
+    """What one entry says of the keys of a database: what each holds from then on."""
     members: dict[str, list[str]] = {}
     keys: list[Change] = []
     for name, content in changes:

@@ -16,7 +16,7 @@ from commands.records import MESSAGE
 from messages.address import Address
 from messages.batch import Answered
 from messages.call import Call
-from messages.gateway import Followed, LeaderHeard, Published, Seen, Serving, Settled, UsersChanged
+from messages.gateway import Followed, LeaderHeard, Published, Seen, Serving, Settled, Skipped, UsersChanged
 from messages.ids import Instant, LogIndex, NodeId, Term
 from messages.leadership import Confirm, Confirmed, Leadership, Propose, Usable
 from messages.log_store import SaveSnapshot
@@ -25,10 +25,11 @@ from messages.state_machine import Apply, ForgetChunks, Read, TakeChunk
 from messages.store import Follow, Forwarded, Look, StoreMessage, TimeOfDay
 from messages.timer import Rang
 from messages.wire import Answers
-from serving.history import History
+from serving.history import History, with_removals
 from serving.records import Records
 from serving.saving import Saving
-from serving.term import SAID_AT_ONCE_MAX, LedTerm
+from serving.taken import SAID_AT_ONCE_MAX
+from serving.term import LedTerm
 
 EXPIRY_S: Final = 0.1
 """A leader looks so often for keys whose time is over."""
@@ -56,7 +57,9 @@ class Store(Actor):
         datagrams: Datagrams,
         consensus: Address[Propose | Confirm],
         log_store: Address[SaveSnapshot],
-        gateway: Address[Serving | LeaderHeard | Settled | Answers | Seen | Followed | Published | UsersChanged],
+        gateway: Address[
+            Serving | LeaderHeard | Settled | Answers | Seen | Followed | Published | Skipped | UsersChanged
+        ],
         timer: Timer,
         memory_max: int | None = None,
     ) -> None:
@@ -73,6 +76,8 @@ class Store(Actor):
         self._alarm: Final = Alarm(timer)
         self._expires_at = Instant(0.0)
         """When a leader is to look for keys whose time is over."""
+        self._asked_at = Instant(0.0)
+        """When it was asked last. What has stood behind a wait comes with an older time than what has ended that."""
         self._memory_max: Final = memory_max
         self._records = Records()
         self._staged = Records()
@@ -128,8 +133,8 @@ class Store(Actor):
             self._led = None  # another leader has decided about the entry under way, so the log says what was done
         for entry in message.entries:
             before = records.changed_bytes
+            changes = () if entry.batch is UNSET else with_removals(entry.batch.changes, records.keyspace)
             records.apply(entry)
-            changes = () if entry.batch is UNSET else entry.batch.changes
             self._history.add(changes, records.changed_bytes - before)
             if changes and changes[-1][0].startswith(MESSAGE):
                 self._gateway.tell(Published(messages=tuple(_messages(changes))))
@@ -172,6 +177,7 @@ class Store(Actor):
             self._saving.forget()
             self._is_certain = False
             self._history.skip(chunk.last_included_index)
+            self._gateway.tell(Skipped(last=chunk.last_included_index))
             self._audit.info("state.replaced", last=chunk.last_included_index)
             self._tell_users()
             self._serve()
@@ -261,7 +267,8 @@ class Store(Actor):
         elif isinstance(message, Follow):
             self._follow(message)
         elif self._led is not None:
-            self._led.take(message.forwards, message.at, self._unix_ms(message.at))
+            at = self._asked_at = max(self._asked_at, message.at)
+            self._led.take(message.forwards, at, self._unix_ms(at))
 
     def _confirmed(self, message: Confirmed) -> None:
         if self._led is not None and message.term == self._led.term:

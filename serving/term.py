@@ -3,9 +3,8 @@
 from collections import Counter, defaultdict, deque
 from collections.abc import Iterable, Iterator
 from itertools import accumulate
-from typing import Final, TypeAlias
+from typing import Final
 
-import msgspec
 from msgspec import UNSET
 from structlog.typing import FilteringBoundLogger
 
@@ -18,7 +17,6 @@ from messages import batch as entries
 from messages.address import Address
 from messages.batch import Answered
 from messages.call import Call
-from messages.forwarding import Asked
 from messages.ids import Instant, LogIndex, NodeId, Term
 from messages.leadership import Confirm, Propose, Usable
 from messages.snapshot import Change
@@ -27,6 +25,7 @@ from resp.answers import error, null_array
 from serving.askers import WAITS, Asker
 from serving.portions import ANSWER_FRAME_BYTES, Answer, portions
 from serving.records import Records
+from serving.taken import Done, Request, work_out
 from serving.waiters import Waiters
 
 BATCH_REQUESTS: Final = 10_000
@@ -44,11 +43,7 @@ ANSWER_KEPT_MAX: Final = 4096
 BATCH_STEPS: Final = 2_000_000
 """... and has taken so many steps of scripts, and those of one more: others need the thread, too."""
 
-SAID_AT_ONCE_MAX: Final = 64 * 1024 * 1024
-"""A client that asks for much without reading gets answers of so many characters, and one more."""
-
 LOST: Final = "UNKNOWN this was done, but its answer was lost with the leader"
-TOO_MUCH: Final = "ERR the answers before this one are too long to be kept: read them first, and then ask again"
 
 EXPIRED_MAX: Final = 500
 EXPIRED_CHARACTERS: Final = 1_000_000
@@ -57,19 +52,6 @@ EXPIRED_CHARACTERS: Final = 1_000_000
 
 SILENT_S: Final = 3.0
 """Who waits at a node that was not heard for so long is passed over until it is: maybe nobody is there any more."""
-
-
-class _Request(msgspec.Struct, frozen=True, kw_only=True, eq=False):
-    """What a node passed on, and which client it is for: what one client asks takes effect in order."""
-
-    asker: Asker
-    number: int
-    asked: Asked
-    client: tuple[str, int]
-
-
-_Done: TypeAlias = tuple[_Request, str]
-"""A request, and its answer."""
 
 
 class LedTerm:
@@ -104,17 +86,19 @@ class LedTerm:
         self.usable = usable
         """What is new, and all members know."""
         self._askers: Final[dict[str, Asker]] = {}
-        self._waiting: Final[deque[_Request]] = deque()
+        self._waiting: Final[deque[Request]] = deque()
         """Those that may change something, and those behind them of the same clients."""
         self._busy: Final[Counter[tuple[str, int]]] = Counter()
         """So many of each client's requests wait, or are in the entry under way."""
         self._waiters: Final = Waiters[tuple[str, int]]()
         """Those that have found nothing, by asker and number."""
-        self._parked: Final[dict[tuple[str, int], _Request]] = {}
+        self._parked: Final[dict[tuple[str, int], Request]] = {}
         self._ended: Final[dict[tuple[str, int], Call]] = {}
         """What those of them have asked for that wait no longer, and were not told so yet."""
-        self._under_way: tuple[LogIndex, list[_Done]] | None = None
-        self._unconfirmed: Final[deque[tuple[int, list[_Done]]]] = deque()
+        self._under_way: tuple[LogIndex, list[Done]] | None = None
+        self._last_batch: tuple[list[Request], list[Done]] = [], []
+        """What was taken into it, in order, and which of these it has parked."""
+        self._unconfirmed: Final[deque[tuple[int, list[Done]]]] = deque()
         self._confirmations = 0
         self._now = (Instant(0.0), 0)
         self._is_expiring = False
@@ -129,7 +113,7 @@ class LedTerm:
     def take(self, forwards: Iterable[Forward], at: Instant, unix_ms: int) -> None:
         """Take requests that came at `at`, in the order in which each node numbered them."""
         self._now = (at, unix_ms)
-        reads: list[_Request] = []
+        reads: list[Request] = []
         for forward in forwards:
             if forward.term != self.term:
                 continue
@@ -138,7 +122,7 @@ class LedTerm:
                 if asked.ends is not UNSET:
                     self._leave((asker.name, asked.ends))
                 client = asker.name, asked.connection
-                request = _Request(asker=asker, number=number, asked=asked, client=client)
+                request = Request(asker=asker, number=number, asked=asked, client=client)
                 if client in self._busy or asked.ends is not UNSET or may_change(asked.call):
                     self._wait(request)
                 else:
@@ -157,13 +141,13 @@ class LedTerm:
             asker = self._askers[forward.asker] = Asker(forward.asker, forward.src)
         return asker
 
-    def _wait(self, request: _Request) -> None:
+    def _wait(self, request: Request) -> None:
         self._waiting.append(request)
         self._busy[request.client] += 1
 
     # --- waiting for something to take -------------------------------------------------------------------------
 
-    def _park(self, request: _Request, waits: Waits) -> None:
+    def _park(self, request: Request, waits: Waits) -> None:
         """Nothing is there to be taken: the request is answered when there is, before all that come later."""
         who = request.asker.name, request.number
         self._parked[who] = request
@@ -186,14 +170,14 @@ class LedTerm:
     def _is_heard(self, who: tuple[str, int]) -> bool:
         return self._now[0] - self._parked[who].asker.heard_at <= SILENT_S
 
-    def _served(self, batch: Batch) -> Iterator[_Done]:
+    def _served(self, batch: Batch) -> Iterator[Done]:
         """Those who wait for what the last request has brought; they are under way again."""
         for who, answer in self._waiters.serve(batch, self._is_heard):
             request = self._parked[who]
             self._busy[request.client] += 1
             yield request, answer
 
-    def _end(self, request: _Request, number: int) -> str:
+    def _end(self, request: Request, number: int) -> str:
         """Time is over, or the client has gone; if nothing was given to it by now, nothing will be."""
         call = self._leave((request.asker.name, number))
         return WAITS if call is None else null_array(call.protocol)
@@ -205,7 +189,7 @@ class LedTerm:
             self._ended[who] = call
         return call
 
-    def _unpark(self, request: _Request, answer: str) -> bool:
+    def _unpark(self, request: Request, answer: str) -> bool:
         """Keep what one is answered that had to wait until it has arrived; whether this request is that one."""
         number = request.number if request.asked.ends is UNSET else request.asked.ends
         self._ended.pop((request.asker.name, number), None)
@@ -226,10 +210,10 @@ class LedTerm:
             usable=self.usable,
         )
 
-    def _read(self, requests: list[_Request]) -> None:
+    def _read(self, requests: list[Request]) -> None:
         """Read from what is committed; a key whose time is over is removed first, as by a change."""
         batch, said = self._batch(), Counter[tuple[str, int]]()
-        done = [(request, _work_out(request, batch, said)) for request in requests]
+        done = [(request, work_out(request, batch, said)) for request in requests]
         if batch.changes:  # whatever waits of the same clients was asked later
             self._waiting.extendleft(reversed(requests))
             self._busy.update(request.client for request in requests)
@@ -241,8 +225,10 @@ class LedTerm:
         while self._waiting and self._under_way is None and not self._is_resting:
             batch, characters, kept = self._batch(), 0, 0
             said = Counter[tuple[str, int]]()
-            done: list[_Done] = []
-            parked: list[_Done] = []
+            done: list[Done] = []
+            self._last_batch = [], []
+            taken, parked = self._last_batch
+            self._waiters.begin()
             while (
                 self._waiting
                 and len(done) < BATCH_REQUESTS
@@ -251,10 +237,11 @@ class LedTerm:
                 and batch.steps < BATCH_STEPS
             ):
                 request = self._waiting.popleft()
+                taken.append(request)
                 if request.asked.ends is not UNSET:
                     done.append((request, self._end(request, request.asked.ends)))
                     continue
-                answer = _work_out(request, batch, said)
+                answer = work_out(request, batch, said)
                 if batch.waits is not None and batch.waits.asked is request.asked.call.arguments:
                     self._park(request, batch.waits)
                     parked.append((request, WAITS))
@@ -274,7 +261,7 @@ class LedTerm:
                     self._confirm(done, batch)
                 self._is_resting = batch.steps >= BATCH_STEPS
 
-    def _propose(self, batch: Batch, done: list[_Done]) -> None:
+    def _propose(self, batch: Batch, done: list[Done]) -> None:
         self._audit_failures(batch)
         after = self._records.last_applied
         answers = tuple(
@@ -290,7 +277,7 @@ class LedTerm:
         made = entries.Batch(changes=overdue + batch.changes + self._said_of(overdue), answers=answers)
         self._consensus.tell(Propose(term=self.term, after=after, batch=made, needs=batch.needs))
 
-    def _confirm(self, done: list[_Done], batch: Batch) -> None:
+    def _confirm(self, done: list[Done], batch: Batch) -> None:
         """Answer when this node is known to have led when the last of these was asked (Raft §8)."""
         self._audit_failures(batch)
         self._confirmations += 1
@@ -335,8 +322,20 @@ class LedTerm:
     def overtaken(self, index: LogIndex) -> None:
         """Other members took the place in the log that the batch under way was for: it is worked out anew."""
         if self._under_way is not None and self._under_way[0] == index:
-            self._waiting.extendleft(request for request, _ in reversed(self._under_way[1]))
+            self._waiting.extendleft(reversed(self._taken_back(self._under_way[1])))
             self._under_way = (index, [])
+
+    def _taken_back(self, done: list[Done]) -> list[Request]:
+        """Let all wait as they did before the batch under way; its requests, but for those that have left since."""
+        if not done:
+            return []
+        taken, parked = self._last_batch
+        self._waiters.take_back()
+        left = {each for each, _ in parked if self._waiters.leave((each.asker.name, each.number)) is None}
+        again = [request for request in taken if request not in left]
+        self._free(done)
+        self._busy.update(request.client for request in again)
+        return again
 
     def applied(self, index: LogIndex) -> None:
         """Everything up to `index` is committed, and applied: answer those who waited for it, and go on."""
@@ -353,7 +352,7 @@ class LedTerm:
         while self._unconfirmed and self._unconfirmed[0][0] <= number:
             self._answer(self._unconfirmed.popleft()[1])
 
-    def _free(self, done: list[_Done]) -> None:
+    def _free(self, done: list[Done]) -> None:
         busy = self._busy
         for request, _ in done:
             client = request.client
@@ -361,7 +360,7 @@ class LedTerm:
             if not busy[client]:
                 del busy[client]
 
-    def _answer(self, done: list[_Done]) -> None:
+    def _answer(self, done: list[Done]) -> None:
         """Tell each node what it asked; and keep that until it has arrived."""
         by_asker: defaultdict[Asker, list[Answer]] = defaultdict(list)
         for request, answer in done:
@@ -387,12 +386,3 @@ class LedTerm:
             self._gateway.tell(message)
         else:
             self._datagrams.send(message)
-
-
-def _work_out(request: _Request, batch: Batch, said: Counter[tuple[str, int]]) -> str:
-    """The answer; but not for a client that has asked for more than it could ever read at once, by what was `said`."""
-    if said[request.client] >= SAID_AT_ONCE_MAX:
-        return error(TOO_MUCH)
-    answer = batch.execute(request.asked.call)
-    said[request.client] += len(answer)
-    return answer

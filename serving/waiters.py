@@ -3,6 +3,7 @@
 from collections import deque
 from collections.abc import Callable, Iterator
 from dataclasses import replace
+from itertools import count
 from typing import Final, Generic, NamedTuple, TypeVar
 
 from commands.batch import Batch
@@ -17,6 +18,7 @@ class _Waiting(NamedTuple):
 
     call: Call
     waits: Waits
+    place: int
 
 
 class Waiters(Generic[Who]):
@@ -28,6 +30,9 @@ class Waiters(Generic[Who]):
     def __init__(self) -> None:
         self._waiting: Final[dict[Who, _Waiting]] = {}
         self._by_key: Final[dict[tuple[int, str], dict[Who, None]]] = {}
+        self._places: Final = count()
+        self._served: Final[dict[Who, _Waiting]] = {}
+        """Since `begin`."""
 
     def __len__(self) -> int:
         return len(self._waiting)
@@ -37,9 +42,23 @@ class Waiters(Generic[Who]):
 
     def add(self, who: Who, call: Call, waits: Waits) -> None:
         """Somebody has found nothing, and waits from now on."""
-        self._waiting[who] = _Waiting(call, waits)
-        for key in waits.keys:
-            self._by_key.setdefault((call.db, key), {})[who] = None
+        self._enter(who, _Waiting(call, waits, next(self._places)))
+
+    def _enter(self, who: Who, waiting: _Waiting) -> None:
+        self._waiting[who] = waiting
+        for key in waiting.waits.keys:
+            self._by_key.setdefault((waiting.call.db, key), {})[who] = None
+
+    def begin(self) -> None:
+        """Another batch is worked out: who was served so far stays so."""
+        self._served.clear()
+
+    def take_back(self) -> None:
+        """Nothing has come of that batch: those whom it has served wait again, each at his old place."""
+        self._by_key.clear()
+        for who, waiting in sorted((self._waiting | self._served).items(), key=lambda each: each[1].place):
+            self._enter(who, waiting)
+        self._served.clear()
 
     def leave(self, who: Who) -> Call | None:
         """Somebody waits no longer; what he has asked for, if he did wait."""
@@ -66,12 +85,13 @@ class Waiters(Generic[Who]):
             db, key = ready.popleft()
             type_ = batch.type_of(db, key)
             for who in tuple(self._by_key.get((db, key), ())):
-                call, waits = self._waiting[who]
+                call, waits, _ = waiting = self._waiting[who]
                 if type_ is None:
                     break
                 if waits.type != type_ or not is_heard(who):
                     continue
                 answer = batch.execute(replace(call, arguments=waits.on(key)))
+                self._served[who] = waiting
                 self.leave(who)
                 yield who, answer
                 ready.extend(place for place in batch.ready() if place != (db, key))

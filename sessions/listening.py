@@ -11,6 +11,9 @@ from sessions.subscriptions import Message
 ALLOWED: Final = frozenset({"subscribe", "unsubscribe", "psubscribe", "punsubscribe", "ping", "quit", "reset"})
 """What a client of RESP2 may ask while it listens: anything else could not be told from messages."""
 
+IN_TURN: Final = ALLOWED - {"ping", "quit", "reset"}
+"""To subscribe, or not any more, waits for all answers before it: messages would overtake them."""
+
 
 def check(connection: Connection, name: str) -> None:
     """Refuse what a client may not ask while it listens, and to listen when that is not sure to take effect."""

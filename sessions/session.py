@@ -136,7 +136,13 @@ class Session:
 
     def has_to_leave(self) -> bool:
         """Whether it listens to what its user may not hear any more, now that users have changed."""
-        if not self._connection.listens or listening.may_go_on(self._connection):
+        return (
+            bool(self._connection.listens) and not listening.may_go_on(self._connection) and self.leave_if_listening()
+        )
+
+    def leave_if_listening(self) -> bool:
+        """Whether it does: only a connection that ends tells a client that it may miss messages."""
+        if not self._connection.listens:
             return False
         self._connection.is_leaving = True
         return True
@@ -192,6 +198,7 @@ class Session:
             and self._begun - self._answered < self._open_max
             and self._unread < UNREAD_MAX
             and not self._connection.has_guessed
+            and (self._begun == self._answered or folded(requests[0][0]) not in listening.IN_TURN)
         ):
             number = self._begun
             self._begun += 1

@@ -251,8 +251,8 @@ core = self._core
     _mutant(
         name="overtaken-batch-in-reverse",
         file="serving/term.py",
-        right="self._waiting.extendleft(request for request, _ in reversed(self._under_way[1]))",
-        wrong="self._waiting.extendleft(request for request, _ in self._under_way[1])",
+        right="self._waiting.extendleft(reversed(self._taken_back(self._under_way[1])))",
+        wrong="self._waiting.extendleft(self._taken_back(self._under_way[1]))",
         bug="What a change of members has overtaken is worked out anew from the last request to the first.",
         shows="A client sends several commands at once, and they take effect in another order.",
     ),
@@ -260,7 +260,7 @@ core = self._core
         name="overtaken-batch-is-lost",
         file="serving/term.py",
         right="""\
-            self._waiting.extendleft(request for request, _ in reversed(self._under_way[1]))
+            self._waiting.extendleft(reversed(self._taken_back(self._under_way[1])))
 """,
         wrong="",
         bug="What a change of members has overtaken is forgotten.",

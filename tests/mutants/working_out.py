@@ -44,10 +44,10 @@ WORKING_OUT: Final = (
         name="each-command-on-the-old-state",
         file=_TERM,
         right="""\
-                answer = _work_out(request, batch, said)
+                answer = work_out(request, batch, said)
 """,
         wrong="""\
-                answer = _work_out(request, self._batch(), said)
+                answer = work_out(request, self._batch(), said)
                 batch.execute(request.asked.call)
 """,
         bug="Each command of a batch is answered as if those before it in the batch had not been.",

@@ -2,7 +2,7 @@
 
 from actors.settings import CLUSTER
 from messages.gateway import Received
-from serving.term import SAID_AT_ONCE_MAX, TOO_MUCH
+from serving.taken import SAID_AT_ONCE_MAX, TOO_MUCH
 from tests.commands.reference import request
 from tests.serving.stage import Stage
 

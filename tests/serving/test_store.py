@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from actors.snapshot import term_record
-from messages.gateway import Serving
+from messages.gateway import Serving, Skipped
 from messages.ids import LogIndex, NodeId, Term
 from messages.leadership import Leadership
 from messages.snapshot import Chunk
@@ -26,4 +26,4 @@ def test_a_snapshot_that_has_an_entry_of_the_term_lets_clients_be_served() -> No
         done=True,
     )
     store.on_receive(TakeChunk(chunk=chunk))
-    assert gateway.told == [Serving(term=Term(3), leader=LEADER, is_certain=False)]
+    assert gateway.told == [Skipped(last=9), Serving(term=Term(3), leader=LEADER, is_certain=False)]

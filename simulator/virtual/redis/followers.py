@@ -52,7 +52,7 @@ class Follower:
 
     def wrong(self, log: Sequence[Entry]) -> str | None:
         """What it has heard otherwise than the committed log says it; the keys of one entry have no order."""
-        due = [each for index in range(1, self._since + 1) if index not in self._missed for each in _said(index, log)]
+        due = [each for each in _said(log[: self._since]) if each[0] not in self._missed]
         if [index for index, *_ in self._heard] != [index for index, *_ in due] or sorted(self._heard) != sorted(due):
             odd = sorted({*due} ^ {*self._heard}) or self._heard
             return (
@@ -61,11 +61,17 @@ class Follower:
         return None
 
 
-def _said(index: int, log: Sequence[Entry]) -> Iterator[Heard]:
-    """The keys of database 0 that an entry changes."""
-    batch = log[index - 1].batch if index <= len(log) else UNSET
-    for name, content in () if batch is UNSET else batch.changes:
-        if name.startswith("k/0."):
-            yield index, name.split("/", 2)[2], content is not None
-        elif name == "g/0":
-            yield index, "", False
+def _said(log: Sequence[Entry]) -> Iterator[Heard]:
+    """The keys of database 0 that each entry changes; one whose members give way to others is gone first."""
+    owners: dict[str, str] = {}
+    for index, entry in enumerate(log, 1):
+        for name, content in () if entry.batch is UNSET else entry.batch.changes:
+            if name.startswith("k/0."):
+                key, owner = name.split("/", 2)[2], owners.pop(name, None)
+                if content is not None and not content.startswith("s"):
+                    owners[name] = content.rpartition(":")[2]
+                    if owner not in {None, owners[name]}:
+                        yield index, key, False
+                yield index, key, content is not None
+            elif name == "g/0":
+                yield index, "", False

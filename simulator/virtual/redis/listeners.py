@@ -13,7 +13,7 @@ from simulator.virtual.redis.client import Company
 from simulator.virtual.redis.connections import Connection
 from simulator.virtual.redis.random_ranked import CHANNEL
 
-HEARD_IN_ORDER: Final = "who listens to a channel hears what was said there, in the order of the log, and nothing twice"
+HEARD_IN_ORDER: Final = "who listens to a channel hears what was said there, in the order of the log, each once"
 
 _AGAIN_S: Final = 0.1
 _SUBSCRIBE: Final = b"SUBSCRIBE %b\r\n" % CHANNEL.encode()
@@ -60,7 +60,7 @@ class Listener:
             self._connection.reset()
 
     def wrong(self, log: Sequence[Entry]) -> str | None:
-        """What it has heard that was not said, or not behind what it had heard before; no text is said twice."""
+        """What it has heard that was not said, or not right behind what it had heard; no text is said twice."""
         said = [
             text
             for entry in log
@@ -74,5 +74,7 @@ class Listener:
             for text in row:
                 if places.get(text or "", -1) <= last:
                     return f"{text!r:.40} was heard behind {said[last] if last >= 0 else None!r:.40}, and not said then"
+                if 0 <= last < places[text] - 1:
+                    return f"{said[last + 1]!r:.40} was not heard, but what was said before and behind it"
                 last = places[text]
         return None
