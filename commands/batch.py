@@ -108,8 +108,10 @@ class Batch:
                 self.waits = waits
             return answer  # noqa: TRY300 - what was answered
         except (TooLarge, Refusal) as refusal:
+            self._state.abandon()
             return answers.error(str(refusal))
         except Exception as error:  # noqa: BLE001 - a bug in one command must not stop a replica
+            self._state.abandon()
             self.failures.append(Failure(call=call, error=error))
             return answers.error(f"ERR internal error in '{call.arguments[0]}': nothing was changed")
 
@@ -149,12 +151,7 @@ class Batch:
             return answers.error(f"EXECABORT Transaction discarded because of: {FULL}")
         state = self._state
         state.use(call.db, call.protocol)
-        before = state.saved()
-        try:
-            return transactions.work_out(state, transaction, self._execute)
-        except Exception:
-            state.restore(before)
-            raise
+        return transactions.work_out(state, transaction, self._execute)
 
 
 def _calls_of(batch: "ref[Batch]") -> CallsOfScripts:

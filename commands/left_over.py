@@ -22,9 +22,10 @@ class InOrder:
         """Whether all were taken."""
 
     def take(self, limit: int) -> list[str]:
-        """The next names, up to `limit`; none as long as not all are in order."""
-        if self._names is None:
-            self._sort_some()
+        """The next names, up to `limit`; none as long as not all are in order, which goes on by as many or more."""
+        for _ in range(1 + limit // SORTED_AT_ONCE):
+            if self._names is None:
+                self._sort_some()
         if self._names is None:
             return []
         taken = list(islice(self._names, limit))

@@ -103,6 +103,10 @@ class State:
         self._before.clear()
         self.waits = None
 
+    def abandon(self) -> None:
+        """Nothing is to come of this request."""
+        self.restore((0, self._bytes_before))
+
     def touched(self) -> Iterator[tuple[int, str]]:
         """The keys that this request has changed, in that order, by database; they need not be there any more."""
         for name in dict.fromkeys(name for name, _ in self._before if name.startswith(KEY)):
