@@ -170,12 +170,18 @@ class LedTerm:
     def _is_heard(self, who: tuple[str, int]) -> bool:
         return self._now[0] - self._parked[who].asker.heard_at <= SILENT_S
 
-    def _served(self, batch: Batch) -> Iterator[Done]:
-        """Those who wait for what the last request has brought; they are under way again."""
-        for who, answer in self._waiters.serve(batch, self._is_heard):
+    def _serve(self, batch: Batch, done: list[Done], kept: int) -> int:
+        """Add those who wait for what has come to `done`, whose answers take `kept` bytes; how many they take then."""
+
+        def has_room() -> bool:
+            return batch.bytes + kept < BATCH_BYTES
+
+        for who, answer in self._waiters.serve(batch, self._is_heard, has_room):
             request = self._parked[who]
             self._busy[request.client] += 1
-            yield request, answer
+            done.append((request, answer))
+            kept += _kept_bytes(answer)
+        return kept
 
     def _end(self, request: Request, number: int) -> str:
         """Time is over, or the client has gone; if nothing was given to it by now, nothing will be."""
@@ -222,13 +228,14 @@ class LedTerm:
 
     def _go_on(self) -> None:
         """Work out what waits, up to a bound, unless the last batch is still to be committed."""
-        while self._waiting and self._under_way is None and not self._is_resting:
-            batch, characters, kept = self._batch(), 0, 0
+        while (self._waiting or self._waiters.are_owed) and self._under_way is None and not self._is_resting:
+            batch, characters = self._batch(), 0
             said = Counter[tuple[str, int]]()
             done: list[Done] = []
             self._last_batch = [], []
             taken, parked = self._last_batch
             self._waiters.begin()
+            kept = self._serve(batch, done, 0) if self._waiters.are_owed else 0
             while (
                 self._waiting
                 and len(done) < BATCH_REQUESTS
@@ -247,10 +254,10 @@ class LedTerm:
                     parked.append((request, WAITS))
                     continue
                 done.append((request, answer))
-                if self._parked:
-                    done += self._served(batch)
                 characters += request.asked.call.characters
-                kept += ANSWER_FRAME_BYTES + (6 * len(answer) if len(answer) <= ANSWER_KEPT_MAX else 0)
+                kept += _kept_bytes(answer)
+                if self._parked:
+                    kept = self._serve(batch, done, kept)
             self._free(parked)
             self._answer(parked)
             if batch.changes:
@@ -386,3 +393,8 @@ class LedTerm:
             self._gateway.tell(message)
         else:
             self._datagrams.send(message)
+
+
+def _kept_bytes(answer: str) -> int:
+    """What an answer takes in an entry at most."""
+    return ANSWER_FRAME_BYTES + (6 * len(answer) if len(answer) <= ANSWER_KEPT_MAX else 0)

@@ -25,6 +25,7 @@ class Waiters(Generic[Who]):
     """Where somebody waits for a key, nothing of what is waited for is there: whatever brings it serves them at once.
 
     So nobody who asks later comes first, and what is given is in the same entry of the log as what has brought it.
+    Where that has no room for all, the next entries begin with the others.
     """
 
     def __init__(self) -> None:
@@ -33,12 +34,20 @@ class Waiters(Generic[Who]):
         self._places: Final = count()
         self._served: Final[dict[Who, _Waiting]] = {}
         """Since `begin`."""
+        self._ready = deque[tuple[int, str]]()
+        """Keys whose waiters are still to be served."""
+        self._ready_before: tuple[tuple[int, str], ...] = ()
 
     def __len__(self) -> int:
         return len(self._waiting)
 
     def __contains__(self, who: Who) -> bool:
         return who in self._waiting
+
+    @property
+    def are_owed(self) -> bool:
+        """Whether the last batch had no room for all who could be served."""
+        return bool(self._ready)
 
     def add(self, who: Who, call: Call, waits: Waits) -> None:
         """Somebody has found nothing, and waits from now on."""
@@ -51,10 +60,12 @@ class Waiters(Generic[Who]):
 
     def begin(self) -> None:
         """Another batch is worked out: who was served so far stays so."""
+        self._ready_before = tuple(self._ready)
         self._served.clear()
 
     def take_back(self) -> None:
         """Nothing has come of that batch: those whom it has served wait again, each at his old place."""
+        self._ready = deque(self._ready_before)
         self._by_key.clear()
         for who, waiting in sorted((self._waiting | self._served).items(), key=lambda each: each[1].place):
             self._enter(who, waiting)
@@ -73,14 +84,19 @@ class Waiters(Generic[Who]):
                     del self._by_key[place]
         return found.call
 
-    def serve(self, batch: Batch, is_heard: Callable[[Who], bool] = lambda _: True) -> Iterator[tuple[Who, str]]:
+    def serve(
+        self,
+        batch: Batch,
+        is_heard: Callable[[Who], bool] = lambda _: True,
+        has_room: Callable[[], bool] = lambda: True,
+    ) -> Iterator[tuple[Who, str]]:
         """Give those who wait what the last call has brought, and say what each is answered.
 
         What is given to one may bring something for another. Who is not heard is passed over, and keeps waiting.
         """
-        if not self._waiting:
-            return
-        ready = deque(batch.ready())
+        ready = self._ready
+        if self._waiting:
+            ready.extend(batch.ready())
         while ready:
             db, key = ready.popleft()
             type_ = batch.type_of(db, key)
@@ -90,6 +106,9 @@ class Waiters(Generic[Who]):
                     break
                 if waits.type != type_ or not is_heard(who):
                     continue
+                if not has_room():
+                    ready.appendleft((db, key))
+                    return
                 answer = batch.execute(replace(call, arguments=waits.on(key)))
                 self._served[who] = waiting
                 self.leave(who)

@@ -56,8 +56,8 @@ WORKING_OUT: Final = (
     Mutant(
         name="next-batch-on-the-old-state",
         file=_TERM,
-        right="        while self._waiting and self._under_way is None and not self._is_resting:\n",
-        wrong="        while self._waiting and not self._is_resting:\n",
+        right="(self._waiting or self._waiters.are_owed) and self._under_way is None and not self._is_resting:\n",
+        wrong="(self._waiting or self._waiters.are_owed) and not self._is_resting:\n",
         bug="The next batch is worked out before the last one is committed, and so on an old state.",
         shows="The log has gone on, so nothing comes of it, and its clients wait for nothing.",
     ),

@@ -134,3 +134,12 @@ def answered(batches, overtaken_times) -> dict[int, str]:
 )
 def test_a_batch_that_is_worked_out_anew_is_answered_the_same(batches, times) -> None:
     assert answered(batches, times) == answered(batches, 0)
+
+
+@pytest.mark.parametrize("times", [0, 1])
+def test_who_finds_no_room_in_an_entry_is_served_before_all_others_by_the_next(times, monkeypatch) -> None:
+    waiting = [f"{connection} BLMOVE q work LEFT RIGHT 0" for connection in range(5)]
+    batches = [[*waiting, "5 BLPOP work 0"], ["8 RPUSH q a b c d e f", "9 LPOP q"]]
+    in_one_entry = answered(batches, 0)
+    monkeypatch.setattr("serving.term.BATCH_BYTES", 1)
+    assert answered(batches, times) == in_one_entry

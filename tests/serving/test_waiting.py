@@ -59,6 +59,17 @@ def test_those_who_wait_are_served_in_the_order_of_asking_by_the_same_entry() ->
     assert nodes.ask("0002", "LRANGE", "l", "0", "-1") == {("0002", 3): "*1\r\n$1\r\nc\r\n"}
 
 
+def test_however_many_wait_no_entry_grows_beyond_its_bound_by_more_than_one_of_them(monkeypatch) -> None:
+    """An entry that no frame holds is never committed, and nothing behind it."""
+    monkeypatch.setattr("serving.term.BATCH_BYTES", 15_000)
+    nodes = Nodes()
+    nodes.ask("0003", "RPUSH", "staged", *["x" * 10_000] * 9)
+    for _ in range(9):
+        nodes.ask("0002", "BLMOVE", "l", "work", "LEFT", "RIGHT", "0")
+    assert len(nodes.ask("0003", "RENAME", "staged", "l")) == 10
+    assert [len(entry.batch.answers) for entry in nodes.leader.entries[1:]] == [3, 2, 2, 2, 1]
+
+
 def test_who_waits_no_longer_takes_nothing() -> None:
     nodes = Nodes()
     nodes.ask("0002", "BLPOP", "l", "0")
