@@ -37,7 +37,7 @@ explore: environment ## a thousand random scenarios in virtual time, on every co
 	@$(IN_ENVIRONMENT) -m simulator explore
 
 mutants: environment ## classic Raft bugs, put into copies of the code: which are found? runs/mutants.md says (takes long)
-	@mkdir -p runs && $(IN_ENVIRONMENT) -m tests.mutants --out runs/mutants.md
+	@mkdir -p runs && $(IN_ENVIRONMENT) -m tests.mutants --afresh --out runs/mutants.md
 
 bench-blocked: environment ## 1,000 clients that wait for something to take: what do they cost the others?
 	@$(IN_ENVIRONMENT) -m benchmarks.blocked

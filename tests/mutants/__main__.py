@@ -1,4 +1,4 @@
-"""Tries mutants: `python -m tests.mutants [NAME...] [--seeds N] [--jobs J] [--tries N] [--for TIME] [--out FILE]`."""
+"""Tries mutants: `python -m tests.mutants [NAME...] [options]`; `--help` explains them."""
 
 from __future__ import annotations
 
@@ -12,8 +12,9 @@ from typing import Final
 
 from simulator.explore.campaign.arguments import duration_s
 from simulator.explore.shrinking.shrinking import SECONDS, TRIES
-from tests.mutants.copies import trial_of
+from tests.mutants.copies import trial_with_hint
 from tests.mutants.mutant import Mutant
+from tests.mutants.remembered import remember, remembered
 from tests.mutants.report import Tried, holds_on_the_right_code, markdown
 from tests.mutants.table import MUTANTS
 from tests.mutants.trial import Trial
@@ -28,14 +29,18 @@ def main(arguments: Sequence[str]) -> int:
     if not chosen:
         print(f"There is no mutant whose name has {' or '.join(asked.names)} in it.", file=sys.stderr)
         return 2
+    hints = {} if asked.afresh else remembered()
 
     def tried(mutant: Mutant) -> Tried:
-        trial = trial_of(mutant, seeds=asked.seeds, tries=asked.tries, seconds=asked.seconds)
+        hint = hints.get(mutant.name)
+        trial = trial_with_hint(mutant, hint, seeds=asked.seeds, tries=asked.tries, seconds=asked.seconds)
         print(_line(mutant, trial), flush=True)
         return mutant, trial
 
     with ThreadPoolExecutor(max_workers=asked.jobs) as pool:
         all_tried = list(pool.map(tried, chosen))
+    if asked.remember:
+        remember({mutant.name: trial.seed for mutant, trial in all_tried if trial.seed is not None})
     if asked.out is not None:
         asked.out.write_text(markdown(all_tried), "utf-8")
     blamed = [mutant.name for mutant, trial in all_tried if not holds_on_the_right_code(trial)]
@@ -59,6 +64,8 @@ def _parser() -> argparse.ArgumentParser:
     add("--tries", type=int, default=TRIES, metavar="N", help="runs for shrinking a failure; 0: none")
     add("--for", type=duration_s, dest="seconds", default=SECONDS, metavar="TIME", help="so long at most, too (3m)")
     add("--jobs", type=int, default=os.cpu_count() or 1, metavar="J", help="so many at the same time")
+    add("--afresh", action="store_true", help="do not begin with the seed that has caught each one last")
+    add("--remember", action="store_true", help="write the seeds that catch them to tests/mutants/seeds.json")
     add("--out", type=Path, metavar="FILE", help="write the page with the table here")
     return parser
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import shutil
 import subprocess
 import sys
+from importlib.util import cache_from_source
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
@@ -39,6 +40,8 @@ _NEEDED: Final = (
     "tests/without_assertions/__init__.py",
     "tests/without_assertions/loading.py",
 )
+_BEING_COMPILED: Final = "*.pyc.*"
+"""What is compiled already goes along: that takes longer than most mutants live."""
 _TIMEOUT_S: Final = 3600.0
 
 
@@ -48,12 +51,13 @@ def copied(mutant: Mutant | None, to: Path) -> None:
         source, target = ROOT / name, to / name
         target.parent.mkdir(parents=True, exist_ok=True)
         if source.is_dir():
-            shutil.copytree(source, target, ignore=shutil.ignore_patterns("__pycache__"))
+            shutil.copytree(source, target, ignore=shutil.ignore_patterns(_BEING_COMPILED))
         else:
             shutil.copy2(source, target)
     if mutant is not None:
         path = to / mutant.file
         path.write_text(mutated(mutant, path.read_text("utf-8")), "utf-8")
+        Path(cache_from_source(str(path))).unlink(missing_ok=True)
 
 
 def trial_of(
@@ -82,3 +86,12 @@ def trial_of(
             timeout=_TIMEOUT_S,
         )
     return msgspec.json.decode(done.stdout, type=Trial)
+
+
+def trial_with_hint(mutant: Mutant, hint: int | None, *, seeds: int, tries: int = 0, seconds: float = SECONDS) -> Trial:
+    """Play the seed `hint` first; where that finds nothing, so many from 0 upward."""
+    if hint is not None:
+        trial = trial_of(mutant, seeds=1, tries=tries, seconds=seconds, first=hint)
+        if trial.seed is not None:
+            return trial
+    return trial_of(mutant, seeds=seeds, tries=tries, seconds=seconds)

@@ -23,10 +23,14 @@ class Mutant:
     """Whether only clusters have this bug whose members come and go."""
     needs: type[Event] | None = None
     """What has to happen for this bug to show, and happens in few scenarios."""
+    situation: str | None = None
+    """The rare situation that is drawn for bugs like this one, by its name in `SITUATIONS`."""
 
 
 def scenarios_for(mutant: Mutant) -> str:
     """Which scenarios are played: only those in which this bug can show, as `tests.mutants.trial` calls them."""
+    if mutant.situation is not None:
+        return mutant.situation
     if mutant.needs is not None:
         return str(mutant.needs.__struct_config__.tag)
     if mutant.of_members:

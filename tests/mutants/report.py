@@ -18,7 +18,8 @@ HEAD: Final = """\
 
 A campaign that finds nothing is worth as much as what it would have found. So classic Raft bugs are put into copies of
 the code, one small change each (`tests/mutants/`), and random scenarios are played on each, from seed 0 upward, until
-something is found. `make mutants` writes this page.
+something is found. `make mutants` writes this page. Without its `--afresh`, the seed that has caught a mutant last is
+played first, and counts as the only one where it does so again.
 
 Bugs that only nodes for Redis clients can have (in `serving/`, `sessions/`, `commands/` and `resp/`) are looked for in
 scenarios with such nodes, and only those count as seeds.

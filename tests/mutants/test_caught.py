@@ -10,7 +10,7 @@ from typing import Final
 
 import pytest
 
-from tests.mutants.copies import trial_of
+from tests.mutants.copies import trial_of, trial_with_hint
 from tests.mutants.report import holds_on_the_right_code
 from tests.mutants.table import MUTANTS
 from tests.mutants.trial import Trial
@@ -56,3 +56,16 @@ def test_the_code_as_it_is_survives_the_seeds_that_caught_them() -> None:
     """
     seeds = max(trial(name).seeds for name in CAUGHT_BY)
     assert trial_of(None, seeds=seeds, assertions=False).seed is None
+
+
+@pytest.mark.parametrize(("hint", "seed", "searches"), [(700, 700, [700]), (9, 700, [9, 0]), (None, 700, [0])])
+def test_a_remembered_seed_is_played_first_and_not_believed(hint, seed, searches, monkeypatch) -> None:
+    begun = []
+
+    def caught_by_700(mutant, *, seeds, first=0, **_):
+        begun.append(first)
+        return Trial(seeds=seeds, seed=700 if 700 in range(first, first + seeds) else None)
+
+    monkeypatch.setattr("tests.mutants.copies.trial_of", caught_by_700)
+    assert trial_with_hint(MUTANTS[0], hint, seeds=1000).seed == seed
+    assert begun == searches

@@ -13,7 +13,9 @@ import pytest
 from lupa import lua51
 
 import tests.mutants
+from simulator.explore.drawing.drawing import SITUATIONS
 from tests.mutants.mutant import Mutant, mutated
+from tests.mutants.remembered import remember, remembered
 from tests.mutants.table import MUTANTS
 
 ROOT: Final = Path(__file__).resolve().parents[2]
@@ -60,6 +62,21 @@ def test_no_two_mutants_are_the_same_change() -> None:
 def test_what_a_mutant_is_about_is_told_in_one_sentence_each() -> None:
     untold = [mutant.name for mutant in ALL if not (is_a_sentence(mutant.bug) and is_a_sentence(mutant.shows))]
     assert untold == []
+
+
+def test_situations_that_mutants_name_are_drawn() -> None:
+    assert {mutant.situation for mutant in ALL} <= {None, *SITUATIONS}
+
+
+def test_seeds_are_remembered_only_of_mutants_that_there_are() -> None:
+    assert set(remembered()) <= {mutant.name for mutant in MUTANTS}
+
+
+def test_to_remember_some_seeds_keeps_the_others(tmp_path) -> None:
+    file = tmp_path / "seeds.json"
+    file.write_text('{"one": 1, "two": 2}')
+    remember({"two": 0}, file)
+    assert remembered(file) == {"one": 1, "two": 0}
 
 
 def test_mutants_are_of_the_production_code() -> None:

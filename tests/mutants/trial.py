@@ -1,10 +1,10 @@
 """One mutant's trial: run from a copy of the code that has the mutation in it, it plays seeds until something is found.
 
-    python -m tests.mutants.trial SEEDS TRIES SECONDS [FIRST [any|redis|members|EVENT]]
+    python -m tests.mutants.trial SEEDS TRIES SECONDS [FIRST [any|redis|members|SITUATION|EVENT]]
 
 Seeds from FIRST on (default: 0) are those of the explorer; with `redis`, only those whose nodes serve Redis clients,
-with `members`, those whose members come and go, and with the type of an event, those in which that happens. With TRIES
-above 0, the first failure is shrunk, too, for at most SECONDS. It prints JSON.
+with `members`, those whose members come and go, and with the name of a rare situation or the type of an event, those in
+which that happens. With TRIES above 0, the first failure is shrunk, too, for at most SECONDS. It prints JSON.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from typing import Final
 
 import msgspec
 
-from simulator.explore.drawing.drawing import drawn
+from simulator.explore.drawing.drawing import SITUATIONS, drawn, situation
 from simulator.explore.drawing.members import changes_members
 from simulator.explore.drawing.redis import serves_redis
 from simulator.explore.shrinking.shrinking import shrunk
@@ -62,8 +62,10 @@ def tried(seeds: int, tries: int, seconds: float, first: int = 0, scenarios: str
     return Trial(seeds=seeds)
 
 
-def _has(event: str, seed: int) -> bool:
-    return any(each.__struct_config__.tag == event for each in drawn(seed).all_events)
+def _has(what: str, seed: int) -> bool:
+    if what in SITUATIONS:
+        return situation(seed) == what
+    return any(each.__struct_config__.tag == what for each in drawn(seed).all_events)
 
 
 def _found(played: Played, seeds: int, tries: int, seconds: float) -> Trial:

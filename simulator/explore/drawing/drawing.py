@@ -141,6 +141,8 @@ _RARE: Final[Mapping[str, tuple[float, Rare]]] = {
 }
 """In which share of scenarios what is rarest is all there is."""
 
+SITUATIONS: Final = frozenset(_RARE)
+
 
 def _repeats(rng: Random) -> float:
     """How much of what clients send they send twice, in percent."""
