@@ -26,6 +26,7 @@ DIFFERENCES: Final = (
     ),
     ("`COPY`", "of anything but a string is refused when that has more than one request may change"),
     ("`ZADD`, `ZINCRBY`", "take a score of -0 for 0"),
+    ("`ZSCAN`", "writes scores as `ZSCORE` does, `1e+17`; of small sets, Redis writes such whole numbers out"),
     ("`BLPOP`, ...", "pass clients over whose node was not heard for 3 seconds, until it is"),
     ("`PUBLISH`", "answers how many clients of the node that is asked listen, and 0 in transactions and scripts"),
     ("keyspace events", "tell of no keys that are missed, and of none that are new"),

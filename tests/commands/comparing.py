@@ -43,8 +43,16 @@ def _comparable(words: tuple[str, ...], reply: Reply) -> Reply:
         return kind, len(content) if kind == "*" else 0
     if name in SCANS:
         cursor, (inner_kind, found) = content
+        if name == "ZSCAN":
+            found = tuple(_with_exponent(part) if place % 2 else part for place, part in enumerate(found))
         return kind, (cursor, (inner_kind, _in_any_order(name, found)))
     return (kind, _in_any_order(name, content)) if name in UNORDERED | IN_PAIRS and kind in "*~%" else reply
+
+
+def _with_exponent(score: Reply) -> Reply:
+    """A very large one, however it was written; the table of differences has a line on that."""
+    kind, text = score
+    return (kind, b"%.17g" % float(text)) if abs(float(text)) >= 1e17 else score
 
 
 def _in_any_order(name: str, parts: tuple[Reply, ...]) -> list[object]:

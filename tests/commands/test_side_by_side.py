@@ -97,6 +97,11 @@ def test_a_string_that_was_set_is_kept_as_in_redis(real: Real, text: str) -> Non
     assert Ours().ask(data) == real.ask(data)
 
 
+@pytest.mark.parametrize("score", ["1e16", "1e17", "-123456789012345678", "1e19", "-inf"])
+def test_large_scores_are_scanned_as_the_same_numbers(real: Real, score: str) -> None:
+    compare(real, [("ZADD", "a", score, "a"), ("ZSCAN", "a", "0"), ("ZSCORE", "a", "a")], "2")
+
+
 NUMBERED = tuple(str(number) for number in range(1026))
 
 
