@@ -82,6 +82,7 @@ held = tuple(held.request for held in self._requests._held)
         wrong="lease_s=self._core.settings.election_timeout_max_ms / 1000",
         bug="A lease lasts for the longest election timeout, not for the least (thesis §6.4.1).",
         shows="A leader is cut off, another one is elected early, and the first still reads.",
+        situation="usurpers",
     ),
     Mutant(
         name="read-joins-an-earlier-round",

@@ -38,6 +38,7 @@ CAMPAIGNS: Final = (
         wrong="        self._core.become(Role.FOLLOWER, reason=reason)\n        self._core.voted_for = None\n",
         bug="A campaign that is given up takes back the vote of its term (Raft §5.2).",
         shows="A candidate has lost, another one of that term asks, and gets the vote that was already given.",
+        situation="ballots",
     ),
     Mutant(
         name="candidate-asks-before-its-vote-is-durable",

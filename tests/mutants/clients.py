@@ -70,6 +70,7 @@ CLIENTS: Final = (
         wrong="",
         bug="A write whose index is beyond what a newer term has committed is waited for.",
         shows="Nobody writes any more, and its client never learns that it is lost.",
+        situation="unheard",
     ),
     Mutant(
         name="answered-requests-stay-open",

@@ -42,6 +42,7 @@ COMMITS: Final = (
         wrong="",
         bug="What was durable counts as durable after it was truncated (law 5 of the design).",
         shows="A leader that was corrected counts entries of its own that its log store has not written yet.",
+        situation="feud",
     ),
     Mutant(
         name="silent-follower-counted",

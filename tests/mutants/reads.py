@@ -17,6 +17,7 @@ READS: Final = (
         wrong="now - self.confirmed_at(now) < self._lease_s * 3",
         bug="A lease is held three times as long as it may be.",
         shows="Another one leads, and has committed, while the old leader reads (thesis §6.4.1).",
+        situation="usurpers",
     ),
     Mutant(
         name="lease-from-the-answer",
@@ -25,6 +26,7 @@ READS: Final = (
         wrong="self._lease.confirm(message.src, self._core.now)",
         bug="A lease counts from when an answer came, not from when it was asked for.",
         shows="Answers that were long under way renew a lease that is over.",
+        situation="naps",
     ),
     Mutant(
         name="lease-without-clock-error",
@@ -33,6 +35,7 @@ READS: Final = (
         wrong="return self.election_timeout_min_ms",
         bug="Leases do not allow for clocks that run at different rates.",
         shows="The leader's clock is slow, its followers' are fast, and they elect another one within its lease.",
+        situation="usurpers",
     ),
     Mutant(
         name="lease-from-one-follower",
@@ -41,6 +44,7 @@ READS: Final = (
         wrong="return max(self._confirmed.values())",
         bug="The answer of any one follower renews the lease.",
         shows="A leader in a minority of two reads what is stale, and never steps down.",
+        situation="feud",
     ),
     Mutant(
         name="reads-before-the-first-commit",
@@ -57,6 +61,7 @@ READS: Final = (
         wrong="confirmed_at = core.now",
         bug="A leader reads without asking whether it still leads (Raft §8).",
         shows="It was cut off, or stood still, and another one has committed meanwhile.",
+        situation="usurpers",
     ),
     Mutant(
         name="reads-lost-with-the-lead",

@@ -157,6 +157,7 @@ RESTARTS: Final = (
         if core.voted_for""",
         bug="A replica votes although nobody has taken note of its disk.",
         shows="A replica loses its disk, and with it what it has voted and acknowledged, and votes again.",
+        situation="strangers",
     ),
     Mutant(
         name="another-disk-is-taken-for-the-same",
@@ -173,6 +174,7 @@ RESTARTS: Final = (
         wrong="return 1",
         bug="A replica may vote when a single other one knows its disk.",
         shows="A replica loses its disk, and meets first whom the one before had not met.",
+        situation="strangers",
     ),
     Mutant(
         name="disk-forgotten-by-a-restart",
@@ -181,6 +183,7 @@ RESTARTS: Final = (
         wrong="self._disks = {disk: name for disk, name in message.disks if disk == self._core.me}",
         bug="A restart forgets which disks the others have.",
         shows="One replica loses its disk, others are restarted, and it is introduced again.",
+        situation="strangers",
     ),
     Mutant(
         name="stranger-counts",

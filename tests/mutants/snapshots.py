@@ -70,6 +70,7 @@ SNAPSHOTS: Final = (
         wrong="            self._held_back.pop()\n",
         bug="Of the changes that were held back while a peer read the snapshot, only the last ones get into it.",
         shows="A follower takes several parts, and the leader applies entries meanwhile.",
+        situation="laggards",
     ),
     Mutant(
         name="later-changes-come-first",
@@ -86,6 +87,7 @@ SNAPSHOTS: Final = (
         wrong="",
         bug="A snapshot of the state machine's is saved although a leader's has overtaken it.",
         shows="It was under way to the log store when the leader's was installed.",
+        situation="laggards",
     ),
     Mutant(
         name="log-is-never-cut",
@@ -153,6 +155,7 @@ TRANSFERS: Final = (
         wrong="        if transfer is not None and transfer.is_waiting and self._is_reading:\n",
         bug="A peer that was silent for long in the middle of a snapshot never gets the rest of it.",
         shows="It is cut off for some seconds while it takes a snapshot.",
+        situation="laggards",
     ),
     Mutant(
         name="transfer-never-ends",

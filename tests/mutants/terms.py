@@ -46,6 +46,7 @@ TERMS: Final = (
         wrong="        self._progress.last_log_index = message.last_log_index\n",
         bug="A replicator goes on where it stopped when its node led last (Raft Figure 2).",
         shows="Where its peer's log was truncated meanwhile, it never finds where the logs agree.",
+        situation="feud",
     ),
     Mutant(
         name="deposed-leader-goes-on-sending",

@@ -43,6 +43,7 @@ eager = self.enough()
 """,
         bug="A heartbeat that need not be answered renews the lease.",
         shows="A leader that is cut off goes on leading, and reads what is stale.",
+        situation="usurpers",
     ),
     Mutant(
         name="quiet-entries-count-as-received",

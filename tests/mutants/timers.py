@@ -23,6 +23,7 @@ TIMERS: Final = (
 """,
         bug="Whoever asks whether it could be elected resets the election timer of those whom it asks.",
         shows="A replica that can send and not hear keeps all others from electing anybody (scenario 10).",
+        situation="usurpers",
     ),
     Mutant(
         name="leader-does-not-reset-the-timer",
