@@ -156,7 +156,10 @@ class Node:
                 time.sleep(0.02)
             else:
                 return
-        raise TimeoutError(f"Node {self.name} did not answer within {SERVES_S:.0f} s; it said: {self.said[-2000:]}")
+        ended = f", for it has ended with {self.wait()}" if self.has_failed else ""
+        raise TimeoutError(
+            f"Node {self.name} did not answer within {SERVES_S:.0f} s{ended}; it said: {self.said[-2000:]}"
+        )
 
 
 class Together(ABC):

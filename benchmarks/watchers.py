@@ -1,6 +1,6 @@
 """Does everybody who watches see each change once, in the same order, while nodes are killed?
 
-    python -m benchmarks.watchers [--kills N] [--watchers N] [--writers N]
+    python -m benchmarks.watchers [--kills N] [--watchers N] [--writers N] [--pause-ms MS]
 
 Three nodes run on loopback. Writers set a new key each time, at any node, and watchers follow all changes. One node
 after the other is killed with SIGKILL and started again. In the end, what the watchers have seen is compared with one
@@ -34,7 +34,8 @@ PEOPLE: Final = 10
 DOWN_S: Final = 0.5
 UP_S: Final = 0.5
 """A node that has come back is left alone for so long."""
-PAUSE_S: Final = 0.002
+PAUSE_MS: Final = 2.0
+"""Between two writes of a writer. A node reads all keys when it starts: the more are written, the longer that takes."""
 LAST: Final = "last"
 SLOW_S: Final = 60.0
 """By then, each watcher has seen the last change."""
@@ -43,8 +44,9 @@ SLOW_S: Final = 60.0
 class Writer(threading.Thread):
     """Sets a new key each time, and notes what was acknowledged, and of what nobody knows."""
 
-    def __init__(self, name: str, nodes: Nodes) -> None:
+    def __init__(self, name: str, nodes: Nodes, pause_s: float) -> None:
         super().__init__(daemon=True)
+        self._pause_s: Final = pause_s
         self._prefix: Final = name
         self._nodes: Final = nodes
         self.done: Final[set[str]] = set()
@@ -64,7 +66,7 @@ class Writer(threading.Thread):
                     client.set(key, "x")
                     self.unknown.remove(key)
                     self.done.add(key)
-                    time.sleep(PAUSE_S)
+                    time.sleep(self._pause_s)
 
 
 class Viewer(threading.Thread):
@@ -118,13 +120,16 @@ def main() -> int:
     parser.add_argument("--kills", type=int, default=KILLS, metavar="N", help=f"so many (default: {KILLS})")
     parser.add_argument("--watchers", type=int, default=PEOPLE, metavar="N", help=f"so many (default: {PEOPLE})")
     parser.add_argument("--writers", type=int, default=PEOPLE, metavar="N", help=f"so many (default: {PEOPLE})")
+    parser.add_argument(
+        "--pause-ms", type=float, default=PAUSE_MS, metavar="MS", help=f"between two writes (default: {PAUSE_MS:g})"
+    )
     asked = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     with tempfile.TemporaryDirectory() as directory, Nodes(Path(directory)) as nodes:
         places = [Address.parse(node.place.advertised) for node in nodes.all]
         since = Watcher(places[0], Access()).since
         viewers = [Viewer(places[number % len(places)], since) for number in range(asked.watchers)]
-        writers = [Writer(f"w{number}", nodes) for number in range(asked.writers)]
+        writers = [Writer(f"w{number}", nodes, asked.pause_ms / 1000) for number in range(asked.writers)]
         for thread in (*viewers, *writers):
             thread.start()
         for node in itertools.islice(itertools.cycle(nodes.all), asked.kills):
