@@ -54,9 +54,9 @@ def copied(mutant: Mutant | None, to: Path) -> None:
             shutil.copytree(source, target, ignore=shutil.ignore_patterns(_BEING_COMPILED))
         else:
             shutil.copy2(source, target)
-    if mutant is not None:
-        path = to / mutant.file
-        path.write_text(mutated(mutant, path.read_text("utf-8")), "utf-8")
+    for edit in () if mutant is None else (mutant, *mutant.also):
+        path = to / edit.file
+        path.write_text(mutated(edit, path.read_text("utf-8")), "utf-8")
         Path(cache_from_source(str(path))).unlink(missing_ok=True)
 
 

@@ -3,7 +3,7 @@
 from typing import Final
 
 from simulator.scenarios.events import Hostile
-from tests.mutants.mutant import Mutant
+from tests.mutants.mutant import Edit, Mutant
 
 _CODEC: Final = "messages/codec.py"
 _SOCKET_READER: Final = "actors/socket_reader.py"
@@ -35,6 +35,13 @@ EDGE: Final = (
         bug="Only what peers are said to have sent is looked at closely, and whoever else speaks is believed.",
         shows="A stranger repeats a vote or an acknowledgement under its own name, and it counts or stops the replica.",
         needs=Hostile,
+        also=(
+            Edit(
+                file="actors/consensus/actor.py",
+                right="is_member = message.src in core.peers",
+                wrong="is_member = True",
+            ),
+        ),
     ),
     Mutant(
         name="damaged-datagram-ends-its-batch",

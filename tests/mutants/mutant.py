@@ -8,13 +8,19 @@ from simulator.scenarios.events import Event
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Mutant:
-    """A bug: in `file`, `wrong` takes the place of `right`, which stands there once."""
+class Edit:
+    """In `file`, `wrong` takes the place of `right`, which stands there once."""
 
-    name: str
     file: str
     right: str
     wrong: str
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Mutant(Edit):
+    """An edit that is a bug."""
+
+    name: str
     bug: str
     """What is wrong, as who made the mistake would have it."""
     shows: str
@@ -25,6 +31,8 @@ class Mutant:
     """What has to happen for this bug to show, and happens in few scenarios."""
     situation: str | None = None
     """The rare situation that is drawn for bugs like this one, by its name in `SITUATIONS`."""
+    also: tuple[Edit, ...] = ()
+    """Where the same is checked once more, which would hide the bug."""
 
 
 def scenarios_for(mutant: Mutant) -> str:
@@ -38,8 +46,8 @@ def scenarios_for(mutant: Mutant) -> str:
     return "any" if mutant.file.startswith(("actors/", "messages/")) else "redis"
 
 
-def mutated(mutant: Mutant, text: str) -> str:
+def mutated(edit: Edit, text: str) -> str:
     """The text of its file with the bug in it."""
-    count = text.count(mutant.right)
-    assert count == 1, f"{mutant.name}: {mutant.file} holds {count} times: {mutant.right}"
-    return text.replace(mutant.right, mutant.wrong)
+    count = text.count(edit.right)
+    assert count == 1, f"{edit.file} holds {count} times: {edit.right}"
+    return text.replace(edit.right, edit.wrong)

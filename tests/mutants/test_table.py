@@ -89,6 +89,8 @@ def test_a_mutant_changes_its_file_and_can_be_imported(mutant: Mutant) -> None:
     """Whoever fails at import tells nothing of Raft; the module is made anew, beside the one that is in use."""
     text = with_its_bug(mutant)
     assert text != (ROOT / mutant.file).read_text("utf-8")
+    for edit in mutant.also:
+        compile(mutated(edit, (ROOT / edit.file).read_text("utf-8")), edit.file, "exec")
     if mutant.file.endswith(".lua"):
         assert callable(lua51.LuaRuntime().compile(text))
         return
