@@ -64,6 +64,8 @@ class Virtual(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, for
 
     Where replicas are `durable`, all have disks.
     """
+    stale_notes: bool = False
+    """Where members come and go: beside its log, a founder that starts again has noted only the founders."""
 
 
 class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):

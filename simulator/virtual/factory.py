@@ -69,7 +69,7 @@ class WiredFactory:
         restored: tuple[Founded | RestoredChunk | Restored, ...] = () if disk is None else disk.restored()
         peers = tuple(name for name in self._names if name != node.name)
         if self.operator is not None:
-            known = self.operator.known_to(node.name)
+            known = self.operator.noted_by(node.name)
             restored = (Founded(configuration=known, knows=self.operator.release_of(node)), *restored)
             peers = tuple(member.node for member in known.members if member.node != node.name)
         node.world.watch.restored(node, restored)

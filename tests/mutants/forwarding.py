@@ -84,6 +84,7 @@ FORWARDING: Final = (
         wrong="if message.term != self._term:",
         bug="A gateway takes answers for the process that its node was before.",
         shows="A node is restarted while its leader answers, and a new client gets what an old one asked for.",
+        situation="latecomers",
     ),
     Mutant(
         name="lost-requests-stay-lost",

@@ -130,5 +130,6 @@ self._overdue() if batch.bytes < BATCH_BYTES else ()
 """,
         bug="What a client sets anew is removed with the key of that name whose time was over.",
         shows="A key was set, and is gone at once.",
+        situation="latecomers",
     ),
 )

@@ -23,6 +23,7 @@ WORKING_OUT: Final = (
         wrong="        while self._unconfirmed:\n",
         bug="A confirmation of leadership counts for reads that came after it was asked for (Raft §8).",
         shows="A leader is cut off between two reads, and the confirmation of the first one is late.",
+        situation="latecomers",
     ),
     Mutant(
         name="answers-before-the-commit",

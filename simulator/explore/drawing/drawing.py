@@ -20,6 +20,7 @@ from simulator.explore.drawing.dice import log_uniform, milliseconds, one_of
 from simulator.explore.drawing.faults import faults
 from simulator.explore.drawing.feud import feud
 from simulator.explore.drawing.laggards import laggards
+from simulator.explore.drawing.latecomers import has_latecomers, latecomers
 from simulator.explore.drawing.machines import Machines, machines, snapshot_settings
 from simulator.explore.drawing.members import changes_members, members_scenario
 from simulator.explore.drawing.naps import naps
@@ -90,7 +91,8 @@ def drawn(seed: int, *, amnesia: bool = False) -> Config:
     if changes_members(seed) and not amnesia:
         return members_scenario(seed, _of_replicas)
     if serves_redis(seed) and not amnesia:
-        return redis_scenario(seed, _of_replicas)
+        common = redis_scenario(seed, _of_replicas)
+        return latecomers(seed, common) if has_latecomers(seed) else common
     return _of_replicas(str(seed), amnesia=amnesia)
 
 

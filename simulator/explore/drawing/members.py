@@ -53,6 +53,8 @@ _STRUCK: Final = 0.5
 """How likely something happens in the middle of a change."""
 _UPGRADED: Final = 0.3
 """In this share, the cluster goes to a new release."""
+_STALE_NOTES: Final = 0.1
+"""In this share, only log and snapshot tell a founder that starts again who belongs by now."""
 _ALL_AT_ONCE: Final = 0.3
 _NEWCOMERS: Final = 0.5
 """How likely somebody joins when the cluster has been asked to use what is new."""
@@ -85,6 +87,7 @@ def members_scenario(seed: int, draw: Callable[[str], Config]) -> Config:
         founders=founders,
         durable=True,
         late_start=None,
+        virtual=replace(config.virtual, stale_notes=Random(f"{seed}/stale notes").random() < _STALE_NOTES),
         extra_events=tuple(sorted((*added, *kept), key=lambda event: event.time)),
     )
     return befallen(seed, common)

@@ -97,8 +97,13 @@ class Operator:
         return bool(self._wishes)
 
     def known_to(self, name: NodeId) -> Configuration:
-        """With what a process of that node begins; who has not joined yet knows nothing."""
+        """What that node knows to be committed; who has not joined yet knows nothing."""
         return self._papers.get(name, _NOBODY_YET)
+
+    def noted_by(self, name: NodeId) -> Configuration:
+        """With what a process of that node begins."""
+        is_stale = self._world.run.config.virtual.stale_notes and name in self._founders
+        return self._founded if is_stale else self.known_to(name)
 
     # --- releases ----------------------------------------------------------------------------------------------
 
