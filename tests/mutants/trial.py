@@ -19,9 +19,9 @@ from typing import Final
 import msgspec
 
 from simulator.explore.drawing.drawing import SITUATIONS, drawn, situation
-from simulator.explore.drawing.latecomers import has_latecomers
 from simulator.explore.drawing.members import changes_members
 from simulator.explore.drawing.redis import serves_redis
+from simulator.explore.drawing.situations.latecomers import has_latecomers
 from simulator.explore.shrinking.shrinking import shrunk
 from simulator.scenarios.config import Config
 from simulator.virtual import Played, play

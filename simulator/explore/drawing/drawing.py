@@ -15,21 +15,21 @@ from typing import Final, Protocol
 
 from msgspec.structs import replace
 
-from simulator.explore.drawing.ballots import ballots
 from simulator.explore.drawing.dice import log_uniform, milliseconds, one_of
 from simulator.explore.drawing.faults import faults
-from simulator.explore.drawing.feud import feud
-from simulator.explore.drawing.laggards import laggards
-from simulator.explore.drawing.latecomers import has_latecomers, latecomers
 from simulator.explore.drawing.machines import Machines, machines, snapshot_settings
 from simulator.explore.drawing.members import changes_members, members_scenario
-from simulator.explore.drawing.naps import naps
 from simulator.explore.drawing.redis import redis_scenario, serves_redis
+from simulator.explore.drawing.situations.ballots import ballots
+from simulator.explore.drawing.situations.feud import feud
+from simulator.explore.drawing.situations.laggards import laggards
+from simulator.explore.drawing.situations.latecomers import has_latecomers, latecomers
+from simulator.explore.drawing.situations.naps import naps
+from simulator.explore.drawing.situations.strangers import strangers
+from simulator.explore.drawing.situations.usurpers import usurpers
 from simulator.explore.drawing.stage import Stage
-from simulator.explore.drawing.strangers import strangers
 from simulator.explore.drawing.transfers import with_transfers
 from simulator.explore.drawing.unrest import unheard
-from simulator.explore.drawing.usurpers import usurpers
 from simulator.scenarios.config import Config, LateStart, Tests
 from simulator.scenarios.ids import replica_ids
 

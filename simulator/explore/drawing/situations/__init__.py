@@ -1,0 +1,1 @@
+"""Scenarios that are made of one rare situation each."""
