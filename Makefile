@@ -99,7 +99,7 @@ bench-transfers: environment ## leadership is handed over under load: how long d
 bench-virtual: environment ## how much faster than real time runs in virtual time are, on one core
 	@$(IN_ENVIRONMENT) -m benchmarks.virtual
 
-bench-watchers: environment ## 10 watchers, 10 writers, 200 kills: does each see each change once? (10 minutes)
+bench-watchers: environment ## 10 watchers, 10 writers, 200 kills: does each see each change once? (10 minutes; far longer on a slow machine)
 	@$(IN_ENVIRONMENT) -m benchmarks.watchers
 
 environment: .venv/.complete ## .venv, with all that is pinned

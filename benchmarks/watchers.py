@@ -36,6 +36,7 @@ UP_S: Final = 0.5
 """A node that has come back is left alone for so long."""
 PAUSE_MS: Final = 2.0
 """Between two writes of a writer. A node reads all keys when it starts: the more are written, the longer that takes."""
+PAUSE_MS_MAX: Final = 1000
 LAST: Final = "last"
 SLOW_S: Final = 60.0
 """By then, each watcher has seen the last change."""
@@ -124,6 +125,8 @@ def main() -> int:
         "--pause-ms", type=float, default=PAUSE_MS, metavar="MS", help=f"between two writes (default: {PAUSE_MS:g})"
     )
     asked = parser.parse_args()
+    if not 0 <= asked.pause_ms <= PAUSE_MS_MAX:
+        parser.error(f"--pause-ms is from 0 to {PAUSE_MS_MAX}.")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     with tempfile.TemporaryDirectory() as directory, Nodes(Path(directory)) as nodes:
         places = [Address.parse(node.place.advertised) for node in nodes.all]

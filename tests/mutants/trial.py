@@ -21,7 +21,6 @@ import msgspec
 from simulator.explore.drawing.drawing import SITUATIONS, drawn, situation
 from simulator.explore.drawing.members import changes_members
 from simulator.explore.drawing.redis import serves_redis
-from simulator.explore.drawing.situations.latecomers import has_latecomers
 from simulator.explore.shrinking.shrinking import shrunk
 from simulator.scenarios.config import Config
 from simulator.virtual import Played, play
@@ -30,7 +29,6 @@ _CHOSEN: Final[Mapping[str, Callable[[int], bool]]] = {
     "any": lambda _: True,
     "redis": lambda seed: serves_redis(seed) or changes_members(seed),
     "members": changes_members,
-    "latecomers": lambda seed: situation(seed) == "redis" and has_latecomers(seed),
 }
 
 

@@ -113,12 +113,12 @@ def _of_replicas(seed: str, *, amnesia: bool = False) -> Config:
 def situation(seed: int) -> str | None:
     """Which rare situation the scenario of a seed is made of, by the name of what draws it; mostly it is none.
 
-    What is drawn for nodes that serve Redis clients is called `redis`, whatever happens to them.
+    What is drawn for nodes that serve Redis clients is called `redis`, but for `members` and `latecomers`.
     """
     if changes_members(seed):
         return "members"
     if serves_redis(seed):
-        return "redis"
+        return "latecomers" if has_latecomers(seed) else "redis"
     rare = _rare(Random(f"{seed}/scenario").random())
     return next((name for name, (_, draw) in _RARE.items() if draw is rare), None)
 
@@ -143,7 +143,7 @@ _RARE: Final[Mapping[str, tuple[float, Rare]]] = {
 }
 """In which share of scenarios what is rarest is all there is."""
 
-SITUATIONS: Final = frozenset(_RARE)
+SITUATIONS: Final = frozenset({*_RARE, "latecomers"})
 
 
 def _repeats(rng: Random) -> float:

@@ -137,6 +137,7 @@ def test_disks_are_damaged_in_either_way_and_in_every_kind_of_row() -> None:
 def test_some_scenarios_are_made_of_one_rare_situation() -> None:
     found = Counter(situation(seed) for seed in range(SEEDS))
     assert found.pop("unheard") > SEEDS / 100
+    assert found.pop("latecomers") > 0
     assert set(found) == {None, "feud", "naps", "laggards", "usurpers", "ballots", "strangers", "redis", "members"}
     assert all(count > SEEDS / 35 for count in found.values())
 
