@@ -20,7 +20,6 @@ from msgspec import UNSET
 from messages.batch import Batch
 from messages.call import Call, Transaction
 from messages.entry import Entry
-from messages.forwarding import Asked
 from messages.wire import Answers, AppendEntries, Forward, InstallSnapshot
 
 LONG: Final = 1024
@@ -104,27 +103,33 @@ def restored(message: M, data: memoryview) -> M:
 
 
 def has_long(message: object) -> bool:
-    """Whether there is anything to attach; this is asked of every message."""
-    longest = 0
-    match message:
-        case AppendEntries():
-            return any(entry.batch is not UNSET and has_long(entry.batch) for entry in message.entries)
-        case Forward():
-            return any(has_long(asked.call) for asked in message.asked)
-        case Call():
-            held = () if message.transaction is None else message.transaction.calls
-            longest = LONG if any(map(has_long, held)) else _longest(message.arguments)
-        case Batch():
-            longest = _longest(content for _, content in message.changes if content)
-        case InstallSnapshot():
-            longest = _longest(content for _, content in message.records)
-        case Answers():
-            longest = _longest(answer for _, answer in message.answers)
-        case str():
-            longest = len(message)
-        case _:
-            pass
-    return longest >= LONG
+    """Whether there is anything to attach; this is asked of every message, so in plain loops, which are quickest."""
+    if type(message) is AppendEntries:
+        return any(entry.batch is not UNSET and _has_long_text(entry.batch.changes) for entry in message.entries)
+    if type(message) is Batch:
+        return _has_long_text(message.changes)
+    if type(message) is Answers:
+        return _has_long_text(message.answers)
+    if type(message) is Forward:
+        return _has_long_call([asked.call for asked in message.asked])
+    return type(message) is InstallSnapshot and _has_long_text(message.records)
+
+
+def _has_long_text(pairs: Iterable[tuple[object, str | None]]) -> bool:
+    for _, text in pairs:  # noqa: SIM110
+        if text is not None and len(text) >= LONG:
+            return True
+    return False
+
+
+def _has_long_call(calls: Iterable[Call | str]) -> bool:
+    for call in calls:
+        if isinstance(call, Call) and call.transaction is not None and _has_long_call(call.transaction.calls):
+            return True
+        for text in call.arguments if isinstance(call, Call) else (call,):
+            if len(text) >= LONG:
+                return True
+    return False
 
 
 def long_characters(message: object) -> int:
@@ -141,10 +146,6 @@ def long_characters(message: object) -> int:
     return sum(found)
 
 
-def _longest(texts: Iterable[str]) -> int:
-    return max(map(len, texts), default=0)
-
-
 def in_message(message: M, each: Each) -> M:
     """The same message, or batch, with other texts, which `each` is given in one and the same order."""
     match message:
@@ -153,7 +154,7 @@ def in_message(message: M, each: Each) -> M:
         case InstallSnapshot():
             return replace(message, records=tuple((name, each(content)) for name, content in message.records))
         case Forward():
-            asked = tuple(Asked(connection=one.connection, call=_in_call(one.call, each)) for one in message.asked)
+            asked = tuple(replace(one, call=_in_call(one.call, each)) for one in message.asked)
             return replace(message, asked=asked)
         case Answers():
             return replace(message, answers=tuple((number, each(answer)) for number, answer in message.answers))

@@ -61,6 +61,7 @@ def messages(some: list[str]) -> tuple[Outbound, ...]:
         settled=LogIndex(0),
         asked=(
             Asked(connection=1, call=call),
+            Asked(connection=0, call=Call(db=0, protocol=2, arguments=("TIME",)), ends=LogIndex(7)),
             Asked(connection=2, call=Call(db=0, protocol=3, arguments=("EXEC",), transaction=transaction)),
         ),
     )
