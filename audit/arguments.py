@@ -2,7 +2,6 @@
 
 import argparse
 import importlib
-import importlib.util
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final, Protocol
@@ -77,8 +76,6 @@ def parse(arguments: Sequence[str]) -> tuple[CommandModule, argparse.Namespace]:
     commands = parser.add_subparsers(metavar="COMMAND", dest="command", required=True)
     modules: dict[str, CommandModule] = {}
     for command in COMMANDS:
-        if importlib.util.find_spec(command.module) is None:
-            continue
         of_command = commands.add_parser(
             command.name, help=command.line, formatter_class=argparse.RawDescriptionHelpFormatter
         )

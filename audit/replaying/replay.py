@@ -1,7 +1,6 @@
 """One replica, run again from its trail: the same classes, wired by the same wiring, told what they were told then."""
 
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
 from typing import Final, Generic, ParamSpec, TypeVar
 
 import msgspec
@@ -19,6 +18,7 @@ from messages.consensus import Restored, RestoredChunk
 from messages.entry import Entry
 from messages.framing import UDP, UNBOUNDED
 from messages.ids import DiskId, Instant, LogIndex, NodeId, Term
+from messages.message import Message
 from messages.snapshot import Change, Record
 from messages.socket_reader import Datagrams
 from messages.timer import Rang
@@ -31,8 +31,7 @@ M = TypeVar("M")
 _encoder: Final = msgspec.json.Encoder()
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Told:
+class Told(Message, frozen=True, kw_only=True):
     """An actor told the actor `to` a message of the class `type`; `message` is its JSON."""
 
     to: str
@@ -40,8 +39,7 @@ class Told:
     message: bytes
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Acted:
+class Acted(Message, frozen=True, kw_only=True):
     """An actor called `call` of a port; `value` is the JSON of what it gave it."""
 
     port: str
@@ -49,8 +47,7 @@ class Acted:
     value: bytes
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Kept:
+class Kept(Message, frozen=True, kw_only=True):
     """What a storage keeps: entries from `first_index` to `last_index`, and a snapshot of so many records, if any.
 
     The snapshot includes the entries up to `snapshot_index`, whose term is `snapshot_term`; both are 0 without one.

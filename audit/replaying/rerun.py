@@ -10,6 +10,8 @@ from collections import defaultdict, deque
 from dataclasses import dataclass
 from typing import Final, Generic, TypeVar
 
+import msgspec
+
 from audit.decoding.messages import UndecodableError
 from audit.reading.records import MEMORY, Did, Event, Located, Opened, Took
 from audit.reading.trails import NodeTrail
@@ -90,8 +92,7 @@ def _not_run(trail: NodeTrail, why: str) -> Rerun:
     return Rerun(trail=trail, replayed=0, actors=0, failure=failure_in(trail), stopped=why)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class _Pending(Generic[D]):
+class _Pending(msgspec.Struct, Generic[D], frozen=True, kw_only=True):
     """Something that an actor does now, in its delivery `n`, which is `by`; the trail has not shown it yet."""
 
     by: Located

@@ -36,7 +36,7 @@ HELD: Final = 0
 BROKEN: Final = 1
 INCOMPLETE: Final = 3
 
-SIDE_BY_SIDE: Final = 20_000
+SIDE_BY_SIDE: Final = 8_000
 """So many records are worth a second process."""
 
 _RULES_COST: Final = 0.75
