@@ -1,5 +1,6 @@
 """What all tests share: compiled sources, an order for several workers, and what a machine that stands still does."""
 
+import gc
 import os
 import sys
 from typing import Final
@@ -15,16 +16,28 @@ LONGEST: Final = (
 )
 """Files that take so long that a worker which began one late would keep the others waiting."""
 
+YOUNG_OBJECTS: Final = 50_000
+"""The garbage collector waits for so many new objects, not for 700: it has ten thousand tests to look at."""
+
 
 def pytest_configure(config: pytest.Config) -> None:
     """Keep what Python compiles, also where PYTHONDONTWRITEBYTECODE is set: tests start hundreds of processes."""
     sys.dont_write_bytecode = False
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
+    gc.set_threshold(YOUNG_OBJECTS)
     pulse = Pulse()
     pulse.start()
     config.pluginmanager.register(Standstill(lambda: pulse.stood_s))
 
 
+@pytest.hookimpl(optionalhook=True)
+def pytest_xdist_auto_num_workers() -> int:
+    """One more than there are cores: tests of real processes wait for much of their time."""
+    cores = len(os.sched_getaffinity(0)) if sys.platform == "linux" else os.cpu_count() or 1
+    return int(os.environ.get("PYTEST_XDIST_AUTO_NUM_WORKERS", cores + 1))
+
+
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """With `--dist loadfile --no-loadscope-reorder`, a worker that is free takes the next file."""
     items.sort(key=lambda item: not item.nodeid.startswith(LONGEST))
+    gc.freeze()

@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
+from functools import cache
 from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
 
@@ -131,6 +132,9 @@ PORTS: Mapping[str, frozenset[str]] = {
 """The modules that touch the world on behalf of the actors, and with what."""
 
 
+_parsed = cache(ast.parse)
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Source:
     """One Python file; `path` is relative to the root, with slashes."""
@@ -145,7 +149,7 @@ class Source:
 
     @property
     def tree(self) -> ast.Module:
-        return ast.parse(self.text, self.path)
+        return _parsed(self.text, self.path)
 
     def complaint(self, node: ast.stmt | ast.expr, what: str) -> str:
         return f"{self.path}:{node.lineno}: {what}"

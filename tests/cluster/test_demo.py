@@ -48,7 +48,10 @@ def test_a_node_is_named_that_still_runs(tmp_path) -> None:
 @pytest.mark.parametrize("ending", [signal.SIGTERM, signal.SIGHUP])
 def test_whoever_ends_it_ends_its_nodes_too(ending, tmp_path, monkeypatch):
     monkeypatch.setenv("TMPDIR", str(tmp_path))
-    with subprocess.Popen([sys.executable, "-m", "typed_raft", "demo"], cwd=ROOT, stdout=subprocess.PIPE) as demo:
+    before = signal.signal(ending, signal.SIG_DFL)  # under `nohup`, it would inherit that SIGHUP is ignored
+    demo = subprocess.Popen([sys.executable, "-m", "typed_raft", "demo"], cwd=ROOT, stdout=subprocess.PIPE)
+    signal.signal(ending, before)
+    with demo:
         ports = re.findall(rb"127.0.0.1:(\d+)", demo.stdout.readline())
         assert len(ports) == 3
         while b"was elected" not in demo.stdout.readline():
