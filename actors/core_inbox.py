@@ -94,9 +94,12 @@ class CoreInbox(ActorInbox):
         return not self._told
 
     def _read(self) -> None:
-        """Hand on what has come meanwhile, in one batch; or wait for the next, and lose no time with it."""
+        """Hand on what has come meanwhile, in one batch; or wait for the next, and lose no time with it.
+
+        A UDP socket that is waited for gives one datagram, so it is looked at first; other transports give all.
+        """
         self._told_since_look = 0
-        if self._intake.look() or self._wait():
+        if (self._loses_what_waits and self._intake.look()) or self._wait():
             self._intake.deliver()
 
     def _wait(self) -> bool:

@@ -28,7 +28,7 @@ class Intake(Protocol):
         """Take what has come, up to a bound, and do not wait; whether there was anything."""
 
     def wait(self) -> bool:
-        """Wait until something comes, or somebody calls `wake`; whether anything was taken."""
+        """Wait until something is there, or somebody calls `wake`; whether anything was taken."""
 
     def deliver(self) -> None:
         """Tell the readers what was taken."""

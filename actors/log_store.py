@@ -76,24 +76,24 @@ class LogStore(Actor):
     def on_receive(self, message: LogStoreMessage) -> None:
         """Write, read, or make durable what was written."""
         match message:
+            case Append():
+                self._append(message)
+            case Flush():
+                self._flush(message)
+            case Acknowledge():
+                self._acknowledge(message)
             case SaveHardState():
                 self._save_hard_state(message)
             case SaveDisk():
                 self._save_disk(message)
             case SaveMembers():
                 self._save_members(message)
-            case Append():
-                self._append(message)
-            case Acknowledge():
-                self._acknowledge(message)
             case Truncate():
                 self._truncate(message)
             case SaveSnapshot() | StoreChunk() | DropChunks() | ReadChunk():
                 self._snapshot(message)
             case ReadEntries():
                 self._read(message)
-            case Flush():
-                self._flush(message)
             case _:
                 assert_never(message)
 
@@ -209,14 +209,14 @@ class LogStore(Actor):
         unreported, self._unreported = self._unreported, []
         for message in unreported:
             match message:
+                case Append():
+                    self._report_append(message)
                 case Acknowledge():
                     self._datagrams.send(message.reply)
                 case SaveHardState():
                     self._report_hard_state(message)
                 case SaveDisk() | SaveMembers() | StoreChunk():
                     pass
-                case Append():
-                    self._report_append(message)
                 case _:
                     assert_never(message)
 

@@ -1,7 +1,6 @@
 """How far one peer's log agrees with the leader's, what is under way to it, and when an answer to that is overdue."""
 
 from collections import deque
-from dataclasses import dataclass
 from typing import Final
 
 from actors.patience import beyond_datagram, more_time_s
@@ -9,10 +8,10 @@ from actors.round_trip import RoundTrip
 from actors.settings import Settings
 from messages.entry import Entry, characters_in
 from messages.ids import Instant, LogIndex, Term
+from messages.message import Message
 
 
-@dataclass(frozen=True, slots=True, order=True)
-class Position:
+class Position(Message, frozen=True, order=True):
     """An entry of the log, by its index and its term: if two logs share one, they agree up to it (Raft §5.3)."""
 
     index: LogIndex
@@ -25,8 +24,7 @@ ORIGIN: Final = Position(LogIndex(0), Term(0))
 _URGENT_MIN_S: Final = 0.005
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class _Sent:
+class _Sent(Message, frozen=True, kw_only=True):
     """An AppendEntries under way: the position behind which it appends, the last index that it carries, its time.
 
     It has so many characters `more` than what is in a datagram: its answer may take longer than others.

@@ -87,16 +87,16 @@ class Replicator(Actor):
     def on_receive(self, message: ReplicatorMessage) -> None:
         """Wake, sleep, send, or note what came back."""
         match message:
+            case Replicate():
+                self._replicate(message)
+            case Acknowledged() | Rejected() | ChunkTaken() | Heard():
+                self._peer_says(message)
             case Lead():
                 self._lead(message)
             case StepDown():
                 self._term = None
-            case Replicate():
-                self._replicate(message)
             case Heartbeat():
                 self._heartbeat(message)
-            case Acknowledged() | Rejected() | ChunkTaken() | Heard():
-                self._peer_says(message)
             case EntriesRead():
                 self._entries_read(message)
             case ChunkRead():

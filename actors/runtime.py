@@ -172,9 +172,9 @@ class MailboxBeside(Generic[M]):
     """The address of an actor on the core's thread."""
 
     def __init__(self, inbox: CoreInbox, actor: Receives[M]) -> None:
-        self._inbox: Final = inbox
+        self._queue: Final = inbox.queue
         self._handle: Final = actor.on_receive
 
     def tell(self, message: M, /) -> None:
         """Queue `message`, in order with all that is told on that thread."""
-        self._inbox.queue(partial(self._handle, message))
+        self._queue(partial(self._handle, message))

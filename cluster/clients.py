@@ -162,7 +162,7 @@ class Clients:
             self._lose(client)
         elif client.number:
             if not client.is_leaving:
-                self.events.append(Received(connection=client.number, data=bytes(self._view[:size])))
+                self.events.append(Received(connection=client.number, data=self._view[:size].tobytes()))
                 self._count(client, size)
         else:
             self._meet(client, bytes(self._view[:size]), at)

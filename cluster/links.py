@@ -131,7 +131,8 @@ class Link:
                 self._waker.wake()
 
     def _has_no_room(self) -> bool:
-        is_full = self._outbox.size + sum(size for size, _ in self._unwritten) >= self._bytes_max
+        unwritten = sum(size for size, _ in self._unwritten) if self._unwritten else 0
+        is_full = self._outbox.size + unwritten >= self._bytes_max
         if is_full:
             self._lose()
         return is_full

@@ -245,7 +245,7 @@ class Network:
         if size > URGENT_BYTES_MAX:
             self._send_large(message, stamp, size)
             return
-        payload = framed(message, stamp, attaches=attaches)
+        payload = framed(message, stamp, attaches=size > 0)
         if not self._fits(payload, message):
             return
         links = self._lane(payload, is_snapshot=isinstance(message, InstallSnapshot))

@@ -21,6 +21,9 @@ from messages.ids import Instant, NodeId
 SWEEP_S: Final = 1.0
 """How often what has a time limit is looked at."""
 
+_READY_MAX: Final = 32
+"""So many descriptors are seen to at once, of which all clients are one; room for them is made with each poll."""
+
 
 class Port:
     """Used by one thread, but for `wake`; what has come is in `arrivals.taken` and `clients.events`."""
@@ -53,8 +56,10 @@ class Port:
         self._handshakes: Final = None if tls is None else Handshakes(tls.accepting, self._waker.wake)
         enter = self.clients.take if self._handshakes is None else self._handshakes.take
         self._door: Final = Door(listener, self._poller, enter, audit)
-        self._poller.register(self._waker.fileno(), READ)
-        self._poller.register(self.clients.poller.fileno(), READ)
+        self._waker_fd: Final = self._waker.fileno()
+        self._clients_fd: Final = self.clients.poller.fileno()
+        self._poller.register(self._waker_fd, READ)
+        self._poller.register(self._clients_fd, READ)
         self._sweep_at = now()
 
     def take(self, timeout_s: float) -> bool:
@@ -62,13 +67,13 @@ class Port:
 
         Other nodes are looked after first, and clients behind them, not too many at once.
         """
-        ready = self._poller.poll(timeout_s)
+        ready = self._poller.poll(0 if self.clients.events or self.arrivals.taken else timeout_s, _READY_MAX)
         at = now()
         for fd, _ in ready:
-            if fd == self._waker.fileno():
+            if fd == self._waker_fd:
                 self._waker.rest()
                 self._enter(at)
-            elif fd == self.clients.poller.fileno():
+            elif fd == self._clients_fd:
                 self.clients.look(at)
             elif not self.arrivals.look(fd, at):
                 self._door.look(at)

@@ -128,7 +128,8 @@ class Batch:
         except Refusal as refusal:
             return answers.error(str(refusal))
         if changes:
-            self.needs = max(self.needs, command.needs)
+            if command.needs > FIRST:
+                self.needs = max(self.needs, command.needs)
             state.change(changes)
             if state.events:
                 state.say(messages(events(call.arguments, changes), state.events))

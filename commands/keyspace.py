@@ -36,6 +36,8 @@ class Keyspace:
         self._by_prefix: Final[dict[str, Database | Owners]] = {}
         for database in self._databases:
             self._enter(database)
+        self.bytes = 0
+        """What all records need in memory, about."""
         self._given_up: Final[deque[GivenUp]] = deque()
         self._left_over: Final[deque[str]] = deque()
         """Names of records of former generations that a snapshot still had."""
@@ -69,8 +71,11 @@ class Keyspace:
                 self._put_user(name.removeprefix(USER), content)
             elif name.startswith((KEY, MEMBER)) and content is not None:
                 self._left_over.append(name)
+        self.bytes = 0
         for database in self._databases:
-            self._given_up.extend(database.owners.give_up())
+            if database.owners.bytes:
+                self._given_up.extend(database.owners.give_up())
+            self.bytes += database.bytes + database.owners.bytes
 
     def _put_apart(self, place: dict[str, str], name: str, content: str | None) -> None:
         if content is None:
@@ -113,16 +118,11 @@ class Keyspace:
         for database in self._databases:
             if database.generation:
                 yield generation_name(database.db), str(database.generation)
-            for name in database.names():
+            for name in database.names() if database.count else ():
                 content = database.get(name)
                 assert content is not None
                 yield name, content
             yield from database.owners.records()
-
-    @property
-    def bytes(self) -> int:
-        """What all records need in memory, about."""
-        return sum(database.bytes + database.owners.bytes for database in self._databases)
 
     def overdue(self, now_ms: int, limit: int) -> list[str]:
         """Names of records whose deadline has been over for up to a second: a change is to remove them."""

@@ -55,7 +55,8 @@ def find(arguments: tuple[str, ...]) -> Command:
 def may_change(call: Call) -> bool:
     """Whether a call is for the log; what is no command at all changes nothing."""
     if call.transaction is not None:
-        return any(may_change(each) for each in call.transaction.calls if type(each) is Call)
+        calls = call.transaction.calls
+        return any(may_change(each) for each in calls if type(each) is Call and each.arguments[0] not in _READING)
     if call.arguments[0] in _READING:
         return False
     try:

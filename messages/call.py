@@ -1,6 +1,5 @@
 """What a client of the Redis protocol asks for, once its bytes are read."""
 
-from itertools import chain
 from typing import Final, Literal
 
 from msgspec import UNSET, UnsetType
@@ -41,10 +40,14 @@ class Call(Message, frozen=True, kw_only=True):
     @property
     def characters(self) -> int:
         """How much it says, with one for each argument, so that what holds many calls can be bounded."""
-        said = [self.arguments]
+        characters = 0
+        for argument in self.arguments:
+            characters += len(argument) + 1
         if self.transaction is not None:
-            said += [(each,) if isinstance(each, str) else each.arguments for each in self.transaction.calls]
-        return sum(map(len, chain.from_iterable(said))) + sum(map(len, said))
+            for each in self.transaction.calls:
+                for argument in each.arguments if isinstance(each, Call) else (each,):
+                    characters += len(argument) + 1
+        return characters
 
 
 class Transaction(Message, frozen=True, kw_only=True):

@@ -52,5 +52,6 @@ def characters_in(entries: tuple[Entry, ...]) -> int:
         if entry.write is not None:
             characters += len(entry.write.key) + len(entry.write.value)
         elif entry.batch is not UNSET:
-            characters += sum(len(name) + len(content or "") for name, content in entry.batch.changes)
+            for name, content in entry.batch.changes:
+                characters += len(name) + len(content or "")
     return characters

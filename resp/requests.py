@@ -14,6 +14,8 @@ Request: TypeAlias = list[str]
 
 _LINE_MAX: Final = 64 * 1024
 """So long may a line be that a person types, or that announces a length."""
+_SHORT_MAX: Final = 512
+"""More bytes than these are likely to be several requests."""
 _PROBE: Final = 7
 _ITEMS_MAX: Final = 10_000
 _SUSPICIOUS: Final = re.compile(rb"\r\n(?:[*>][0-9]{5}|[~|][0-9])")
@@ -43,6 +45,17 @@ STRANGERS: Final = Limits(arguments_max=10, argument_bytes_max=16 * 1024, reques
 """What one may send who has still to give the password, as in Redis."""
 
 
+def _single(data: bytes) -> Request:
+    """The one request that `data` is, if every other line is an argument in ASCII; else nothing.
+
+    That is what most clients send most of the time. A guess is right if writing it gives the same bytes, and to find
+    that out takes a third of the time of reading them.
+    """
+    guess = data.decode("latin-1").split("\r\n")[2::2]
+    is_right = guess and hiredis.pack_command(tuple(guess)) == data  # type: ignore[arg-type]  # its stub takes but one
+    return guess if is_right else []
+
+
 class Requests:
     """Takes bytes and gives out the requests that are whole.
 
@@ -62,6 +75,10 @@ class Requests:
 
     def receive(self, data: bytes, limits: Limits) -> list[Request]:
         """Take what came; an error's `found` is what was whole before it."""
+        if len(data) <= _SHORT_MAX and not self._missing and not self._buffer:
+            request = _single(data)
+            if 0 < len(request) <= limits.arguments_max and len(data) <= limits.argument_bytes_max:
+                return [request]
         found: list[Request] = []
         try:
             if self._missing:

@@ -53,12 +53,12 @@ class Asker:
                 if number > self.taken:
                     self.taken = number
                     yield number, asked
-            waiting = self._next()
+            waiting = self._next() if self._early else None
 
     def _next(self) -> Forward | None:
         """One that came early, and begins with what was taken by now, or right behind it."""
-        first = min(self._early, default=None)
-        return None if first is None or first > self.taken + 1 else self._early.pop(first)
+        first = min(self._early)
+        return None if first > self.taken + 1 else self._early.pop(first)
 
     def _wait(self, forward: Forward) -> None:
         if len(self._early) < EARLY_MAX:

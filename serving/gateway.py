@@ -97,7 +97,8 @@ class Gateway(Actor):
         self._leader: NodeId | None = None
         self._taken = 0
         """Up to that number, the leader has taken what it was asked: it says so, or the log does."""
-        self._now = Instant(0.0)
+        self._now, self._due = Instant(0.0), Instant(ANSWER_WITHIN_S)
+        """... and when a client hears something at the latest that asks now."""
         self._inquiries: Final = Inquiries()
         self._late_s = LOOK_EVERY_S
         """It may be so much later than `_now`, unless a client has just said something."""
@@ -130,29 +131,27 @@ class Gateway(Actor):
             case _:
                 assert_never(message)
 
-    @property
-    def _due(self) -> Instant:
-        """When a client hears something at the latest that asks now."""
-        return Instant(self._now + ANSWER_WITHIN_S)
+    def _note_time(self, at: Instant) -> None:
+        if at > self._now:
+            self._now, self._due = at, Instant(at + ANSWER_WITHIN_S)
 
     # --- clients -----------------------------------------------------------------------------------------------
 
     def _traffic(self, message: Traffic) -> None:
-        self._now = max(self._now, message.at)
+        self._note_time(message.at)
         touched: dict[int, None] = {}
         for event in message.events:
-            match event:
-                case Connected():
-                    self._connect(event)
-                case Received():
-                    session = self._sessions.get(event.connection)
-                    if session is not None:
-                        session.receive(event.data)
-                        touched[event.connection] = None
-                case Disconnected():
-                    self._forget(event.connection)
-                case _:
-                    assert_never(event)
+            if isinstance(event, Received):
+                session = self._sessions.get(event.connection)
+                if session is not None:
+                    session.receive(event.data)
+                    touched[event.connection] = None
+            elif isinstance(event, Connected):
+                self._connect(event)
+            elif isinstance(event, Disconnected):
+                self._forget(event.connection)
+            else:
+                assert_never(event)
         self._late_s = 0.0
         self._go_on(touched)
         self._late_s = LOOK_EVERY_S
@@ -260,7 +259,8 @@ class Gateway(Actor):
         self._answer(request, answers.error(error), touched)
 
     def _pass(self, request: OpenRequest) -> None:
-        self._passed[request.connection] = max(request.number, self._passed.get(request.connection, request.number))
+        if request.number > self._passed.get(request.connection, -1):
+            self._passed[request.connection] = request.number
 
     # --- the leader --------------------------------------------------------------------------------------------
 
@@ -285,7 +285,7 @@ class Gateway(Actor):
             asker=self._process,
             first=LogIndex(first),
             settled=LogIndex(self._open.settled),
-            asked=tuple(request.asked for request in requests),
+            asked=tuple([request.asked for request in requests]),
             waiting=waiting,
         )
         if leader == self._me:
@@ -359,7 +359,7 @@ class Gateway(Actor):
         """Answer those who have waited for too long, and ask the leader about what it has not answered for long."""
         if not self._alarm.has_rung(message):
             return
-        self._now = max(self._now, message.at)
+        self._note_time(message.at)
         touched: dict[int, None] = {}
         for request in self._open.all_sent():
             if request.is_awaited and request.due <= self._now:

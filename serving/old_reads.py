@@ -89,7 +89,7 @@ class OldReads:
             self._marks.clear()
             return
         self.newest = max(self.newest, applied)
-        for connection in connections:
+        for connection in connections if self._shown else ():
             if connection in self._shown:
                 self._shown[connection] = self.newest
 

@@ -89,7 +89,12 @@ class OpenRequests:
 
     def send(self, count: int) -> tuple[int, tuple[OpenRequest, ...]]:
         """The first `count` that wait leave now; from which number on, and which."""
-        first, leaving = self._next, tuple(self.unsent.popleft() for _ in range(min(count, len(self.unsent))))
+        first = self._next
+        if count < len(self.unsent):
+            leaving = tuple(self.unsent.popleft() for _ in range(count))
+        else:
+            leaving = tuple(self.unsent)
+            self.unsent.clear()
         self.sent.update(enumerate(leaving, first))
         self._next += len(leaving)
         return first, leaving

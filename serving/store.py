@@ -101,18 +101,18 @@ class Store(Actor):
     def on_receive(self, message: StoreMessage) -> None:
         """Apply, or work out."""
         match message:
+            case Forwarded() | Look() | Follow():
+                self._asked(message)
             case Apply():
                 self._apply(message)
+            case Confirmed():
+                self._confirmed(message)
             case TakeChunk():
                 self._take(message)
             case ForgetChunks():
                 self._staged = Records()
-            case Forwarded() | Look() | Follow():
-                self._asked(message)
             case Leadership() | Usable():
                 self._lead(message)
-            case Confirmed():
-                self._confirmed(message)
             case TimeOfDay():
                 self._time = message
             case Rang():

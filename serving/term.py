@@ -1,6 +1,6 @@
 """A term that this node leads: requests of all nodes, worked out one batch after another on what is committed."""
 
-from collections import Counter, defaultdict, deque
+from collections import defaultdict, deque
 from collections.abc import Iterable, Iterator
 from itertools import accumulate
 from typing import Final
@@ -15,7 +15,6 @@ from commands.table import may_change
 from commands.waiting import Waits
 from messages import batch as entries
 from messages.address import Address
-from messages.batch import Answered
 from messages.call import Call
 from messages.ids import Instant, LogIndex, NodeId, Term
 from messages.leadership import Confirm, Propose, Usable
@@ -23,9 +22,9 @@ from messages.snapshot import Change
 from messages.wire import Answers, Forward
 from resp.answers import error, null_array
 from serving.askers import WAITS, Asker
-from serving.portions import ANSWER_FRAME_BYTES, Answer, portions
+from serving.portions import Answer, portions
 from serving.records import Records
-from serving.taken import Done, Request, work_out
+from serving.taken import Client, Done, Request, for_log, kept_bytes, work_out
 from serving.waiters import Waiters
 
 BATCH_REQUESTS: Final = 10_000
@@ -36,9 +35,6 @@ BATCH_CHARACTERS: Final = 4_000_000
 
 BATCH_BYTES: Final = 8_000_000
 """... and takes so much of a message between nodes, and what one more request changes (`sizes.PART_BYTES_MAX`)."""
-
-ANSWER_KEPT_MAX: Final = 4096
-"""A longer answer is not kept in the log: if the leader dies, who asked hears that it was done, and not more."""
 
 BATCH_STEPS: Final = 2_000_000
 """... and has taken so many steps of scripts, and those of one more: others need the thread, too."""
@@ -88,7 +84,7 @@ class LedTerm:
         self._askers: Final[dict[str, Asker]] = {}
         self._waiting: Final[deque[Request]] = deque()
         """Those that may change something, and those behind them of the same clients."""
-        self._busy: Final[Counter[tuple[str, int]]] = Counter()
+        self._busy: Final[dict[Client, int]] = {}
         """So many of each client's requests wait, or are in the entry under way."""
         self._waiters: Final = Waiters[tuple[str, int]]()
         """Those that have found nothing, by asker and number."""
@@ -143,7 +139,7 @@ class LedTerm:
 
     def _wait(self, request: Request) -> None:
         self._waiting.append(request)
-        self._busy[request.client] += 1
+        self._busy[request.client] = self._busy.get(request.client, 0) + 1
 
     # --- waiting for something to take -------------------------------------------------------------------------
 
@@ -178,9 +174,9 @@ class LedTerm:
 
         for who, answer in self._waiters.serve(batch, self._is_heard, has_room):
             request = self._parked[who]
-            self._busy[request.client] += 1
+            self._occupy((request,))
             done.append((request, answer))
-            kept += _kept_bytes(answer)
+            kept += kept_bytes(answer)
         return kept
 
     def _end(self, request: Request, number: int) -> str:
@@ -218,11 +214,12 @@ class LedTerm:
 
     def _read(self, requests: list[Request]) -> None:
         """Read from what is committed; a key whose time is over is removed first, as by a change."""
-        batch, said = self._batch(), Counter[tuple[str, int]]()
+        batch = self._batch()
+        said: dict[Client, int] = {}
         done = [(request, work_out(request, batch, said)) for request in requests]
         if batch.changes:  # whatever waits of the same clients was asked later
             self._waiting.extendleft(reversed(requests))
-            self._busy.update(request.client for request in requests)
+            self._occupy(requests)
         else:
             self._confirm(done, batch)
 
@@ -230,7 +227,7 @@ class LedTerm:
         """Work out what waits, up to a bound, unless the last batch is still to be committed."""
         while (self._waiting or self._waiters.are_owed) and self._under_way is None and not self._is_resting:
             batch, characters = self._batch(), 0
-            said = Counter[tuple[str, int]]()
+            said: dict[Client, int] = {}
             done: list[Done] = []
             self._last_batch = [], []
             taken, parked = self._last_batch
@@ -255,7 +252,7 @@ class LedTerm:
                     continue
                 done.append((request, answer))
                 characters += request.asked.call.characters
-                kept += _kept_bytes(answer)
+                kept += kept_bytes(answer)
                 if self._parked:
                     kept = self._serve(batch, done, kept)
             self._free(parked)
@@ -271,14 +268,7 @@ class LedTerm:
     def _propose(self, batch: Batch, done: list[Done]) -> None:
         self._audit_failures(batch)
         after = self._records.last_applied
-        answers = tuple(
-            Answered(
-                asker=request.asker.name,
-                number=request.number,
-                answer=answer if len(answer) <= ANSWER_KEPT_MAX else None,
-            )
-            for request, answer in done
-        )
+        answers = for_log(done)
         self._under_way = (LogIndex(after + 1), done)
         overdue = self._overdue(batch) if batch.bytes < BATCH_BYTES else ()
         made = entries.Batch(changes=overdue + batch.changes + self._said_of(overdue), answers=answers)
@@ -312,7 +302,7 @@ class LedTerm:
             self._consensus.tell(Propose(term=self.term, after=after, batch=made))
 
     def _said_of(self, overdue: tuple[Change, ...]) -> tuple[Change, ...]:
-        return all_expired(overdue, self._records.keyspace.settings.get(EVENTS, ""))
+        return all_expired(overdue, self._records.keyspace.settings.get(EVENTS, "")) if overdue else ()
 
     def _overdue(self, batch: Batch | None = None) -> tuple[tuple[str, None], ...]:
         """What removes some of the keys whose time is over, but for those that `batch` changes."""
@@ -341,7 +331,7 @@ class LedTerm:
         left = {each for each, _ in parked if self._waiters.leave((each.asker.name, each.number)) is None}
         again = [request for request in taken if request not in left]
         self._free(done)
-        self._busy.update(request.client for request in again)
+        self._occupy(again)
         return again
 
     def applied(self, index: LogIndex) -> None:
@@ -359,13 +349,15 @@ class LedTerm:
         while self._unconfirmed and self._unconfirmed[0][0] <= number:
             self._answer(self._unconfirmed.popleft()[1])
 
+    def _occupy(self, requests: Iterable[Request]) -> None:
+        for request in requests:
+            self._busy[request.client] = self._busy.get(request.client, 0) + 1
+
     def _free(self, done: list[Done]) -> None:
         busy = self._busy
         for request, _ in done:
-            client = request.client
-            busy[client] -= 1
-            if not busy[client]:
-                del busy[client]
+            if others := busy.pop(request.client) - 1:
+                busy[request.client] = others
 
     def _answer(self, done: list[Done]) -> None:
         """Tell each node what it asked; and keep that until it has arrived."""
@@ -393,8 +385,3 @@ class LedTerm:
             self._gateway.tell(message)
         else:
             self._datagrams.send(message)
-
-
-def _kept_bytes(answer: str) -> int:
-    """What an answer takes in an entry at most."""
-    return ANSWER_FRAME_BYTES + (6 * len(answer) if len(answer) <= ANSWER_KEPT_MAX else 0)

@@ -24,6 +24,9 @@ TOGETHER_MAX: Final = 500
 CHARACTERS_MAX: Final = 500_000
 """... with so many characters, and those of one more."""
 
+_FEW: Final = 5
+"""So many arguments fit into a message to the leader, even if each is as long as any may be."""
+
 _KEYS: Final = frozenset({"del", "unlink", "persist", "expire", "pexpire", "expireat", "pexpireat"})
 
 
@@ -43,17 +46,31 @@ _SIMPLE: Final = {
 }
 
 
-def fitting(connection: Connection, requests: Collection[Request], most: int) -> Transaction | None:
-    """Up to `most` requests that can be asked for together; None when one of these cannot, or there is but one."""
-    if (
-        most < 2
-        or connection.queue is not None
+def _is_ordinary(connection: Connection) -> bool:
+    """Whether all that is to be done with a simple command of that client is to pass it on."""
+    return not (
+        connection.queue is not None
         or connection.listens
         or connection.takes_old
         or not connection.is_known
         or connection.user != DEFAULT
         or connection.users.records
-    ):
+    )
+
+
+def single(connection: Connection, request: Request) -> Call | None:
+    """The call for a simple command that comes alone, as most do; None where there is more to be checked."""
+    command = _SIMPLE.get(request[0])
+    if command is None or not command.takes(len(request)) or not _is_ordinary(connection):
+        return None
+    if len(request) > _FEW and sum(map(len, request)) > CHARACTERS_MAX:
+        return None
+    return Call(db=connection.db, protocol=connection.protocol, arguments=tuple(request))
+
+
+def fitting(connection: Connection, requests: Collection[Request], most: int) -> Transaction | None:
+    """Up to `most` requests that can be asked for together; None when one of these cannot, or there is but one."""
+    if most < 2 or not _is_ordinary(connection):
         return None
     db, protocol = connection.db, connection.protocol
     calls: list[Call] = []
@@ -63,7 +80,8 @@ def fitting(connection: Connection, requests: Collection[Request], most: int) ->
         if command is None or not command.takes(len(request)):
             return None
         calls.append(Call(db=db, protocol=protocol, arguments=tuple(request)))
-        characters += sum(map(len, request))
+        for argument in request:
+            characters += len(argument)
         if characters > CHARACTERS_MAX:
             break
     return Transaction(watched=(), calls=tuple(calls)) if len(calls) > 1 else None

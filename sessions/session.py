@@ -163,8 +163,9 @@ class Session:
 
         One that waits for something to take is read on: otherwise nobody would notice that it leaves.
         """
-        is_served = self._unread < UNREAD_MAX and not self._is_waiting
-        return bool(self._requests) and (is_served or len(self._requests) >= BEGUN_LATER_MAX)
+        if not self._requests:
+            return False
+        return (self._unread < UNREAD_MAX and not self._is_waiting) or len(self._requests) >= BEGUN_LATER_MAX
 
     @property
     def is_over(self) -> bool:
@@ -190,6 +191,17 @@ class Session:
 
     def calls(self) -> list[tuple[int, Call]]:
         """What is to be worked out next, in this order, each with its number; what the node knows is answered."""
+        requests = self._requests
+        is_idle = self._begun == self._answered and self._unread < UNREAD_MAX and self._broken is None
+        if is_idle and len(requests) == 1 and not self._alone:
+            call = pipelines.single(self._connection, requests[0])
+            if call is not None:
+                requests.clear()
+                self._begun += 1
+                return [(self._answered, call)]
+        return self._begin_all()
+
+    def _begin_all(self) -> list[tuple[int, Call]]:
         found: list[tuple[int, Call]] = []
         requests = self._requests
         while (
@@ -361,8 +373,10 @@ class Session:
             self._awaited = None
             self._is_waiting = False
             count, self._awaited_count = self._awaited_count, 1
-        is_short = count > 0 and len(text) <= SHORT_MAX * count
-        self._open_max = min(self._open_max << min(count, _DOUBLED_MAX), self._unanswered_max) if is_short else 1
+        if not count or len(text) > SHORT_MAX * count:
+            self._open_max = 1
+        elif self._open_max < self._unanswered_max:
+            self._open_max = min(self._open_max << min(count, _DOUBLED_MAX), self._unanswered_max)
         if number != self._answered:
             self._early[number] = text
             return

@@ -51,6 +51,10 @@ class Log:
         """How many entries are not durable."""
         return self.last - max(self._kept, self._first - 1)
 
+    def is_truncated(self, durable: State) -> bool:
+        """Whether the last entries in the database are not of this log any more."""
+        return self._kept < durable.last_index
+
     def term_at(self, index: LogIndex) -> Term:
         """The term of an entry."""
         if index < self._first:
@@ -95,7 +99,7 @@ class Log:
 
         That entry is `first`, which is the log's or that of `durable`, or an older one if much is to be dropped.
         """
-        if self._kept < durable.last_index:
+        if self.is_truncated(durable):
             connection.execute("DELETE FROM entries WHERE log_index > ?", (self._kept,))
         rows = [entry_row(index, entry) for index, entry in enumerate(self._tail, self._kept + 1) if index >= first]
         is_step_by_step = durable.first_index < first <= self._kept + 1 and not self._is_other

@@ -15,6 +15,7 @@ from messages.batch import Batch
 from messages.entry import Entry, Write
 from messages.ids import DiskId, LogIndex, NodeId, Term
 from messages.members import Configuration
+from messages.message import Message
 from messages.snapshot import Record
 
 IdentityRow: TypeAlias = tuple[bytes, bytes, bytes, int]
@@ -56,8 +57,7 @@ class Identity:
         return *says, checksum_of(*says)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class State:
+class State(Message, frozen=True, kw_only=True):
     """Term and vote; where the log begins and ends; the snapshot; and which disks replicas are known to have.
 
     The snapshot includes the entries up to `snapshot_index`, of `snapshot_term`, and has so many `records`, which
@@ -90,7 +90,7 @@ class State:
             self.transactions,
             _encode(dict(self.disks)).decode(),
         )
-        return *says, checksum_of(*(each if each is not None else "-" for each in says))
+        return *says, checksum_of(self.term, self.voted_for or "-", *says[2:])
 
 
 NOTHING: Final = State(
@@ -157,7 +157,7 @@ def entry_row(index: int, entry: Entry) -> tuple[int, int, str | bytes | None, i
         attached = attachments.Attached()
         data = b"".join(attached.behind(_encode(attachments.in_message(entry.batch, attached.take))))
         return index, entry.term, data, entry_checksum(index, entry.term, data)
-    said = next((each for each in (entry.batch, entry.configuration) if each is not UNSET), entry.write)
+    said = entry.batch or entry.configuration or entry.write
     write = None if said is None else _encode(said)
     return index, entry.term, None if write is None else write.decode(), entry_checksum(index, entry.term, write)
 

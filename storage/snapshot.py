@@ -47,6 +47,11 @@ class Snapshot:
         """Whether no record that is in the database belongs to it."""
         self._staging: Final = staging
 
+    @property
+    def has_changed(self) -> bool:
+        """Whether its records are other than those in the database."""
+        return self.is_other or bool(self._changes)
+
     def save(self, last_included: LogIndex, term: Term, changes: tuple[Change, ...]) -> None:
         """It includes more, and some of its records have changed."""
         if not all(name for name, _ in changes):
@@ -78,8 +83,7 @@ class Snapshot:
                 if size >= PART_BYTES_MAX:
                     return tuple(records)
         found = offset + len(records)
-        is_durable = not self.is_other and not self._changes
-        if is_durable and len(records) < count_max and found != self._total.records:
+        if not self.has_changed and len(records) < count_max and found != self._total.records:
             raise self._stored.records_are_missing(found, self._total.records)
         return tuple(records)
 
@@ -98,6 +102,8 @@ class Snapshot:
         Raises sqlite3.Error, or DamageError when what is to be replaced is not as it was written.
         """
         staging = self._staging
+        if not self.has_changed:
+            return self._total, 0
         if not self.is_other:
             total = copy(self._total)
             return total, self._change(connection, total, self._changes)

@@ -237,7 +237,9 @@ class SqliteStorage:
 
     def _commit_all(self) -> None:
         transactions = self._transactions
-        transactions.commit(self._write, gives_back=self._log.first > transactions.durable.first_index)
+        gives_back = self._log.first > transactions.durable.first_index
+        removes = gives_back or self._log.is_truncated(transactions.durable) or self._snapshot.has_changed
+        transactions.commit(self._write, gives_back=gives_back, removes=removes)
         self._log_is_durable()
         self._snapshot.committed(Total(transactions.durable.records, transactions.durable.records_checksum))
         self._put_off = 0
@@ -268,7 +270,7 @@ class SqliteStorage:
 
     def _write_identity(self) -> None:
         """Others may belong to the cluster than before."""
-        if self._identity != self._durable_identity:
+        if self._identity is not self._durable_identity:
             self._connection.execute(_IDENTIFY, self._identity.row())
 
     def _write_aside(self) -> None:

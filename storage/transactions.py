@@ -51,14 +51,15 @@ class Transactions:
         """What is written next is of that version, if it is newer than all before."""
         self._needed = max(self._needed, version)
 
-    def commit(self, write: Write, *, gives_back: bool = False) -> None:
+    def commit(self, write: Write, *, gives_back: bool = False, removes: bool = True) -> None:
         """What `write` writes is durable, and counts; if `gives_back`, the file may become a little shorter, too.
 
+        Unless it `removes` anything, no pages become free, and nobody has to count them.
         Raises DiskFullError when there was no room: nothing changed. Raises StorageError after any other failure, which
         is the last one: after a failed fsync nobody knows what is durable, and another that succeeds proves nothing.
         """
         try:
-            self.durable = self._committed(write, gives_back=gives_back)
+            self.durable = self._committed(write, gives_back=gives_back, removes=removes)
         except sqlite3.Error as error:
             self._give_up(error)
         except DamageError as error:
@@ -67,15 +68,15 @@ class Transactions:
         self.commits += 1
         self._checkpoint_if_due()
 
-    def _committed(self, write: Write, *, gives_back: bool) -> State:
+    def _committed(self, write: Write, *, gives_back: bool, removes: bool) -> State:
         """Everything in one transaction; what is durable then."""
         execute = self._connection.execute
         execute("BEGIN IMMEDIATE")
         if self._version < self._needed:
             execute(f"PRAGMA user_version = {self._needed}")
-        free = free_pages(self._connection)
+        free = free_pages(self._connection) if removes else 0
         state, written = write()
-        pages = max(free_pages(self._connection) - free, 0)  # they are written, too
+        pages = max(free_pages(self._connection) - free, 0) if removes else 0  # they are written, too
         if gives_back:
             pages += give_back(self._connection)
         execute(

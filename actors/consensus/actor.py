@@ -129,6 +129,10 @@ class Consensus(Actor):
         match message:
             case Inbound():
                 self._inbound(message)
+            case Confirm() | Propose():
+                self._store_asks(message)
+            case Appended() | HardStateSaved():
+                self._stored(message)
             case Founded() | RestoredChunk() | Restored():
                 self._restore(message)
             case Start():
@@ -137,16 +141,12 @@ class Consensus(Actor):
                 self._election_timeout(message)
             case HeartbeatDue() | AnswerOverdue():
                 self._replicator_says(message)
-            case HardStateSaved() | Appended():
-                self._stored(message)
             case ReplaceMembers() | HandOver():
                 self._superior_says(message)
             case Join() | Promote() | Remove() | Move() | Upgrade() | Survey() | Known():
                 self._core.note_time(message.at)
                 self._changing.asked(message)
                 self._commit_and_serve()
-            case Propose() | Confirm():
-                self._store_asks(message)
             case _:
                 assert_never(message)
 
@@ -211,17 +211,17 @@ class Consensus(Actor):
     def _in_term(self, message: TermMessage) -> None:
         """Do what a message of the current term asks for."""
         match message:
+            case AppendEntries():
+                self._append_entries(message)
+            case AppendAccepted() | AppendRejected() | SnapshotReply():
+                self._reply(message)
             case RequestVote():
                 self._election.vote_asked(message)
             case VoteReply():
                 self._election.vote_replied(message)
                 self._lead_if_elected()
-            case AppendEntries():
-                self._append_entries(message)
             case InstallSnapshot():
                 self._install_snapshot(message)
-            case AppendAccepted() | AppendRejected() | SnapshotReply():
-                self._reply(message)
             case LeaderCheck():
                 if self._core.role is Role.LEADER:
                     self._leading.show(message.src)

@@ -1,7 +1,6 @@
 """The fate of client requests: each is answered once, by the replica that took it, when its fate is known."""
 
 from collections import deque
-from dataclasses import dataclass
 from typing import Final
 
 from msgspec import UNSET
@@ -13,12 +12,12 @@ from messages.codec import entry_bytes, entry_bytes_bound
 from messages.entry import Entry, Write
 from messages.ids import ClientId, Instant, LogIndex, NodeId, RequestId, Term
 from messages.leadership import Confirm, Confirmed
+from messages.message import Message
 from messages.state_machine import Apply, Read
 from messages.wire import ClientRequest, Fail, Get, Put, PutOk, Redirect
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class _Write:
+class _Write(Message, frozen=True, kw_only=True):
     """A put that this replica, leading `term`, has put into its log."""
 
     term: Term
@@ -30,16 +29,14 @@ class _Write:
         return entry.term == self.term and write is not None and (write.client, write.MID) == (request.src, request.MID)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class _Held:
+class _Held(Message, frozen=True, kw_only=True):
     """A request that waits for a leader, or for its sign of life, since it came."""
 
     came_at: Instant
     request: ClientRequest
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class _Read:
+class _Read(Message, frozen=True, kw_only=True):
     """What waits until it is known that this replica led at or after `asked_at`: a get, or the store of a node."""
 
     asked_at: Instant

@@ -104,9 +104,9 @@ WORKING_OUT: Final = (
     ),
     Mutant(
         name="entry-tells-half-of-what-was-done",
-        file=_TERM,
-        right="            for request, answer in done\n        )\n",
-        wrong="            for request, answer in done[::2]\n        )\n",
+        file="serving/taken.py",
+        right="        for request, answer in done\n",
+        wrong="        for request, answer in done[::2]\n",
         bug="An entry does not tell of all requests that were done in it.",
         shows="Its leader dies before it answers, and some requests are passed on to the next one, and done again.",
     ),

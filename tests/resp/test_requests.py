@@ -37,6 +37,18 @@ def test_what_was_sent_is_read_in_whatever_pieces_it_comes(sent: list[list[bytes
     assert read(pieces) == ([[word.decode("latin-1") for word in words] for words in sent], "")
 
 
+@pytest.mark.parametrize("byte", b"01239*$-\r\n \0\xc3\xff")
+def test_a_request_with_another_byte_is_the_same_whole_as_byte_by_byte(byte):
+    whole = request("SET", "", "$1")
+    for place in range(len(whole)):
+        data = whole[:place] + bytes([byte]) + whole[place + 1 :]
+        assert read([data], STRANGERS) == read([bytes([each]) for each in data], STRANGERS)
+
+
+def test_a_short_request_that_comes_alone_has_the_same_limits():
+    assert read([request(*"abcdefghijk")], STRANGERS) == ([], "unauthenticated multibulk length")
+
+
 @pytest.mark.parametrize("size", range(1, len(MANY) + 1))
 def test_typed_lines_and_requests_may_be_cut_anywhere(size: int) -> None:
     pieces = [MANY[start : start + size] for start in range(0, len(MANY), size)]

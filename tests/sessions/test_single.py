@@ -1,0 +1,33 @@
+"""A simple command that comes alone takes a shorter way through its session, and nobody can tell."""
+
+import pytest
+
+from commands.table import COMMANDS
+from messages.sizes import PART_BYTES_MAX, call_bytes
+from resp.requests import Limits
+from sessions import pipelines
+from sessions.node import QuietNode
+from sessions.session import Session
+from tests.commands.reference import request
+
+
+def outcome(password, *requests):
+    session, calls = Session(id=1, node=QuietNode(), password=password), []
+    for words in requests:
+        session.receive(request(*words))
+        calls += session.calls()
+    return calls, session.outgoing(), session.is_busy
+
+
+@pytest.mark.parametrize("password", [None, b"secret"])
+@pytest.mark.parametrize("before", ["PING", "AUTH secret", "MULTI", "READONLY", "SUBSCRIBE a", "SELECT 3", "HELLO 3"])
+def test_both_ways_come_to_the_same_for_every_command(password, before, monkeypatch):
+    names = [name for name, command in COMMANDS.items() if command.run is not None]
+    stories = [(before.split(), [name, *"1" * count], ["GET", "a"]) for name in names for count in range(5)]
+    short = [outcome(password, *story) for story in stories]
+    monkeypatch.setattr(pipelines, "single", lambda *_: None)
+    assert short == [outcome(password, *story) for story in stories]
+
+
+def test_so_few_arguments_that_nobody_measures_them_fit_into_a_message():
+    assert call_bytes(("\x01" * Limits().argument_bytes_max,) * pipelines._FEW) <= PART_BYTES_MAX
