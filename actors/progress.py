@@ -1,6 +1,7 @@
 """How far one peer's log agrees with the leader's, what is under way to it, and when an answer to that is overdue."""
 
 from collections import deque
+from dataclasses import dataclass
 from typing import Final
 
 from actors.patience import beyond_datagram, more_time_s
@@ -11,7 +12,8 @@ from messages.ids import Instant, LogIndex, Term
 from messages.message import Message
 
 
-class Position(Message, frozen=True, order=True):
+@dataclass(frozen=True, slots=True, order=True)
+class Position:
     """An entry of the log, by its index and its term: if two logs share one, they agree up to it (Raft §5.3)."""
 
     index: LogIndex

@@ -24,6 +24,10 @@ def _default(field: msgspec.structs.FieldInfo) -> Any:  # noqa: ANN401 - what my
     return dataclasses.field() if field.default is msgspec.NODEFAULT else dataclasses.field(default=field.default)
 
 
+_FROZEN: Final = vars(dataclasses.make_dataclass("Frozen", (), frozen=True))["__dataclass_params__"]
+"""What kind of dataclass a message is taken for: `pprint` asks that."""
+
+
 class Message(msgspec.Struct, frozen=True, kw_only=True):
     """The base of every message: like a frozen dataclass, which takes eight times as long to be made.
 
@@ -31,3 +35,4 @@ class Message(msgspec.Struct, frozen=True, kw_only=True):
     """
 
     __dataclass_fields__: ClassVar[dict[str, dataclasses.Field[Any]]] = _Fields()  # type: ignore[assignment]
+    __dataclass_params__: ClassVar[object] = _FROZEN

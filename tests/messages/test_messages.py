@@ -1,6 +1,7 @@
 """Every message is plain data: it cannot be changed, has no room for more, and survives the way to a file and back."""
 
 from dataclasses import MISSING, fields, is_dataclass, replace
+from pprint import pformat
 
 import msgspec
 import pytest
@@ -98,3 +99,7 @@ def test_only_a_type_tag_a_write_what_is_of_disks_and_what_old_requests_need_hav
 
 def test_a_no_op_is_an_entry_of_its_term_without_a_write() -> None:
     assert no_op(Term(7)) == Entry(term=Term(7), write=None)
+
+
+def test_a_message_that_is_longer_than_a_line_can_be_printed_by_pprint():
+    assert "v" * 80 in pformat(Write(client="0010", MID="m", key="k", value="v" * 80))
