@@ -52,6 +52,7 @@ def _is_ordinary(connection: Connection) -> bool:
         connection.queue is not None
         or connection.listens
         or connection.takes_old
+        or connection.has_guessed
         or not connection.is_known
         or connection.user != DEFAULT
         or connection.users.records

@@ -31,3 +31,14 @@ def test_both_ways_come_to_the_same_for_every_command(password, before, monkeypa
 
 def test_so_few_arguments_that_nobody_measures_them_fit_into_a_message():
     assert call_bytes(("\x01" * Limits().argument_bytes_max,) * pipelines._FEW) <= PART_BYTES_MAX
+
+
+def test_nothing_is_passed_on_for_who_has_to_wait_behind_a_wrong_password():
+    session = Session(id=1, node=QuietNode(), password=b"secret")
+    for line in ("AUTH secret", "MULTI", "AUTH wrong", "EXEC"):
+        session.receive(request(*line.split()))
+        for number, _ in session.calls():
+            session.answer(number, "*1\r\n-WRONGPASS\r\n")
+    assert session.has_guessed
+    session.receive(request("GET", "a"))
+    assert session.calls() == []
