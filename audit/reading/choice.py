@@ -41,7 +41,9 @@ def newest_run(runs: Path) -> Path:
     names = listing(runs).others if runs.is_dir() else ()
     found = [runs / name for name in names if holds_a_trail(runs / name)]
     if not found:
-        raise ReadError(f"There is no trail under ./{runs}; name the directory of one.")
+        raise ReadError(
+            f"There is no trail under ./{runs}; name the directory of one, or simulate with --trails {runs}."
+        )
     try:
         return max(found, key=_last_written)
     except OSError as error:

@@ -48,7 +48,10 @@ def test_no_run_at_all_is_said(
 ) -> None:
     monkeypatch.chdir(tmp_path)
     assert main(["summary"]) == 2
-    assert capsys.readouterr().err == "There is no trail under ./runs; name the directory of one.\n"
+    assert (
+        capsys.readouterr().err
+        == "There is no trail under ./runs; name the directory of one, or simulate with --trails runs.\n"
+    )
 
 
 @pytest.mark.parametrize("named", [[], ["runs"]])
