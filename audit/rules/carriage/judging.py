@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict, deque
 from collections.abc import Sequence
-from contextlib import suppress
 from itertools import zip_longest
 from typing import Final
 
@@ -63,9 +62,13 @@ class Carriage:
 
     def observe(self, located: Located, /) -> None:
         """Take the next record of a replica."""
-        if located.record.node in self._whole:
-            with suppress(msgspec.MsgspecError, ValueError):  # no datagram of ours; running it again says so
-                self._balance.update(map(hash, told_by_replica(located)))
+        if located.record.node not in self._whole:
+            return
+        try:
+            for datagram in map(hash, told_by_replica(located)):
+                self._balance[datagram] = self._balance.get(datagram, 0) + 1
+        except (msgspec.MsgspecError, ValueError):
+            pass  # no datagram of ours; running it again says so
 
     def conclude(self) -> None:
         """Hold all that against what the network tells."""
@@ -82,7 +85,7 @@ class Carriage:
     def _count_down(self, datagram: int) -> None:
         self._balance[datagram] -= 1
         if not self._balance[datagram]:
-            del self._balance[datagram]
+            self._balance.pop(datagram)
 
     def _judge(self, doubts: Doubts) -> None:
         for node in sorted(self._whole):
