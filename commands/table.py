@@ -55,8 +55,7 @@ def find(arguments: tuple[str, ...]) -> Command:
 def may_change(call: Call) -> bool:
     """Whether a call is for the log; what is no command at all changes nothing."""
     if call.transaction is not None:
-        calls = call.transaction.calls
-        return any(may_change(each) for each in calls if type(each) is Call and each.arguments[0] not in _READING)
+        return any(may_change(each) for each in call.transaction.calls if type(each) is Call)
     if call.arguments[0] in _READING:
         return False
     try:

@@ -30,6 +30,6 @@ def _has_changed(state: State, watched: Watched) -> bool:
 def work_out(state: State, transaction: Transaction, execute: Callable[[Call], str]) -> str:
     """Work out all calls by `execute`, unless a watched key has changed; an error is the answer to its call alone."""
     protocol = state.protocol
-    if transaction.watched and any(_has_changed(state, watched) for watched in transaction.watched):
+    if any(_has_changed(state, watched) for watched in transaction.watched):
         return answers.null_array(protocol)
-    return long_answers.array(execute(call) if isinstance(call, Call) else call for call in transaction.calls)
+    return long_answers.array(call if isinstance(call, str) else execute(call) for call in transaction.calls)

@@ -49,7 +49,7 @@ def _single(data: bytes) -> Request:
     """The one request that `data` is, if every other line is an argument in ASCII; else nothing.
 
     That is what most clients send most of the time. A guess is right if writing it gives the same bytes, and to find
-    that out takes a third of the time of reading them.
+    that out takes less than half the time of reading them.
     """
     guess = data.decode("latin-1").split("\r\n")[2::2]
     is_right = guess and hiredis.pack_command(tuple(guess)) == data  # type: ignore[arg-type]  # its stub takes but one

@@ -98,7 +98,7 @@ class Gateway(Actor):
         self._taken = 0
         """Up to that number, the leader has taken what it was asked: it says so, or the log does."""
         self._now, self._due = Instant(0.0), Instant(ANSWER_WITHIN_S)
-        """... and when a client hears something at the latest that asks now."""
+        """The time, and when a client that asks now hears something at the latest."""
         self._inquiries: Final = Inquiries()
         self._late_s = LOOK_EVERY_S
         """It may be so much later than `_now`, unless a client has just said something."""

@@ -1,4 +1,4 @@
-"""What nodes and the audit do not need: their processes start a third sooner without it."""
+"""What a node does not need: its process starts a third sooner without it."""
 
 import sys
 
