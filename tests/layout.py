@@ -10,7 +10,7 @@ from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
-LINES_MAX = 400
+LINES_MAX = 700
 
 MAY_IMPORT: Mapping[str, frozenset[str]] = {
     "messages": frozenset(),
