@@ -4,7 +4,7 @@ from typing import Final
 
 from actors.consensus.members import Members
 from actors.consensus.quorum import majority_value
-from messages.ids import Instant, LogIndex, NodeId
+from messages.ids import NOBODY, Instant, LogIndex, NodeId
 
 _NEVER: Final = Instant(-1e18)
 
@@ -19,7 +19,14 @@ class Followers:
     majority; nor do learners.
     """
 
-    def __init__(self, members: Members) -> None:
+    def __init__(
+        self, members: Members | tuple[NodeId, ...] | None = None, *, peers: tuple[NodeId, ...] | None = None
+    ) -> None:
+        """Takes either `members`, or the `peers` of a cluster in which every node votes (also by position)."""
+        given = peers if members is None else members
+        if given is None or (members is not None and peers is not None):
+            raise TypeError("Followers takes either `members` or `peers`")
+        members = given if isinstance(given, Members) else Members(NOBODY, tuple(given))
         peers = members.peers
         self._count(members)
         self._match: Final = dict.fromkeys(peers, LogIndex(0))
