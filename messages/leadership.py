@@ -21,12 +21,14 @@ class Propose(Message, frozen=True, kw_only=True):
 
     Otherwise nothing happens, and the store hears of it by `Leadership`. Where the cluster is not at the version of the
     data that the batch `needs`, the entry that raises it takes this place, and the batch is worked out anew.
+    `at` is the latest time that the store knows; trails of older releases have none.
     """
 
     term: Term
     after: LogIndex
     batch: Batch
     needs: int = FIRST
+    at: Instant = Instant(0.0)
 
 
 class Usable(Message, frozen=True, kw_only=True):

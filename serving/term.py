@@ -272,7 +272,7 @@ class LedTerm:
         self._under_way = (LogIndex(after + 1), done)
         overdue = self._overdue(batch) if batch.bytes < BATCH_BYTES else ()
         made = entries.Batch(changes=overdue + batch.changes + self._said_of(overdue), answers=answers)
-        self._consensus.tell(Propose(term=self.term, after=after, batch=made, needs=batch.needs))
+        self._consensus.tell(Propose(term=self.term, after=after, batch=made, needs=batch.needs, at=self._now[0]))
 
     def _confirm(self, done: list[Done], batch: Batch) -> None:
         """Answer when this node is known to have led when the last of these was asked (Raft §8)."""
@@ -299,7 +299,7 @@ class LedTerm:
             after = self._records.last_applied
             self._under_way = (LogIndex(after + 1), [])
             made = entries.Batch(changes=overdue + self._said_of(overdue), answers=())
-            self._consensus.tell(Propose(term=self.term, after=after, batch=made))
+            self._consensus.tell(Propose(term=self.term, after=after, batch=made, at=self._now[0]))
 
     def _said_of(self, overdue: tuple[Change, ...]) -> tuple[Change, ...]:
         return all_expired(overdue, self._records.keyspace.settings.get(EVENTS, "")) if overdue else ()

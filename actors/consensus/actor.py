@@ -358,8 +358,7 @@ class Consensus(Actor):
         self._commit_and_serve()
 
     def _store_asks(self, message: Propose | Confirm) -> None:
-        if isinstance(message, Confirm):
-            self._core.note_time(message.at)
+        self._core.note_earlier_time(message.at)
         if not self._transferring.holds_back(message):
             self._serving.asked(message)
         self._commit_and_serve()

@@ -85,13 +85,23 @@ class Core:
         self._election_timer: Final = election_timer
         self._durable: tuple[Term, NodeId | None] = (Term(0), None)
         self._owed = 0
-        self._owed_since = Instant(0.0)
+        self._owed_since: Instant | None = Instant(0.0)
+        """Start of the wait for the next disk report; None until a message tells the current time."""
+        self._is_now_current = True
         self._busy_until = Instant(0.0)
         """The disk may need so long for what is large."""
 
     def note_time(self, at: Instant) -> None:
         """Messages from several threads may overtake one another; time does not go back for that."""
         self.now = max(self.now, at)
+        self._is_now_current = True
+        if self._owed_since is None:
+            self._owed_since = self.now
+
+    def note_earlier_time(self, at: Instant) -> None:
+        """Advance to `at`, which lies in the past by an unknown amount: no wait for the disk is measured from it."""
+        self.now = max(self.now, at)
+        self._is_now_current = False
 
     @property
     def peers(self) -> tuple[NodeId, ...]:
@@ -157,25 +167,26 @@ class Core:
             self._busy_until = Instant(max(self._busy_until, self.now + more_s))
         self._owed += 1
         if self._owed == 1:
-            self._owed_since = self.now
+            self._owed_since = self.now if self._is_now_current else None
 
     def report_came(self) -> None:
-        """It has; what else it was told may take as long again."""
+        """The log store has reported, and the wait for its next report begins. A report carries no time."""
         if self._owed <= 0:
             raise AssertionError("nothing is reported that was not told")
         self._owed -= 1
-        self._owed_since = self.now
+        self._owed_since, self._is_now_current = None, False
 
     @property
     def disk_stands_still(self) -> bool:
         """Whether nothing has become durable for the least election timeout, although it should: who can save nothing
         can lead nobody, and need not ask for votes."""
-        since = max(self._owed_since, self._busy_until)
+        since = self.now if self._owed_since is None else max(self._owed_since, self._busy_until)
         return self._owed > 0 and (self.now - since) * 1000 >= self.settings.election_timeout_min_ms
 
     def try_disk_again(self) -> None:
         """There may be room by now; asked for with heartbeats, and at election timeouts."""
-        if self._owed > 0 and (self.now - self._owed_since) * 1000 >= self.settings.heartbeat_ms:
+        waited_s = 0.0 if self._owed_since is None else self.now - self._owed_since
+        if self._owed > 0 and waited_s * 1000 >= self.settings.heartbeat_ms:
             self.log_store.tell(Flush(moves_on=False))
 
     def become(self, role: Role, *, reason: str) -> None:
