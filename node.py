@@ -50,7 +50,7 @@ def use_environment() -> None:
 
 if __name__ == "__main__":
     use_environment()
-    from typed_raft.lean import import_structlog
+    from util.lazy_imports import import_structlog
 
     import_structlog()
 
@@ -80,9 +80,9 @@ from recording import Recorder, source_digest, wire_recorded
 from storage import ClockBound, SqliteStorage, StorageError
 from trail import LEVELS, Level, Opening, Trail, TrailError, audit_log, level_from, rotation_from, run_directory
 from trail.format import DISK, MEMORY
-from typed_raft import VERSION
-from typed_raft.names import as_typed, command
-from typed_raft.terminal import show_any_character
+from util.program_name import as_typed, command
+from util.terminal import show_any_character
+from util.version import VERSION
 
 DATA = "RAFT_DATA"
 

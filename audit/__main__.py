@@ -24,13 +24,13 @@ def require_environment() -> None:
 
 def main(arguments: list[str]) -> int:
     """Do what the command line asks, and return the exit code."""
-    from typed_raft.lean import import_structlog  # noqa: PLC0415  # only when it is known that it can be imported
+    from util.lazy_imports import import_structlog  # noqa: PLC0415  # only when it is known that it can be imported
 
     import_structlog()
     from audit.arguments import parse  # noqa: PLC0415  # the same
     from audit.reading.files import ReadError  # noqa: PLC0415  # the same
-    from typed_raft.ending import exit_code_of  # noqa: PLC0415  # the same
-    from typed_raft.terminal import show_any_character  # noqa: PLC0415  # the same
+    from util.exit_codes import exit_code_of  # noqa: PLC0415  # the same
+    from util.terminal import show_any_character  # noqa: PLC0415  # the same
 
     def do() -> int:
         module, parsed = parse(arguments)

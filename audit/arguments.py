@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final, Protocol
 
-from typed_raft.names import as_typed
+from util.program_name import as_typed
 
 _DESCRIPTION: Final = "Look into the audit trail of a run: what happened, in which order, and why."
 _EXAMPLES: Final = """\

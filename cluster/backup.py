@@ -23,7 +23,7 @@ from cluster.greeting import Backup, Refusal, exchange
 from cluster.status import access_from, add_access
 from cluster.tls import trouble
 from storage.layout import sync
-from typed_raft.ending import exit_code_of
+from util.exit_codes import exit_code_of
 
 UNFINISHED: Final = ".part"
 SILENT_S: Final = 30.0

@@ -22,7 +22,7 @@ from cluster.visitors import SILENT_S, Visitors
 from messages.ids import LogIndex
 from monitoring.looking import Looking
 from serving.wiring import ServingActors
-from typed_raft import VERSION
+from util.version import VERSION
 
 GUESS_S: Final = 1.0
 """Who gives a wrong password waits for so long until he hears of it."""

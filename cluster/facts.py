@@ -21,7 +21,7 @@ from messages.members import version_of
 from messages.versions import NEWEST
 from monitoring.monitor import Monitor
 from serving.wiring import ServingActors
-from typed_raft import VERSION
+from util.version import VERSION
 
 RAFT: Final = "raft"
 """The section of INFO that `typed-raft status` reads."""

@@ -9,7 +9,7 @@ from cluster.greeting import Joiner, Newcomer, Reply
 from cluster.identity import Identity
 from cluster.streams import peer
 from cluster.visitors import Visitors
-from typed_raft.terminal import as_text
+from util.terminal import as_text
 
 
 class Guests(Protocol):

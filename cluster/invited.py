@@ -19,7 +19,7 @@ from cluster.joining import PAUSE_S, Entrant
 from cluster.tls import wrapped
 from messages.ids import NodeId
 from messages.versions import NEWEST
-from typed_raft.terminal import as_text
+from util.terminal import as_text
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -10,7 +10,7 @@ from cluster.invitations import Invitation
 from cluster.listening import out_of_reach
 from cluster.members import ask
 from cluster.status import access_from, add_access
-from typed_raft.names import COMMAND
+from util.program_name import COMMAND
 
 EPILOG: Final = """\
 The line is on standard output, all else on standard error. Who has it can become a member by it, until somebody has,

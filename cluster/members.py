@@ -17,7 +17,7 @@ from cluster.errors import ClusterError
 from cluster.status import access_from, add_access, aligned
 from messages.ids import HEXADECIMAL, NOBODY
 from messages.versions import FIRST
-from typed_raft.ending import exit_code_of
+from util.exit_codes import exit_code_of
 
 PATIENCE_S: Final = 30.0
 """So long a change may wait; it goes on all the same, if the leader has begun with it."""

@@ -49,7 +49,7 @@ from messages.members import Configuration
 from messages.socket_reader import Datagrams
 from messages.versions import NEWEST
 from messages.wire import InstallSnapshot, Outbound
-from typed_raft import VERSION
+from util.version import VERSION
 
 TCP: Final = Framing(frame_bytes_max=64 * 1024 * 1024)
 URGENT_BYTES_MAX: Final = 64 * 1024

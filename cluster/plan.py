@@ -18,7 +18,7 @@ from cluster.start_arguments import DEFAULT, addresses
 from cluster.tls import CREDENTIALS
 from messages.ids import HEXADECIMAL, NOBODY, NodeId
 from storage.layout import DATABASE, data_files
-from typed_raft.texts import text_of
+from util.text_files import text_of
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -49,7 +49,7 @@ from storage import ClockBound
 from storage.layout import VERSION_OF_CLUSTERS
 from trail import Level, Opening, Rotation, Trail, audit_log
 from trail.format import DISK
-from typed_raft import VERSION
+from util.version import VERSION
 
 ENDS: Final = (signal.SIGTERM, signal.SIGINT)
 """What ends a node; blocked before any thread starts, so that only the main thread gets them."""

@@ -10,7 +10,7 @@ from cluster.guests import Hosts, NoGuests
 from cluster.listening import check_protected, is_loopback
 from cluster.renewing import Renewing
 from cluster.tls import Tls, tls_from
-from typed_raft.texts import unmarked
+from util.text_files import unmarked
 
 
 class Protection(Protocol):

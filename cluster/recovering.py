@@ -17,7 +17,7 @@ from messages.ids import Term
 from messages.members import Configuration, at_version, version_of
 from storage import SqliteStorage, StorageError
 from storage.layout import VERSION_OF_CLUSTERS, data_files
-from typed_raft.ending import exit_code_of
+from util.exit_codes import exit_code_of
 
 _WARNING: Final = """\
 {directory} holds the log of node {node} up to entry {last}. What the others have acknowledged since would be lost for

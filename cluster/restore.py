@@ -16,7 +16,7 @@ from cluster.identity import FILE
 from messages.ids import LogIndex, Term
 from messages.versions import NEWEST
 from storage import StorageError
-from typed_raft.ending import exit_code_of
+from util.exit_codes import exit_code_of
 
 EPILOG: Final = """\
 The new cluster has an ID of its own, and as many nodes as you start. For several, restore the same file once for each,

@@ -7,7 +7,7 @@ from typing import Final
 
 from cluster.address import Address
 from cluster.errors import ClusterError
-from typed_raft.durations import seconds_of
+from util.durations import seconds_of
 
 DEFAULT: Final = Address(host="127.0.0.1", port=7001)
 

@@ -17,8 +17,8 @@ from cluster.clocks import described
 from cluster.errors import ClusterError
 from cluster.facts import RAFT
 from cluster.tls import AUTHORITY, BESIDE
-from typed_raft.ending import exit_code_of
-from typed_raft.texts import text_of
+from util.exit_codes import exit_code_of
+from util.text_files import text_of
 
 _TITLES: Final = ("node", "address", "role", "term", "applied", "behind", "release", "knows")
 

@@ -15,7 +15,7 @@ from cluster.address import Address
 from cluster.asking import Access, Asking
 from cluster.errors import ClusterError
 from cluster.status import access_from, add_access, facts_of
-from typed_raft.ending import exit_code_of
+from util.exit_codes import exit_code_of
 
 BLOCK_MS: Final = 2000
 """A node answers by then, also when nothing has changed: so a dead one shows."""

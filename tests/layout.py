@@ -21,6 +21,7 @@ MAY_IMPORT: Mapping[str, frozenset[str]] = {
     "scripting": frozenset({"resp"}),
     "commands": frozenset({"messages", "resp", "scripting"}),
     "sessions": frozenset({"messages", "resp", "commands"}),
+    "util": frozenset(),
     "typed_raft": frozenset(),
     "actors": frozenset({"messages"}),
     "serving": frozenset({"messages", "actors", "resp", "commands", "sessions"}),
@@ -115,7 +116,7 @@ MAY_IMPORT: Mapping[str, frozenset[str]] = {
         }
     ),
 }
-"""Which of our packages each may import, besides itself."""
+"""Which of our packages each may import, besides itself and `util`."""
 
 IMPURE_MODULES = frozenset(
     {"asyncio", "datetime", "multiprocessing", "os", "secrets", "socket", "subprocess", "threading", "time", "uuid"}
@@ -173,7 +174,7 @@ def imported(tree: ast.AST) -> Iterator[tuple[ast.stmt, str, tuple[str, ...]]]:
 
 def imports_against_the_direction(source: Source) -> list[str]:
     """Imports point one way; a package that the table does not know may import none of ours."""
-    allowed = MAY_IMPORT.get(source.package, frozenset()) | {source.package}
+    allowed = MAY_IMPORT.get(source.package, frozenset()) | {source.package, "util"}
     return [
         source.complaint(node, f"{source.package} must not import {module}")
         for node, module, _ in imported(source.tree)

@@ -7,8 +7,8 @@ import pytest
 
 from typed_raft import HOUSE
 from typed_raft.command import SUBCOMMANDS, main
-from typed_raft.ending import INTERRUPTED
-from typed_raft.names import as_typed
+from util.exit_codes import INTERRUPTED
+from util.program_name import as_typed
 
 TEXT = "python -m simulator --list, python -m simulator explore, python -m audit verify (docs/trail.md), my/docs/x.md"
 

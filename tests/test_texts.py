@@ -7,9 +7,9 @@ import sys
 
 import pytest
 
-from typed_raft.json_output import to_json
-from typed_raft.terminal import as_text, show_any_character
-from typed_raft.texts import text_of, unmarked
+from util.json_output import to_json
+from util.terminal import as_text, show_any_character
+from util.text_files import text_of, unmarked
 
 NAME = os.fsdecode(b"caf\xe9.json")
 """That of a file of which the system does not know in which encoding it is."""

@@ -6,7 +6,9 @@ where they meet no other program's module of such a name; in a checkout they lie
 
 from pathlib import Path
 
-VERSION = "0.1.0"
+from util.version import VERSION
+
+__all__ = ["HOUSE", "VERSION"]
 
 _HERE = Path(__file__).resolve().parent
 

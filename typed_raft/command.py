@@ -8,10 +8,10 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from typed_raft import HOUSE, VERSION
-from typed_raft.ending import exit_code_of
-from typed_raft.lean import import_structlog
-from typed_raft.names import COMMAND, command
-from typed_raft.terminal import show_any_character
+from util.exit_codes import exit_code_of
+from util.lazy_imports import import_structlog
+from util.program_name import COMMAND, command
+from util.terminal import show_any_character
 
 
 class Subcommand(NamedTuple):

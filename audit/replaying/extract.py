@@ -18,7 +18,7 @@ from audit.reading.trails import NodeTrail
 from audit.replaying.points import named
 from audit.replaying.replay import Replay
 from audit.replaying.stage import Doings, doings
-from typed_raft.names import as_typed
+from util.program_name import as_typed
 
 _DESCRIPTION: Final = """\
 Write a pytest test that tells one actor, alone on a stage, what it took in a run, and compares what it does with what

@@ -30,7 +30,7 @@ from audit.rules.history import History
 from audit.rules.invariants import Invariants, Rule, Violation, feed_all, gaps
 from audit.rules.surroundings import beginning, differing, surroundings
 from recording import source_digest
-from typed_raft.json_output import to_json
+from util.json_output import to_json
 
 HELD: Final = 0
 BROKEN: Final = 1

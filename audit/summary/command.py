@@ -14,7 +14,7 @@ from audit.summary.facts import summary_of
 from audit.summary.seen import seen_by
 from audit.summary.text import text_of
 from audit.timeline.text import painter_for
-from typed_raft.json_output import to_json
+from util.json_output import to_json
 
 _DESCRIPTION = """\
 Sum up a run: what is wrong or unusual, who led when and how each election went, how far each replica applied the log,

@@ -12,7 +12,7 @@ from audit.reading.files import trail_file
 from audit.reading.records import Did, Event, Fields, Located, Took
 from audit.timeline.filter import actor_of
 from audit.timeline.words import Relevant, everything, words_of
-from typed_raft.terminal import as_text
+from util.terminal import as_text
 
 _WHAT_WIDTH: Final = 22
 """Of the longest that is common, `sends append_accepted`."""

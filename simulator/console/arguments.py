@@ -21,7 +21,7 @@ from simulator.scenarios.built_in import SCENARIOS
 from simulator.scenarios.config import Config
 from simulator.scenarios.limits import virtual_only
 from simulator.scenarios.loading import ConfigError, Loaded, load
-from typed_raft.names import as_typed
+from util.program_name import as_typed
 
 DEFAULT_PROGRAM: Final = Path(__file__).resolve().parents[2] / "node.py"
 _RANDOM: Final = ("random", "random-amnesia")

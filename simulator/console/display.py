@@ -15,7 +15,7 @@ from simulator.network.cluster import Replica, State
 from simulator.run.run import Run
 from simulator.scenarios.config import Config
 from simulator.scenarios.ids import NodeId
-from typed_raft.terminal import as_text
+from util.terminal import as_text
 
 _REFRESH_EVERY_S: Final = 0.15
 _REFRESH_AT_LEAST_EVERY_S: Final = 1.0

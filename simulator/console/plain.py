@@ -7,7 +7,7 @@ from typing import Final
 
 from simulator.run.run import Run
 from simulator.scenarios.config import Config
-from typed_raft.terminal import as_text
+from util.terminal import as_text
 
 _LINE_EVERY_S: Final = 5.0
 

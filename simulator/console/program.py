@@ -19,9 +19,9 @@ from simulator.report.report import Report, encode_reports
 from simulator.report.text import closing_table, full_text, line_of
 from simulator.scenarios.built_in import SCENARIOS
 from simulator.scenarios.loading import ConfigError
-from typed_raft.ending import exit_code_of
-from typed_raft.names import as_typed
-from typed_raft.terminal import as_text, show_any_character
+from util.exit_codes import exit_code_of
+from util.program_name import as_typed
+from util.terminal import as_text, show_any_character
 
 TOO_BUSY: Final = 3
 """The exit code when nothing wrong was found, but the machine was too busy to judge every run."""

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 from typing import Final, NamedTuple
 
 from simulator.report.explanation import Explanation
-from typed_raft.terminal import as_text
+from util.terminal import as_text
 
 LINES_MAX: Final = 14
 """Whoever has more to tell has chosen badly: then the middle is left out."""

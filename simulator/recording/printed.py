@@ -10,7 +10,7 @@ from typing import Final, Literal, NamedTuple, TypeAlias
 from capture.events import PRINTED
 from simulator.recording.run_file import RunFile
 from simulator.scenarios.ids import NodeId
-from typed_raft.terminal import as_text
+from util.terminal import as_text
 
 Stream: TypeAlias = Literal["out", "err"]
 

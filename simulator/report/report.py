@@ -14,7 +14,7 @@ from simulator.report.verdict import Check, judge, slowest_exit_ms
 from simulator.run.journal import Entry
 from simulator.run.run import Run
 from simulator.scenarios.ids import NodeId
-from typed_raft.json_output import to_json
+from util.json_output import to_json
 
 SCHEMA_VERSION = 1
 

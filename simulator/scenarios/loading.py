@@ -17,7 +17,7 @@ from simulator.scenarios.events import CORRUPTIONS, EVENT_TYPES, DiskRow, SlowAc
 from simulator.scenarios.fields import RepeatedKeyError, ignored_fields
 from simulator.scenarios.limits import problems
 from simulator.scenarios.not_json import cause_of
-from typed_raft.texts import text_of
+from util.text_files import text_of
 
 FILE_BYTES_MAX: Final = 1_000_000
 _KINDS: Final = {

@@ -19,5 +19,5 @@ def test_a_node_imports_no_rich_though_it_is_installed(command: list[str]) -> No
 
 
 def test_who_wants_rich_later_finds_it() -> None:
-    program = "from typed_raft.lean import import_structlog; import_structlog(); import structlog, rich.console"
+    program = "from util.lazy_imports import import_structlog; import_structlog(); import structlog, rich.console"
     subprocess.run([sys.executable, "-c", program], cwd=ROOT, check=True)

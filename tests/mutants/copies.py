@@ -34,6 +34,7 @@ _NEEDED: Final = (
     "audit",
     "simulator",
     "typed_raft",
+    "util",
     "tests/__init__.py",
     "tests/mutants/__init__.py",
     "tests/mutants/trial.py",

@@ -13,8 +13,8 @@ from typing import Final
 from simulator.explore.campaign.campaign import Plan
 from simulator.explore.campaign.lots import LOT_SEEDS
 from simulator.report.outputs import check_directory, check_file
-from typed_raft.durations import seconds_of
-from typed_raft.names import as_typed
+from util.durations import seconds_of
+from util.program_name import as_typed
 
 _SEEDS_DEFAULT: Final = 1000
 _SEEDS_MAX: Final = 10**9

@@ -22,7 +22,7 @@ from simulator.explore.campaign.workers_dask import Dask
 from simulator.real.interruption import InterruptedRunError, Interruption
 from simulator.report.outputs import reason_of, write_file
 from simulator.scenarios.loading import ConfigError
-from typed_raft.ending import exit_code_of
+from util.exit_codes import exit_code_of
 
 Clock = Callable[[], float]
 

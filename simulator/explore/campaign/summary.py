@@ -12,8 +12,8 @@ from simulator.explore.campaign.coverage_source import Branch
 from simulator.explore.campaign.lots import Result
 from simulator.explore.drawing.drawing import scenario_name
 from simulator.virtual import Finding
-from typed_raft.json_output import to_json
-from typed_raft.names import as_typed
+from util.json_output import to_json
+from util.program_name import as_typed
 
 SCHEMA_VERSION: Final = 1
 FAILURES_KEPT: Final = 100

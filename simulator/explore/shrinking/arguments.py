@@ -17,7 +17,7 @@ from simulator.scenarios.built_in import SCENARIOS
 from simulator.scenarios.config import Config
 from simulator.scenarios.loading import ConfigError, load
 from simulator.virtual import check_environment
-from typed_raft.names import as_typed
+from util.program_name import as_typed
 
 _SEED_MAX: Final = 2**63 - 1
 _TRIES_MAX: Final = 1_000_000

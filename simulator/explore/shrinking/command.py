@@ -22,7 +22,7 @@ from simulator.scenarios.config import Config
 from simulator.scenarios.loading import ConfigError
 from simulator.scenarios.scenario import Scenario
 from simulator.virtual import Played, play
-from typed_raft.ending import exit_code_of
+from util.exit_codes import exit_code_of
 
 
 class Play(Protocol):

@@ -10,7 +10,7 @@ import msgspec
 from simulator.explore.shrinking.shrinking import Shrunk
 from simulator.explore.shrinking.trials import Failure
 from simulator.scenarios.events import AnyEvent, type_of
-from typed_raft.names import as_typed
+from util.program_name import as_typed
 
 
 def text_of(shrunk: Shrunk, out: Path, trails: Path | None) -> str:

@@ -41,6 +41,7 @@ CODE: Final = (
     "storage",
     "trail",
     "typed_raft",
+    "util",
     "tests/simulator",
 )
 PLAIN: Final = small(Virtual())

@@ -7,7 +7,7 @@ import re
 import sys
 from pathlib import Path
 
-from typed_raft import HOUSE
+HOUSE = Path(__file__).resolve().parents[1]
 
 COMMAND = "typed-raft"
 

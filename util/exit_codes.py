@@ -5,7 +5,7 @@ import sys
 from collections.abc import Callable
 from typing import Final
 
-from typed_raft.names import as_typed
+from util.program_name import as_typed
 
 REFUSED: Final = 2
 INTERRUPTED: Final = 130

@@ -1,0 +1,1 @@
+"""Small helpers that several packages share. This package imports no other package of the project."""
