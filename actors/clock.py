@@ -9,7 +9,8 @@ from messages.ids import Instant
 _CLOCK: Final = time.CLOCK_BOOTTIME if sys.platform == "linux" else time.CLOCK_MONOTONIC
 """Monotonic, and it goes on while the machine sleeps: `time.monotonic` does not, on Linux and on macOS.
 
-A leader that was suspended would otherwise believe in a lease that all others saw end (thesis §6.4.1).
+A leader that was suspended would otherwise believe in a lease that all others saw end (thesis §6.4.1). The clock may
+still stop while a hypervisor pauses the machine, as kvm-clock does: only lease reads and `READONLY` rely on it running.
 """
 
 

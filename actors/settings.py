@@ -47,6 +47,10 @@ class Settings:
     clock_error_percent: int = 2
     """No clock runs faster or slower by more; a leader's lease is shorter for it (Raft §8, thesis §6.4)."""
 
+    lease_reads: int = 1
+    """1: the leader serves reads locally while its lease holds, which assumes that its clock runs during every pause
+    (thesis §6.4.1). 0: a majority confirms every read, which holds even if the clock stops (ReadIndex, thesis §6.4)."""
+
     retransmit_min_ms: int = 65
     """An unanswered AppendEntries is sent again after a few smoothed round trips, but never sooner than this. Entries
     that follow before take it along, so this is a little longer than the 60 ms between 500 requests in 30 s."""
@@ -130,6 +134,7 @@ _RANGES: Final[dict[str, tuple[int, int]]] = {
     "start_wait_ms": (0, 600_000),
     "start_wait_per_peer_ms": (0, 60_000),
     "clock_error_percent": (0, 50),
+    "lease_reads": (0, 1),
     "retransmit_min_ms": (1, 60_000),
     "probe_max_ms": (1, 600_000),
     "thrifty": (0, 1),

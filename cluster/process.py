@@ -59,6 +59,7 @@ SETTINGS: Final = replace(
     election_timeout_min_ms=500,
     election_timeout_max_ms=900,
     heartbeat_ms=100,
+    lease_reads=0,
     start_wait_ms=0,
     start_wait_per_peer_ms=0,
     batch_bytes=500_000,

@@ -9,6 +9,7 @@ import socket
 import sys
 from argparse import Namespace
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import Never
 
@@ -24,7 +25,7 @@ from cluster.memory import memory_limit
 from cluster.metrics import metrics_on
 from cluster.network import Network
 from cluster.plan import Plan, plan_of
-from cluster.process import ENDS, NodeProcess, Options
+from cluster.process import ENDS, SETTINGS, NodeProcess, Options
 from cluster.start_arguments import parser
 from cluster.tls import AUTHORITY
 from messages.ids import NodeId
@@ -91,6 +92,7 @@ def _options(parsed: Namespace, plan: Plan, metrics: socket.socket | None) -> Op
         password=protection.password,
         memory_max=parsed.memory or memory_limit(),
         metrics=None if metrics is None else metrics_on(metrics, protection.tls, is_open=is_open),
+        settings=replace(SETTINGS, lease_reads=int(parsed.reads == "lease")),
         hosts=protection.hosts(plan.address),
     )
 

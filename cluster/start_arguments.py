@@ -54,6 +54,13 @@ def parser() -> argparse.ArgumentParser:
         help="serve figures for Prometheus there, at /metrics, and whether the node is well, at /livez and /readyz",
     )
     parser.add_argument(
+        "--reads",
+        choices=("majority", "lease"),
+        default="majority",
+        help="how this node confirms reads while it leads: with a round trip to a majority (the default), or by a "
+        "lease, which is faster but can return stale data if the clock stops, as it may while a VM is paused",
+    )
+    parser.add_argument(
         "--trail",
         choices=("off", "events", "full"),
         default="events",

@@ -34,8 +34,10 @@ class OldReads:
 
     The leader is asked for the time, which is a read like any other: it answers from a log that holds all that was
     committed when the question came, and says how far that log goes (Raft §8). The question left later than `asked_at`,
-    by this node's own clock, which never stands still. So no two clocks are ever compared, and however long question,
-    answer or entries are under way, or a deposed leader believes in itself, the data are only newer than they must be.
+    by this node's own clock. So no two clocks are ever compared, and however long question, answer or entries are under
+    way, or a deposed leader believes in itself, the data are only newer than they must be.
+
+    The bound assumes that this clock keeps running. A pause that stops it, as a VM's may, adds its length to the bound.
 
     What the leader has shown to a connection is not taken back: the data must be as far as the leader was then.
     """

@@ -1,5 +1,6 @@
 """What all parts of Consensus share: who this replica is, what it believes, and its ways to act."""
 
+import math
 from typing import Final, TypeAlias
 
 from structlog.typing import FilteringBoundLogger
@@ -102,6 +103,11 @@ class Core:
         """Advance to `at`, which lies in the past by an unknown amount: no wait for the disk is measured from it."""
         self.now = max(self.now, at)
         self._is_now_current = False
+
+    def tick(self) -> None:
+        """Advance `now` by the smallest step of a float, so that later messages carry a greater instant than earlier
+        ones, even if the clock is coarse or has stopped."""
+        self.now = Instant(math.nextafter(self.now, math.inf))
 
     @property
     def peers(self) -> tuple[NodeId, ...]:

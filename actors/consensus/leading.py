@@ -59,6 +59,8 @@ class Leading:
     def _new_lease(self) -> Lease:
         lease = Lease((), lease_s=self._core.settings.lease_ms / 1000, since=self._core.now)
         lease.replace(self._core.members, self._core.now)
+        if not self._core.settings.lease_reads:
+            lease.give_up()
         return lease
 
     def end(self) -> None:
@@ -336,6 +338,7 @@ class Leading:
         """Serve what may be served now; for the rest, ask the followers whether this replica still leads (Raft §8).
 
         Nothing is read before an entry of this term has committed: until then this leader may not know all commits.
+        One round is in flight at a time. Reads that arrive meanwhile share the next one.
         """
         core = self._core
         if not self._requests.has_reads() or core.log.commit_index < self._opened_at:
@@ -356,8 +359,11 @@ class Leading:
     def _may_be_quiet(self, peer: NodeId) -> bool:
         """Whether `peer` need not answer: no majority needs it, or it has all, and said so not long ago.
 
-        A learner answers always, for it is asked nothing else, and is to show that it keeps up.
+        A learner answers always, for it is asked nothing else, and is to show that it keeps up. Without leases, every
+        follower replies while reads wait, in case their round was lost.
         """
+        if not self._core.settings.lease_reads and self._requests.has_reads():
+            return False
         if peer in self._core.members.voteless:
             return False
         if peer not in self._eager():

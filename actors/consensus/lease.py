@@ -16,6 +16,7 @@ class Lease:
     An AppendEntries carries the instant `at` of its sending, and the answer echoes it. The peer followed this leader
     when it answered, which was after `at`: so nobody can have been elected without it by `at` (Raft §8), nor, since
     it refuses votes for the least election timeout after hearing a leader, within the lease after `at` (thesis §6.4.1).
+    Only the second claim depends on the rate of the clock: it fails if the clock stops while the leader is paused.
     """
 
     def __init__(self, peers: Iterable[NodeId], *, lease_s: float, since: Instant) -> None:
@@ -43,7 +44,7 @@ class Lease:
         known[peer] = max(known[peer], sent_at)
 
     def give_up(self) -> None:
-        """Voters will not wait for this lease to lapse: it holds no more, whatever is confirmed (thesis §3.10)."""
+        """Never hold again, whatever is confirmed: leadership is being transferred (thesis §3.10), or leases are off."""
         self._is_given_up = True
 
     def confirmed_by(self, peer: NodeId) -> Instant:

@@ -198,7 +198,13 @@ class Requests:
     # --- reads -------------------------------------------------------------------------------------------------
 
     def await_read(self, request: Get | Confirm) -> None:
-        """Serve `request` once leadership at or after now is confirmed (Raft §8)."""
+        """Serve `request` once leadership at or after now is confirmed (Raft §8).
+
+        Followers confirm by echoing the instant of an AppendEntries. Without leases the clock may have stopped, so the
+        read gets an instant that no AppendEntries sent before it can carry.
+        """
+        if not self._core.settings.lease_reads:
+            self._core.tick()
         self._reads.append(_Read(asked_at=self._core.now, request=request))
 
     def has_reads(self) -> bool:

@@ -99,7 +99,8 @@ def _by_names(spans: Sequence[_Span]) -> list[list[_Span]]:
 
 
 def _policy(opened: Opened) -> Hashable:
-    return frozenset(opened.settings.items())
+    """The settings that all nodes of a run share. Each chooses its own read mode, and older releases record none."""
+    return frozenset((name, value) for name, value in opened.settings.items() if name != "lease_reads")
 
 
 def _by_time(spans: Sequence[_Span]) -> list[list[_Span]]:
