@@ -18,10 +18,11 @@ _SHORT_MAX: Final = 512
 """More bytes than these are likely to be several requests."""
 _PROBE: Final = 7
 _ITEMS_MAX: Final = 10_000
-_SUSPICIOUS: Final = re.compile(rb"\r\n(?:[*>][0-9]{5}|[~|][0-9])")
-"""Something of so many items, or more: `hiredis` makes room for as many as are announced, and gets none to see.
+_LARGE_ARRAY: Final = re.compile(rb"\*([0-9]{3,20})\r\n")
+_OTHER_AGGREGATE: Final = re.compile(rb"[>~|%][0-9]{1,20}\r\n")
+"""Headers are searched anywhere: `hiredis` skips the two bytes after a bulk string without checking that they are CRLF.
 
-Or a set, or an attribute, which it would take for a request.
+A value that looks like a header only makes its batch take the slower way.
 """
 
 
@@ -54,6 +55,19 @@ def _single(data: bytes) -> Request:
     guess = data.decode("latin-1").split("\r\n")[2::2]
     is_right = guess and hiredis.pack_command(tuple(guess)) == data  # type: ignore[arg-type]  # its stub takes but one
     return guess if is_right else []
+
+
+def _is_suspicious(data: bytes) -> bool:
+    """Whether `data` must be kept from `hiredis`.
+
+    It allocates a slot for every announced item, in each of any number of nested arrays, so the total is bounded here
+    by the size of the input. It would take a push, set or attribute for a request, and 3.0.0 fails on nested maps.
+    """
+    has_marker = 0x3E in data or 0x7E in data or 0x7C in data or 0x25 in data  # > ~ | %; faster than the search
+    if has_marker and _OTHER_AGGREGATE.search(data):
+        return True
+    counts: list[bytes] = _LARGE_ARRAY.findall(data)
+    return bool(counts) and sum(map(int, counts)) > len(data)
 
 
 class Requests:
@@ -104,7 +118,7 @@ class Requests:
         end = len(data) if data[-2:] == b"\r\n" else data.rfind(b"\r\n*") + 2
         if data[:1] != b"*" or end < 2 or end > limits.argument_bytes_max or limits.arguments_max < _ITEMS_MAX:
             return 0
-        if data.find(b"\r\n", 0, 8) < 0 or _SUSPICIOUS.search(data):
+        if data.find(b"\r\n", 0, 8) < 0 or _is_suspicious(data):
             return 0
         requests = self._read(data[:end])
         if requests is None:
