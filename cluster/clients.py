@@ -35,7 +35,7 @@ Event: TypeAlias = Connected | Received | Disconnected
 class Client:
     """One connection; its number is 0 until it has said something."""
 
-    __slots__ = ("heard", "is_held", "is_leaving", "number", "outbox", "sent", "stream", "unanswered")
+    __slots__ = ("heard", "is_half_closed", "is_held", "is_leaving", "number", "outbox", "sent", "stream", "unanswered")
 
     def __init__(self, stream: socket.socket, at: Instant) -> None:
         self.stream: Final = stream
@@ -43,6 +43,8 @@ class Client:
         self.number = 0
         self.outbox: Outbox | None = None
         self.is_held = False
+        self.is_half_closed = False
+        """Whether the client has closed its sending side."""
         self.is_leaving = False
         self.unanswered = 0
         """So many bytes have come since anything was sent."""
@@ -55,7 +57,7 @@ class Clients:
 
     A connection is told of when it first says something. From then on either `close` ends it, and nothing more is told
     of it, or it is told that it has gone, and whatever is sent to it is lost. One that another node has dialled is
-    given to `hand_over`, with its first bytes.
+    given to `hand_over`, with its first bytes. After a half-close, replies are still sent until `close`.
     """
 
     def __init__(
@@ -103,7 +105,7 @@ class Clients:
             client.heard = at
             if ready & WRITE and client.outbox is not None:
                 self._flush(client, client.outbox)
-            if ready & ~WRITE:
+            if ready & ~WRITE and fd in self._by_fd:
                 self._receive(client, at)
 
     def send(self, connection: int, data: bytes) -> None:
@@ -139,7 +141,7 @@ class Clients:
         """Let go of those who were silent for too long, and of those who do not take their leave."""
         idle_s = self._limits.idle_s or float("inf")
         for client in tuple(self._by_fd.values()):
-            if at - client.heard > (LEAVING_S if client.is_leaving else idle_s):
+            if at - client.heard > (LEAVING_S if client.is_leaving and not client.is_half_closed else idle_s):
                 self._lose(client)
 
     def close_all(self) -> None:
@@ -149,23 +151,34 @@ class Clients:
         self.poller.close()
 
     def _receive(self, client: Client, at: Instant) -> None:
-        if client.is_held:
-            self._lose(client)  # only its end is reported
+        if client.is_held or client.is_half_closed:
+            self._lose(client)  # it is not polled for input, so this is a hangup or an error
             return
         try:
             size = client.stream.recv_into(self._buffer)
         except WOULD_BLOCK:
             return
         except OSError:
-            size = 0
-        if not size:
             self._lose(client)
+            return
+        if not size:
+            self._end_input(client)
         elif client.number:
             if not client.is_leaving:
                 self.events.append(Received(connection=client.number, data=self._view[:size].tobytes()))
                 self._count(client, size)
         else:
             self._meet(client, bytes(self._view[:size]), at)
+
+    def _end_input(self, client: Client) -> None:
+        """Handle end of file. A full close looks the same, until a reply is answered with a reset."""
+        if not client.number or (client.is_leaving and client.outbox is None):
+            self._lose(client)
+            return
+        client.is_half_closed = True
+        self._watch(client)
+        if not client.is_leaving:
+            self.events.append(Disconnected(connection=client.number, half_closed=True))
 
     def _count(self, client: Client, size: int) -> None:
         """See to it that not too much is kept of requests that are not answered, or will never be whole."""
@@ -239,7 +252,7 @@ class Clients:
                 self._say_goodbye(client)
 
     def _watch(self, client: Client) -> None:
-        reading = 0 if client.is_held else READ
+        reading = 0 if client.is_held or client.is_half_closed else READ
         self.poller.modify(client.stream.fileno(), reading | (WRITE if client.outbox is not None else 0))
 
     def _leave(self, client: Client) -> None:
@@ -257,6 +270,8 @@ class Clients:
                 with contextlib.suppress(*WOULD_BLOCK):
                     client.stream.unwrap()
             client.stream.shutdown(socket.SHUT_WR)
+        if client.is_half_closed:
+            self._lose(client)
 
     def _lose(self, client: Client) -> None:
         """Let go of a connection; that is told unless the gateway itself has closed it."""

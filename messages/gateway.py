@@ -2,6 +2,8 @@
 
 from typing import TypeAlias
 
+from msgspec import UNSET, UnsetType
+
 from messages.batch import Answered
 from messages.ids import Instant, LogIndex, NodeId, Term
 from messages.message import Message
@@ -24,9 +26,14 @@ class Received(Message, frozen=True, kw_only=True):
 
 
 class Disconnected(Message, frozen=True, kw_only=True):
-    """A client has gone, or was lost."""
+    """A client has gone, or was lost.
+
+    With `half_closed`, it has only closed its sending side, and may still read replies. The gateway then closes the
+    connection, unless a second `Disconnected` comes first.
+    """
 
     connection: int
+    half_closed: bool | UnsetType = UNSET
 
 
 class Traffic(Message, frozen=True, kw_only=True):

@@ -58,6 +58,16 @@ class Following:
         if follow is not None and follow.waits:
             self._store.tell(replace(follow, waits=False))
 
+    def stop_waiting(self, connection: int) -> bool:
+        """Have the client's request answered now, as if it had timed out; False if it has none."""
+        if connection not in self._waiting:
+            return False
+        follow, until = self._waiting[connection]
+        if follow.waits:
+            self._waiting[connection] = replace(follow, waits=False), until
+            self._store.tell(replace(follow, waits=False))
+        return True
+
     def told(self, message: Followed | Published | Skipped) -> Iterable[int]:
         """The store has told what has changed, or what was said; the connections that are to be sent something."""
         if isinstance(message, Skipped):

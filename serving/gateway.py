@@ -89,6 +89,8 @@ class Gateway(Actor):
         self._sessions: Final[dict[int, Session]] = {}
         self._passed: Final[dict[int, int]] = {}
         """By connection, the highest number that was answered, or done: what comes before it can be done no more."""
+        self._half_closed: Final[dict[int, Term]] = {}
+        """Half-closed connections with a blocking request in flight, and the term in which it was first seen."""
         self._open: Final = OpenRequests()
         self._old_reads: Final = OldReads()
         self.tally: Final = Tally(self._sessions, self._open, self._old_reads)
@@ -149,7 +151,7 @@ class Gateway(Actor):
             elif isinstance(event, Connected):
                 self._connect(event)
             elif isinstance(event, Disconnected):
-                self._forget(event.connection)
+                self._disconnect(event, touched)
             else:
                 assert_never(event)
         self._late_s = 0.0
@@ -167,6 +169,26 @@ class Gateway(Actor):
             subscriptions=self._following.subscriptions,
         )
 
+    def _disconnect(self, event: Disconnected, touched: dict[int, None]) -> None:
+        if not event.half_closed:
+            self._forget(event.connection)
+        elif (session := self._sessions.get(event.connection)) is not None:
+            session.is_half_closed = True
+            touched[event.connection] = None
+
+    def _close_blocked(self) -> None:
+        """Close half-closed connections whose request blocks, as Redis does.
+
+        The client may be gone altogether, so its request must not take an element later, or under another leader.
+        """
+        for connection, term in tuple(self._half_closed.items()):
+            session = self._sessions.get(connection)
+            if session is None or not session.is_blocked:
+                del self._half_closed[connection]
+            elif self._open.is_parked(connection) or self._leader is None or term != self._term:
+                self._connections.close(connection)
+                self._forget(connection)
+
     def _forget(self, connection: int) -> None:
         """What was passed on may be done all the same; what was not will not be."""
         session = self._sessions.pop(connection, None)
@@ -174,6 +196,7 @@ class Gateway(Actor):
             return
         self.tally.gone(session)
         self._passed.pop(connection, None)
+        self._half_closed.pop(connection, None)
         self._old_reads.forget(connection)
         self._following.end(connection)
         self._open.leave(connection, self._now, self._due)
@@ -189,6 +212,8 @@ class Gateway(Actor):
                 self._guesses.wait(connection, self._now)
             else:
                 self._send(connection, session)
+        if self._half_closed:
+            self._close_blocked()
         self._forward()
 
     def _take(self, connection: int, session: Session) -> None:
@@ -241,6 +266,8 @@ class Gateway(Actor):
             self._forget(connection)
         else:
             self._connections.hold(connection, session.is_busy)
+            if session.is_half_closed and not self._following.stop_waiting(connection) and session.is_blocked:
+                self._half_closed.setdefault(connection, self._term)
 
     def _answer(self, request: OpenRequest, text: str, touched: dict[int, None]) -> None:
         """Once, if its client is still there."""

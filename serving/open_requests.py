@@ -148,6 +148,10 @@ class OpenRequests:
         if not request.is_awaited:
             self._unparked(number, "gone")
 
+    def is_parked(self, connection: int) -> bool:
+        """Whether the leader has found nothing to take for a blocking request of this connection."""
+        return connection in self._parked_for
+
     def leave(self, connection: int, now: Instant, due: Instant) -> None:
         """A client has gone: what it asked for may be done all the same, but it takes nothing that it waits for."""
         for request in chain(self.sent.values(), self.unsent):

@@ -117,6 +117,8 @@ class Session:
         """So many requests are to be asked for one by one: together they were refused."""
         self._awaited_count = 1
         """So many requests the awaited answer is for; 0 when they are to be asked for one by one."""
+        self.is_half_closed = False
+        """Whether the client has closed its sending side: the session ends after the last reply."""
         self._more_answered = 0
         """Requests that were answered with the one before them."""
 
@@ -170,7 +172,13 @@ class Session:
     @property
     def is_over(self) -> bool:
         """Whether to close the connection, as soon as `outgoing` is sent."""
-        return self._connection.is_leaving and self._answered == self._begun
+        is_ending = self._connection.is_leaving or (self.is_half_closed and not self.has_more)
+        return is_ending and self._answered == self._begun
+
+    @property
+    def is_blocked(self) -> bool:
+        """Whether the only request without a reply is a blocking one."""
+        return self._is_waiting and self._begun - self._answered == 1
 
     def owes_before(self, number: int) -> bool:
         """Whether a request before that one has no answer yet."""

@@ -50,6 +50,7 @@ class _Event(msgspec.Struct, kw_only=True):
     connection: int
     address: str | None = None
     data: bytes | None = None
+    half_closed: bool | msgspec.UnsetType = msgspec.UNSET
 
 
 class _Traffic(msgspec.Struct, kw_only=True):
@@ -116,7 +117,7 @@ def _event(event: _Event) -> Connected | Received | Disconnected:
         return Received(connection=event.connection, data=event.data)
     if event.address is not None:
         return Connected(connection=event.connection, address=event.address)
-    return Disconnected(connection=event.connection)
+    return Disconnected(connection=event.connection, half_closed=event.half_closed)
 
 
 def _decoders() -> dict[str, Decode]:

@@ -61,7 +61,7 @@ def test_a_client_speaks_on_the_same_port(
         node.network.connections.hold(1, held=False)
         stage.until(lambda: node.events()[2:] == [Received(connection=1, data=b"QUIT\r\n")])
     stage.until(lambda: len(node.events()) == 4)
-    assert node.events()[3] == Disconnected(connection=1)
+    assert node.events()[3] == Disconnected(connection=1, half_closed=True)
 
 
 def test_a_node_is_found_where_a_third_one_is_linked_to_it(stage: Stage) -> None:
