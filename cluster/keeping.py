@@ -10,7 +10,7 @@ FOR_ALL: Final = 0o666
 FOR_ITS_OWNER: Final = 0o600
 
 
-def keep(path: Path, content: bytes, mode: int = FOR_ALL) -> None:
+def keep(path: Path, content: bytes, mode: int = FOR_ITS_OWNER) -> None:
     """Return when `content` is durable under `path`; raises OSError."""
     new = path.with_suffix(".new")
     new.unlink(missing_ok=True)  # one that was given up may be readable for more people

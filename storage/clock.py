@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Final
 
 from storage.layout import sync
+from storage.permissions import PRIVATE_FILE
 
 CLOCK: Final = "CLOCK"
 """The file, beside the database."""
@@ -45,7 +46,7 @@ class ClockBound:
     def _write(self, value: int) -> None:
         number = f"{value:020d}".encode()
         line = b"%b %08x\n" % (number, zlib.crc32(number))
-        descriptor = os.open(self._directory / CLOCK, os.O_RDWR | os.O_CREAT, 0o644)
+        descriptor = os.open(self._directory / CLOCK, os.O_RDWR | os.O_CREAT, PRIVATE_FILE)
         try:
             is_new = os.fstat(descriptor).st_size == 0
             for place in _PLACES if is_new else (_PLACES[self._next],):

@@ -8,7 +8,7 @@ from typing import Final
 from messages.versions import FIRST, NEWEST
 
 PRIVATE: Final = 0o700
-"""Of directories of clusters: no other user of the machine may read there what clients have stored."""
+"""Mode of data directories: no other user of the machine may read what clients have stored."""
 
 DATABASE: Final = "raft.sqlite"
 WAL: Final = "raft.sqlite-wal"
@@ -135,7 +135,7 @@ def make_directory(directory: Path) -> None:
     """Make a directory, and those above it, so that they are still there after a power failure; raises OSError."""
     if not directory.is_dir():
         make_directory(directory.parent)
-        directory.mkdir(exist_ok=True)
+        directory.mkdir(PRIVATE, exist_ok=True)
         sync(directory.parent)
 
 

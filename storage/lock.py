@@ -9,6 +9,7 @@ from typing import Final
 from messages.ids import NodeId
 from storage.errors import StorageError
 from storage.layout import LOCK
+from storage.permissions import PRIVATE_FILE
 
 _CONTENT_BYTES_MAX: Final = 100
 
@@ -17,7 +18,7 @@ class Lock:
     """Holds a replica's directory until it is released, or this process ends; raises StorageError when another does."""
 
     def __init__(self, directory: Path, me: NodeId) -> None:
-        self._descriptor: Final = os.open(directory / LOCK, os.O_RDWR | os.O_CREAT, 0o644)
+        self._descriptor: Final = os.open(directory / LOCK, os.O_RDWR | os.O_CREAT, PRIVATE_FILE)
         try:
             fcntl.flock(self._descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:

@@ -13,6 +13,7 @@ from storage import layout
 from storage.checking import faults, of_another_replica
 from storage.errors import DamageError, StorageError, is_damage, is_locked
 from storage.lock import Lock
+from storage.permissions import PRIVATE_FILE, make_private
 from storage.read_ahead import read_ahead
 from storage.reading import check_library, connected, identity_of, read_only, state_of, term_runs, version_of
 from storage.room import WAL_BYTES_MAX, Room
@@ -56,7 +57,7 @@ def for_writing(path: Path, factory: type[sqlite3.Connection] = sqlite3.Connecti
     is_shared = may_share(path.parent)
     if not is_shared:
         with suppress(OSError):  # there may be no room for an empty file when the next process looks for it
-            (path.parent / layout.SHARED).touch()
+            (path.parent / layout.SHARED).touch(PRIVATE_FILE)
     try:
         for pragma in (
             # Before the write-ahead log is looked at, or its index is shared all the same.
@@ -145,6 +146,7 @@ def _opened(directory: Path, me: NodeId, members: tuple[NodeId, ...] | None, con
         # A cluster's log says itself who belongs, and changes that.
         identity = _identity(directory, me, None if version in layout.VERSIONS_OF_CLUSTERS else members)
         _check_kind(directory, version)
+        make_private(directory)  # earlier releases left the modes to the umask
         connection = connect(directory / layout.DATABASE)
         undo.callback(connection.close)
         watermark = Watermark(directory)
@@ -182,6 +184,7 @@ def _create(directory: Path, identity: Identity, version: int) -> None:
     unfinished = directory / (layout.DATABASE + _UNFINISHED)
     for path in directory.glob(f"{unfinished.name}*"):
         path.unlink()  # of a process that came no further
+    unfinished.touch(PRIVATE_FILE)  # SQLite gives its journal, WAL and index the mode of the database
     with closing(sqlite3.connect(unfinished, isolation_level=None)) as connection:
         connection.execute("PRAGMA synchronous = FULL")
         connection.execute(f"PRAGMA page_size = {layout.PAGE_BYTES}")

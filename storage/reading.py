@@ -12,6 +12,7 @@ from storage import version_1
 from storage.copying import copied
 from storage.errors import StorageError, is_locked
 from storage.layout import APPLICATION_ID, DATABASE, SHARED, VERSION, VERSIONS_OF_CLUSTERS, WAL
+from storage.permissions import PRIVATE_FILE
 from storage.rows import EntryRow, Identity, IdentityRow, RecordRow, State, StateRow, identity_from, state_from
 from storage.sharing import may_share
 
@@ -53,7 +54,7 @@ def read_only(directory: Path) -> sqlite3.Connection:
     options = "mode=ro"
     if not may_share(directory):
         try:
-            (directory / SHARED).touch()  # or SQLite would make it, and write to it
+            (directory / SHARED).touch(PRIVATE_FILE)  # or SQLite would make it, and write to it
         except OSError:
             return copied(directory)  # there is no room even for an empty file
         options += "&readonly_shm=1"

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from storage.layout import ACKNOWLEDGED
+from storage.permissions import PRIVATE_FILE
 
 _LINE: Final = re.compile(rb"(?P<count>[0-9]{20}) (?P<checksum>[0-9a-f]{8})\n")
 _LOOKS: Final = 10
@@ -21,7 +22,7 @@ class Watermark:
     """
 
     def __init__(self, directory: Path) -> None:
-        self._descriptor: Final = os.open(directory / ACKNOWLEDGED, os.O_RDWR | os.O_CREAT, 0o644)
+        self._descriptor: Final = os.open(directory / ACKNOWLEDGED, os.O_RDWR | os.O_CREAT, PRIVATE_FILE)
 
     def write(self, transactions: int) -> None:
         """Note that so many were acknowledged; where the disk refuses, the number before stays true."""

@@ -1,6 +1,7 @@
 """The files of one replica's trail: their names, and which is written."""
 
 import contextlib
+import os
 import time
 from collections.abc import Callable
 from itertools import count
@@ -107,14 +108,14 @@ class Parts:
 
 
 def create(path: Path) -> BinaryIO:
-    """A new file; raises FileExistsError when there is one."""
-    return path.open("xb")
+    """Create a private file, because a trail holds values and passwords; raises FileExistsError."""
+    return os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb")
 
 
 def _claim(directory: Path, node: str) -> tuple[int, BinaryIO]:
     """The first incarnation that nobody was yet, and its first file."""
     try:
-        directory.mkdir(parents=True, exist_ok=True)
+        directory.mkdir(0o700, parents=True, exist_ok=True)
     except FileExistsError as error:
         raise TrailError(f"The audit trail cannot be written to {directory}: it is no directory.") from error
     except OSError as error:
