@@ -55,6 +55,7 @@ if __name__ == "__main__":
     import_structlog()
 
 import argparse
+import contextlib
 import re
 import signal
 import threading
@@ -62,7 +63,7 @@ import time
 import traceback
 from collections.abc import Mapping
 from stat import S_ISREG
-from typing import Never
+from typing import Never, TextIO, cast
 
 from structlog.typing import EventDict
 
@@ -80,8 +81,10 @@ from recording import Recorder, source_digest, wire_recorded
 from storage import ClockBound, SqliteStorage, StorageError
 from trail import LEVELS, Level, Opening, Trail, TrailError, audit_log, level_from, rotation_from, run_directory
 from trail.format import DISK, MEMORY
+from util.log_stream import DRAIN_S, LogStream, open_standard_streams
 from util.program_name import as_typed, command
 from util.terminal import show_any_character
+from util.threads import stop_on_thread_failure
 from util.version import VERSION
 
 DATA = "RAFT_DATA"
@@ -173,7 +176,8 @@ class Process:
             self._trail.write(record)
 
     def run(self, port: int) -> Never:
-        """Serve until a signal comes."""
+        """Serve until a signal comes, or until any thread fails."""
+        stop_on_thread_failure(self.fail)
         bound = bound_socket()
         audit = self._audit.bind(actor="node")
         audit.info("node.started", version=VERSION, port=port)
@@ -208,24 +212,31 @@ class Process:
         """Stop the whole node: what goes on after an exception could break what was promised before it."""
         if not self._failing.acquire(blocking=False):
             return
-        text = "".join(traceback.format_exception(error))
         try:
+            text = "".join(traceback.format_exception(error))
             thread = threading.current_thread().name
             handling = self._recorder.here.cause if self._recorder is not None else None
             self._audit.critical("node.failed", thread=thread, handling=handling, error=repr(error), traceback=text)
             sys.stderr.write(f"Replica {self._me} stops: {text}")
-            sys.stderr.flush()
-        finally:
             if self._trail is not None:
                 self._trail.close(within_s=LAST_WORDS_S)
                 self._trail.close_with_events_only(within_s=REASON_S)
+            drain_stderr(DRAIN_S)
+        finally:
             os._exit(1)
 
     def _exit(self, code: int) -> Never:
         """At once, whatever threads are doing; the trail gets its last words."""
         if self._trail is not None:
             self._trail.close(within_s=LAST_WORDS_S)
+        drain_stderr(LAST_WORDS_S)
         os._exit(code)
+
+
+def drain_stderr(within_s: float) -> None:
+    """Wait for queued log lines, but no longer than `within_s`: stderr may be a pipe that is never read."""
+    if isinstance(sys.stderr, LogStream):
+        sys.stderr.drain(within_s)
 
 
 def data_from(environment: Mapping[str, str]) -> str:
@@ -281,15 +292,22 @@ def arguments(argv: list[str]) -> argparse.Namespace:
 
 def main(argv: list[str]) -> Never:
     """Run one replica; returns to nobody."""
+    open_standard_streams()
     show_any_character()  # --help names files of this installation
     parsed = arguments(argv)
     signal.pthread_sigmask(signal.SIG_BLOCK, ENDS)
-    try:
-        process = Process(parsed.me, tuple(parsed.peers), settings_from(os.environ), os.environ)
-    except (SettingsError, StorageError, TrailError) as error:
-        sys.stderr.write(f"{as_typed(str(error))}\n")
-        sys.exit(2)
-    process.run(parsed.port)
+    with contextlib.redirect_stderr(cast("TextIO", LogStream())):
+        try:
+            process = Process(parsed.me, tuple(parsed.peers), settings_from(os.environ), os.environ)
+        except (SettingsError, StorageError, TrailError) as error:
+            sys.stderr.write(f"{as_typed(str(error))}\n")
+            drain_stderr(DRAIN_S)
+            sys.exit(2)
+        try:
+            process.run(parsed.port)
+        except Exception as error:
+            process.fail(error)
+            raise
 
 
 if __name__ == "__main__":

@@ -25,6 +25,7 @@ from cluster.greeting import (
     greeting_from,
     written,
 )
+from cluster.log_message import LogMessage
 from cluster.polling import READ, Poller
 from cluster.streams import SLICE_BYTES, WOULD_BLOCK, FrameError, Frames, peer
 from messages.ids import Instant, NodeId
@@ -207,7 +208,8 @@ class Arrivals:
         if reason not in self._refusals and len(self._refusals) < TOLD_MAX:
             self._refusals.add(reason)
             self._audit.warning("link.refused", peer=who, reason=reason)
-            self._say(f"A connection from {who} was refused: {reason}.")
+            text = f"A connection from {who} was refused: {reason}."
+            self._say(LogMessage("warning", "peer.refused", text, peer=who, reason=reason))
 
     def _answer(self, arrival: Arrival, reply: Reply) -> None:
         """A socket from which nothing was sent yet takes this at once; whoever has gone is noticed soon enough."""

@@ -18,6 +18,7 @@ from cryptography.hazmat.primitives.asymmetric.types import CertificatePublicKey
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from cluster.errors import ClusterError
+from cluster.tls import ENCRYPTED
 
 AUTHORITY_LASTS: Final = timedelta(days=20 * 365)
 EARLIER: Final = timedelta(hours=1)
@@ -58,7 +59,9 @@ def _private(key: bytes) -> ec.EllipticCurvePrivateKey:
     """Raises ClusterError, for files can be damaged, or somebody else's."""
     try:
         found = serialization.load_pem_private_key(key, None)
-    except (ValueError, TypeError, UnsupportedAlgorithm):
+    except TypeError:  # raised for a missing password
+        raise ClusterError(ENCRYPTED) from None
+    except (ValueError, UnsupportedAlgorithm):
         found = None
     if not isinstance(found, ec.EllipticCurvePrivateKey):
         raise ClusterError("it holds no key for an elliptic curve that could be read")

@@ -124,6 +124,7 @@ class Credentials:
         known = self._read(CERTIFICATE) if (self.folder / CERTIFICATE).exists() else b""
         if serves(known, hosts, self.lasts, authority) or (known and not (self.folder / AUTHORITY_KEY).exists()):
             return False
+        self._of(KEY, disk_of)  # so that an unusable node key is not blamed on the authority's
         key = self._read(KEY)
         new = self._of(AUTHORITY_KEY, lambda signer: signed(key, hosts, self.lasts, authority, signer))
         self._keep(CERTIFICATE, new, FOR_ALL)

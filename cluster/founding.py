@@ -26,6 +26,7 @@ from cluster.greeting import Founded, Founder, Link, Member, Reply, other_protoc
 from cluster.identity import Identity, Papers, identity
 from cluster.joining import Entrant, Entry
 from cluster.listening import check_advertised
+from cluster.log_message import Level, LogMessage
 from cluster.reception import Reception
 from cluster.tls import Tls
 from messages.ids import NodeId
@@ -180,12 +181,12 @@ class _Founding:
         """Who comes is refused, and who waits already goes on waiting, for somebody who is right."""
         if not self._is_waiting:
             raise ClusterError(f"{objection}.")
-        self._tell(f"{objection}.")
+        self._tell(f"{objection}.", "warning")
 
-    def _tell(self, sentence: str) -> None:
+    def _tell(self, sentence: str, level: Level = "info") -> None:
         if sentence not in self._said:
             self._said.add(sentence)
-            self._say(sentence)
+            self._say(LogMessage(level, "bootstrap.waiting", sentence))
 
     def _joined(self, other: Address, founded: Founded) -> Identity:
         """The cluster was founded while this node was away; or without it."""

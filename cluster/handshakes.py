@@ -104,7 +104,8 @@ class Handshakes:
         return True
 
     def _leave(self, fd: int) -> _Coming:
-        self._poller.unregister(fd)
+        with contextlib.suppress(OSError):  # `wrap_socket` closes a connection that was reset, which unregisters it
+            self._poller.unregister(fd)
         return self._open.pop(fd)
 
     def _give_up(self, before: Instant) -> None:

@@ -16,6 +16,7 @@ from cluster.greeting import Admitted, Later, Newcomer, Reply
 from cluster.identity import Identity, identity
 from cluster.invitations import Invitation
 from cluster.joining import PAUSE_S, Entrant
+from cluster.log_message import LogMessage
 from cluster.tls import wrapped
 from messages.ids import NodeId
 from messages.versions import NEWEST
@@ -42,7 +43,7 @@ class Invited:
         while not isinstance(reply := self._asked(entrant.address), Admitted):
             if reply != said:
                 said = reply
-                entrant.say(f"Waiting for {reply}.")
+                entrant.say(LogMessage("info", "join.waiting", f"Waiting for {reply}."))
             time.sleep(random.uniform(*PAUSE_S))
         if fingerprint(reply.authority.encode()) != self.invitation.authority:
             raise ClusterError(

@@ -17,6 +17,7 @@ from cluster.errors import ClusterError
 from cluster.greeting import Founded, Founder, Joiner, Later, Reply
 from cluster.handshakes import ONLY_TLS
 from cluster.identity import Identity, identity
+from cluster.log_message import LogMessage
 from cluster.reception import Reception
 from cluster.tls import Tls
 from messages.ids import NodeId
@@ -118,4 +119,4 @@ class _Asking:
         """What has not changed is said once."""
         if sentence != self._said:
             self._said = sentence
-            self._say(sentence)
+            self._say(LogMessage("info", "join.waiting", sentence))

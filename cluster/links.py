@@ -171,6 +171,8 @@ class Link:
                 stream = self._connect(self._node, self._lane)
             except ClusterError as error:
                 self._news.down(str(error))
+            except Exception as error:  # noqa: BLE001  # it is logged, and a failed attempt leaves no state behind
+                self._news.down(f"unexpected error: {error!r}")
             else:
                 self._use(stream)
             self._hurry.wait(random.uniform(*PAUSE_S))

@@ -86,11 +86,11 @@ def listen(address: Address, place: Address | None = None, *, option: str = "--a
     except OSError as error:
         if error.errno == errno.EADDRINUSE:
             raise ClusterError(
-                f"Port {address.port} is taken by another program: end that, or name another port with "
-                f"{option if place is None else '--listen'}."
+                f"Cannot listen on {place or address}: address in use. Stop the other program, or choose another "
+                f"port with {option if place is None else '--listen'}."
             ) from None
         reason = str(error.strerror).partition(" (while")[0].lower()  # Python adds what it tried
-        raise ClusterError(f"Nobody can listen at {address}: {reason}.") from None
+        raise ClusterError(f"Cannot listen on {address}: {reason}.") from None
 
 
 def _listen_beyond(address: Address) -> socket.socket:

@@ -6,6 +6,7 @@ from typing import Final
 
 from structlog.typing import FilteringBoundLogger
 
+from cluster.log_message import LogMessage
 from messages.ids import NodeId
 
 PATIENCE_S: Final = 2.0
@@ -35,7 +36,7 @@ class News:
             self._audit.info("link.up")
         if self._is_missed:
             self._is_missed = False
-            self._say(f"Node {self._node} is there.")
+            self._say(LogMessage("info", "peer.connected", f"Connected to node {self._node}.", peer=self._node))
 
     def lost(self, reason: str, lasted_s: float) -> None:
         """It was linked for so long, and is no more."""
@@ -56,4 +57,5 @@ class News:
         if reason not in self._said and len(self._said) < REASONS_MAX:
             self._said.add(reason)
             self._is_missed = True
-            self._say(f"Node {self._node} cannot be reached: {reason}.")
+            text = f"Cannot reach node {self._node}: {reason}."
+            self._say(LogMessage("warning", "peer.unreachable", text, peer=self._node, reason=reason))

@@ -28,10 +28,12 @@ from cluster.facts import Facts
 from cluster.greeting import Joiner, Reply
 from cluster.guests import Guests, Hosts, NoGuests, welcoming
 from cluster.identity import Identity
+from cluster.log import Log
+from cluster.log_message import LogMessage
 from cluster.network import TCP, Network
 from messages.address import Address, Forward
 from messages.consensus import ConsensusMessage, HandOver
-from messages.leadership import ForSuperior, HandedOver
+from messages.leadership import ForSuperior, HandedOver, Leadership
 from messages.members import Configured, Founded, Known, Ruled, Survey, Surveyed
 from messages.store import StoreMessage, TimeOfDay
 from messages.versions import NEWEST
@@ -49,6 +51,7 @@ from storage import ClockBound
 from storage.layout import VERSION_OF_CLUSTERS
 from trail import Level, Opening, Rotation, Trail, audit_log
 from trail.format import DISK
+from util.threads import stop_on_thread_failure
 from util.version import VERSION
 
 ENDS: Final = (signal.SIGTERM, signal.SIGINT)
@@ -111,7 +114,8 @@ class Options:
 class NodeProcess:
     """One running node; it ends on SIGTERM, or when anything fails, with the reason (fail-stop)."""
 
-    def __init__(self, who: Identity, options: Options) -> None:
+    def __init__(self, who: Identity, options: Options, log: Log) -> None:
+        self._log: Final = log
         self._who: Final = who
         self._options: Final = options
         self._seed: Final = secrets.token_hex(8)
@@ -135,6 +139,8 @@ class NodeProcess:
         self._administration: Administration
         self._guests: Guests
         self._is_removed = False
+        self._last_elected: tuple[int, str] | None = None
+        self._has_leader = False
 
     def _open_trail(self) -> Trail | None:
         if self._options.trail == "off":
@@ -158,7 +164,8 @@ class NodeProcess:
             self._trail.write(record)
 
     def run(self, network: Callable[[LogicalClock, "NodeProcess"], Network]) -> Never:
-        """Serve until a signal comes."""
+        """Serve until a signal comes, or until any thread fails."""
+        stop_on_thread_failure(self.fail)
         intake = self._network = network(self._clock, self)
         runtime = SeenRuntime(bound=intake.listener, clock=self._clock, fail_stop=self.fail, intake=intake)
         self._wire(runtime, intake)
@@ -172,9 +179,13 @@ class NodeProcess:
             self._options.metrics(self._facts.monitor.routes(), self._facts.serving.gateway.users).start()
         threading.Thread(target=self._keep_time, args=(runtime,), name="time of day", daemon=True).start()
         ended = signal.sigwait(ENDS)  # with a time limit, Python makes up a signal after SIGSTOP and SIGCONT
+        name = signal.Signals(ended).name
+        if not self._is_removed:
+            self._log.say(LogMessage("info", "node.stopping", f"Received {name}, shutting down.", signal=name))
         self._hand_over()
-        self.audit.info("node.stopped", signal=signal.Signals(ended).name)
-        self._exit(0)
+        self.audit.info("node.stopped", signal=name)
+        with self._failing:  # a failure in progress exits first, with its own code
+            self._exit(0)
 
     def tell(self, message: ForSuperior, /) -> None:
         """Consensus says what came of it, and who belongs to the cluster."""
@@ -210,12 +221,27 @@ class NodeProcess:
         if not self._is_removed:
             self._is_removed = True
             self._guests.leave()
-            sys.stderr.write(
-                f"Node {self._who.node} was removed from its cluster, and ends. To let it join anew, remove "
-                f"{self._options.directory}, and start it with --join, or an invitation.\n"
+            text = (
+                f"Node {self._who.node} was removed from its cluster, and ends. To let it join again, delete "
+                f"{self._options.directory}, and start it with --join or an invitation."
             )
-            sys.stderr.flush()
+            self._log.say(LogMessage("warning", "node.removed", text))
             os.kill(os.getpid(), signal.SIGTERM)
+
+    def _log_leadership(self, message: Leadership) -> None:
+        """Log each new leader, and the loss of a known one."""
+        term, leader = message.term, message.leader
+        if leader is not None:
+            text = f"Node {leader}{' (this node)' if leader == self._who.node else ''} became leader in term {term}."
+            if (term, leader) != self._last_elected:
+                self._log.say(LogMessage("info", "leader.elected", text, leader=leader, term=term))
+            elif not self._has_leader:
+                text = f"Node {leader} is still leader in term {term}."
+                self._log.say(LogMessage("info", "leader.found", text, leader=leader, term=term))
+            self._last_elected = term, leader
+        elif self._has_leader:
+            self._log.say(LogMessage("warning", "leader.lost", f"No known leader in term {term}.", term=term))
+        self._has_leader = leader is not None
 
     def _hand_over(self) -> None:
         """Let another node lead before this one stops, and answer what is under way (thesis §3.10)."""
@@ -254,7 +280,7 @@ class NodeProcess:
 
     def _wire(self, runtime: SeenRuntime, network: Network) -> None:
         """Build the actors, around recording seams where all is recorded."""
-        turns, commits = Turns(network.connections), Commits()
+        turns, commits = Turns(network.connections), Commits(self._log_leadership)
         self._facts.serving = serving = ServingActors(
             process=self._process,
             connections=turns,
@@ -302,6 +328,7 @@ class NodeProcess:
             storage=self._storage,
             space=Space(self._options.directory / self._who.node),
             memory_max=self._options.memory_max or 0,
+            log_lines_dropped=lambda: self._log.stream.dropped,
         )
         self._let_look(watched, runtime, network)
 
@@ -331,15 +358,16 @@ class NodeProcess:
         """Stop the whole node: what goes on after an exception could break what was promised before it."""
         if not self._failing.acquire(blocking=False):
             return
-        text = "".join(traceback.format_exception(error))
         try:
-            self.audit.critical("node.failed", error=repr(error), traceback=text)
-            sys.stderr.write(f"Node {self._who.node} stops: {text}")
-            sys.stderr.flush()
+            self._log.failure(error)
+            self.audit.critical("node.failed", error=repr(error), traceback="".join(traceback.format_exception(error)))
         finally:
             self._exit(1)
 
     def _exit(self, code: int) -> Never:
-        if self._trail is not None:
-            self._trail.close(within_s=LAST_WORDS_S)
-        os._exit(code)
+        try:
+            if self._trail is not None:
+                self._trail.close(within_s=LAST_WORDS_S)
+            self._log.stream.drain()
+        finally:
+            os._exit(code)

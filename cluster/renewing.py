@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Final, Never
 
 from cluster.errors import ClusterError
+from cluster.log_message import LogMessage
 from cluster.tls import AUTHORITY, CERTIFICATE, KEY, Tls
 
 LOOKS_EVERY_S: Final = 60.0
@@ -47,14 +48,22 @@ class Renewing:
             if stamps != self._seen:
                 self._tls.read_again()
                 self._seen = stamps
-                self._say(f"New connections are made with the new {self._files[1]}.")
+                text = f"Reloaded {self._files[1]}: new connections use the new certificate."
+                self._say(LogMessage("info", "certificate.reloaded", text, path=self._files[1]))
             self._trouble = ""
             self._told.clear()
         except ClusterError as error:
-            if str(error) == self._trouble and self._trouble not in self._told:
-                self._told.add(self._trouble)
-                self._say(f"{error} The certificate of before is shown until that is mended.")
-            self._trouble = str(error)
+            self._failed(str(error))
+        except Exception as error:  # noqa: BLE001  # it is logged, and the next check tries again
+            self._failed(f"Cannot reload the certificate: {error!r}.")
+
+    def _failed(self, reason: str) -> None:
+        """Log a reason once, when two checks in a row have met it."""
+        if reason == self._trouble and reason not in self._told:
+            self._told.add(reason)
+            text = f"{reason} The previous certificate stays in use."
+            self._say(LogMessage("error", "certificate.reload_failed", text, reason=reason))
+        self._trouble = reason
 
     def _stamps(self) -> tuple[object, ...]:
         """What changes when a file is replaced."""

@@ -14,39 +14,49 @@ from pathlib import Path
 from typing import Never
 
 from actors.logical_clock import LogicalClock
-from backup.making import begin_with
+from backup.making import RESTORED, begin_with
 from cluster.address import Address
 from cluster.errors import ClusterError
 from cluster.founding import found
-from cluster.identity import Identity, Papers
+from cluster.identity import FILE, Identity, Papers
 from cluster.joining import Joining
 from cluster.listening import listen, out_of_reach
+from cluster.log import Log, process_log
+from cluster.log_message import LogMessage
 from cluster.memory import memory_limit
 from cluster.metrics import metrics_on
 from cluster.network import Network
 from cluster.plan import Plan, plan_of
 from cluster.process import ENDS, SETTINGS, NodeProcess, Options
 from cluster.start_arguments import parser
-from cluster.tls import AUTHORITY
+from cluster.tls import AUTHORITY, AUTHORITY_KEY, BESIDE, CREDENTIALS, KEY
 from messages.ids import NodeId
 from storage import StorageError
 from storage.lock import Lock
+from storage.permissions import make_private
 from trail import TrailError
+from util.log_stream import open_standard_streams
+from util.version import VERSION
 
 
 def main(arguments: list[str]) -> int:
     """Run one node; the exit code is 2 when it cannot begin, with a sentence that says why."""
+    open_standard_streams()
     parsed = parser().parse_args(arguments)
-    try:
-        _start(parsed)
-    except (ClusterError, StorageError, TrailError) as error:
-        say(str(error).replace("another RAFT_DATA", "another directory"))
-    except KeyboardInterrupt:
-        return 130
+    with process_log(parsed.log_format) as log:
+        try:
+            _start(parsed, log)
+        except (ClusterError, StorageError, TrailError) as error:
+            log.say(LogMessage("error", "start.failed", str(error).replace("another RAFT_DATA", "another directory")))
+        except KeyboardInterrupt:
+            return 130
+        except Exception as error:  # noqa: BLE001  # Python's own report would block on a full stderr
+            log.failure(error)
+            return 1
     return 2
 
 
-def _start(parsed: Namespace) -> Never:
+def _start(parsed: Namespace, log: Log) -> Never:
     """Check all, open the doors, belong to a cluster, and serve."""
     plan = plan_of(parsed)
     if plan.before is not None:
@@ -54,17 +64,46 @@ def _start(parsed: Namespace) -> Never:
     raise_file_limit()
     metrics = None if plan.metrics is None else listen(plan.metrics, option="--metrics")
     listener = listen(plan.address, plan.listens_at)
-    who = _entered(plan, listener)
+    log.say(_starting(plan))
+    who = _entered(plan, listener, log)
+    log.bind(node=who.node)
+    _make_private(plan.directory, who.node, log)
     begin_with(plan.directory, who.node, who.members)
     signal.pthread_sigmask(signal.SIG_BLOCK, ENDS)  # before any thread of the node starts
-    process = NodeProcess(who, _options(parsed, plan, metrics))
-    for sentence in (*remarks(plan), *_greetings(who, plan, is_secure=parsed.secure)):
-        say(sentence)
-    plan.protection.keep_fresh(say)
-    _serve(process, who, plan, listener)
+    process = NodeProcess(who, _options(parsed, plan, metrics), log)
+    for remark in remarks(plan):
+        log.say(LogMessage("warning", "start.notice", remark))
+    for message in _greetings(who, plan, is_secure=parsed.secure):
+        log.say(message)
+    plan.protection.keep_fresh(log.say)
+    _serve(process, who, plan, listener, log)
 
 
-def _entered(plan: Plan, listener: socket.socket) -> Identity:
+def _starting(plan: Plan) -> LogMessage:
+    """The first line of the log, which tells a first start from a restart."""
+    if plan.before is not None:
+        what = f"restart of node {plan.before.node} from {plan.directory}"
+    else:
+        how = "bootstrapping a new cluster" if plan.joining is None else "joining an existing cluster"
+        what = f"first start in {plan.directory}, {how}"
+    text = f"Starting typed-raft {VERSION}: {what}."
+    is_first = plan.before is None
+    return LogMessage(
+        "info", "node.starting", text, first_start=is_first, version=VERSION, directory=plan.directory, pid=os.getpid()
+    )
+
+
+def _make_private(directory: Path, node: NodeId, log: Log) -> None:
+    """Tighten the modes of existing files. `directory` itself keeps its mode: it may be a volume with other content."""
+    secrets = (f"{CREDENTIALS}/{name}" for name in (KEY, AUTHORITY_KEY, BESIDE))
+    for name in (FILE, node, "trail", RESTORED, *secrets):
+        for error in make_private(directory / name)[:1]:
+            reason = str(error.strerror).lower()
+            text = f"Cannot chmod {error.filename}: {reason}. It may be readable by other users."
+            log.say(LogMessage("warning", "file.not_private", text, path=error.filename, reason=reason))
+
+
+def _entered(plan: Plan, listener: socket.socket, log: Log) -> Identity:
     """Who the node is, once it belongs to a cluster."""
     protection = plan.protection
     protection.begin()
@@ -76,7 +115,7 @@ def _entered(plan: Plan, listener: socket.socket) -> Identity:
         tls=protection.tls,
         joining=plan.joining,
         disk=protection.disk,
-        say=say,
+        say=log.say,
     )
     protection.complete()
     return who
@@ -97,7 +136,7 @@ def _options(parsed: Namespace, plan: Plan, metrics: socket.socket | None) -> Op
     )
 
 
-def _serve(process: NodeProcess, who: Identity, plan: Plan, listener: socket.socket) -> Never:
+def _serve(process: NodeProcess, who: Identity, plan: Plan, listener: socket.socket, log: Log) -> Never:
     papers = Papers(plan.directory)
     papers.keep(who)
 
@@ -114,7 +153,7 @@ def _serve(process: NodeProcess, who: Identity, plan: Plan, listener: socket.soc
             listener=listener,
             clock=clock,
             audit=process.audit,
-            say=say,
+            say=log.say,
             cluster=plan.cluster,
             keep=keep,
             tls=plan.protection.tls,
@@ -164,24 +203,22 @@ def remarks(plan: Plan) -> Iterator[str]:
         yield f"Node {before.node} has moved from {before.members[before.node]} to {plan.address}."
 
 
-def _greetings(who: Identity, plan: Plan, *, is_secure: bool) -> Iterator[str]:
-    """Where the node is, and what to type next."""
-    yield _greeting(who, plan)
-    if plan.metrics is not None:
-        scheme = "http" if plan.protection.tls is None else "https"
-        yield f"Figures, health checks and a live page: {scheme}://{plan.metrics}/"
-    if is_secure:
-        files = shlex.quote(str(plan.protection.folder))
-        yield out_of_reach(plan.address) or (
-            f"What lets another machine join: typed-raft invite {plan.address} --tls {files}"
-        )
-
-
-def _greeting(who: Identity, plan: Plan) -> str:
+def _greetings(who: Identity, plan: Plan, *, is_secure: bool) -> Iterator[LogMessage]:
+    """The node's addresses, and the commands to type next."""
     count = len(who.members)
     of = "a cluster of one" if count == 1 else f"a cluster of {count}"
     client = _client(plan.address, plan.protection.folder, plan.protection.password_file)
-    return f"Node {who.node} of {of} serves {plan.address}, with its data in {plan.directory}: {client}"
+    text = f"Node {who.node} of {of} serves {plan.address}. Connect with: {client}"
+    yield LogMessage("info", "node.listening", text, address=str(plan.address), cluster=who.cluster, members=count)
+    if plan.metrics is not None:
+        url = f"{'http' if plan.protection.tls is None else 'https'}://{plan.metrics}/"
+        yield LogMessage(
+            "info", "metrics.listening", f"Serving metrics, health checks and a live page on {url}", url=url
+        )
+    if is_secure:
+        files = shlex.quote(str(plan.protection.folder))
+        text = out_of_reach(plan.address) or f"To add a machine, run: typed-raft invite {plan.address} --tls {files}"
+        yield LogMessage("info", "start.notice", text)
 
 
 def _client(address: Address, tls: Path | None, password_file: Path | None) -> str:
@@ -196,12 +233,6 @@ def raise_file_limit() -> None:
     """As many open files as the system allows: each client is one."""
     _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
-
-
-def say(sentence: str) -> None:
-    """For people, a line each."""
-    sys.stderr.write(f"{sentence}\n")
-    sys.stderr.flush()
 
 
 if __name__ == "__main__":

@@ -66,6 +66,12 @@ def parser() -> argparse.ArgumentParser:
         default="events",
         help="what is written to DIR/trail: nothing, changes of state, or everything, for `typed-raft audit`",
     )
+    parser.add_argument(
+        "--log-format",
+        choices=("text", "json"),
+        default="text",
+        help="format of the log on stderr: text, or one JSON object per line with an event name and fields (text)",
+    )
     return parser
 
 

@@ -15,7 +15,7 @@ import socket
 import ssl
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Final, TypeAlias
+from typing import Final, Never, TypeAlias
 
 from cluster.errors import ClusterError
 
@@ -30,6 +30,8 @@ CREDENTIALS: Final = "secure"
 
 BESIDE: Final = "password"
 """So the file beside the certificates is called that clients need."""
+
+ENCRYPTED: Final = "the key is encrypted, and passphrases are not supported; decrypt it with `openssl pkey`"
 
 _EXPIRED: Final = "has expired, by this machine's clock"
 _EARLY: Final = "is not valid yet, by this machine's clock"
@@ -116,12 +118,13 @@ def tls_from(directory: Path, owner: Owner | None = None) -> Tls:
 
 def _contexts(directory: Path) -> tuple[ssl.SSLContext, ssl.SSLContext]:
     """For dialling and for accepting; raises ClusterError."""
-    for name in (AUTHORITY, CERTIFICATE, KEY):
-        try:
-            (directory / name).read_bytes()
-        except OSError as error:
-            raise ClusterError(f"{directory / name} cannot be read: {(error.strerror or '').lower()}.") from None
-    dialling, accepting = (_context(directory, each) for each in (ssl.PROTOCOL_TLS_CLIENT, ssl.PROTOCOL_TLS_SERVER))
+    try:
+        for name in (AUTHORITY, CERTIFICATE, KEY):
+            (directory / name).read_bytes()  # OpenSSL's errors do not name the file
+        dialling = _context(directory, ssl.PROTOCOL_TLS_CLIENT)
+        accepting = _context(directory, ssl.PROTOCOL_TLS_SERVER)
+    except OSError as error:
+        raise ClusterError(f"{error.filename or directory} cannot be read: {(error.strerror or '').lower()}.") from None
     try:
         _shake_own_hand(dialling, accepting)
     except ssl.SSLError as error:
@@ -130,16 +133,22 @@ def _contexts(directory: Path) -> tuple[ssl.SSLContext, ssl.SSLContext]:
 
 
 def _context(directory: Path, protocol: int) -> ssl.SSLContext:
+    def refuse_passphrase() -> Never:
+        """Without this callback, OpenSSL would prompt on the terminal."""
+        raise ClusterError(f"Cannot load {directory / KEY}: {ENCRYPTED}.")
+
     context = ssl.SSLContext(protocol)
     context.check_hostname = False
     context.options |= ssl.OP_NO_RENEGOTIATION
+    # Replies can still be sent after a half-close without close_notify. Framing detects truncated requests.
+    context.options |= getattr(ssl, "OP_IGNORE_UNEXPECTED_EOF", 0)
     context.verify_mode = ssl.CERT_REQUIRED if protocol == ssl.PROTOCOL_TLS_CLIENT else ssl.CERT_OPTIONAL
     try:
         context.load_verify_locations(directory / AUTHORITY)
     except ssl.SSLError:
         raise ClusterError(f"{directory / AUTHORITY} holds no certificate.") from None
     try:
-        context.load_cert_chain(directory / CERTIFICATE, directory / KEY)
+        context.load_cert_chain(directory / CERTIFICATE, directory / KEY, password=refuse_passphrase)
     except ssl.SSLError as error:
         if error.reason == "KEY_VALUES_MISMATCH":
             raise ClusterError(f"{directory / KEY} does not fit {directory / CERTIFICATE}.") from None

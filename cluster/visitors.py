@@ -1,6 +1,7 @@
 """Those who come to a node for something that takes a while: each on a thread of its own, and not too many."""
 
 import contextlib
+import logging
 import socket
 import threading
 from collections.abc import Callable
@@ -13,6 +14,8 @@ SILENT_S: Final = 30.0
 """Who takes nothing for so long has gone."""
 
 VISITORS_MAX: Final = 8
+
+_LOG: Final = logging.getLogger("request.failed")
 
 Asked = TypeVar("Asked")
 
@@ -30,7 +33,12 @@ class Visitors(Generic[Asked]):
         if not self._room.acquire(blocking=False):
             stream.close()
             return
-        threading.Thread(target=self._attend, args=(stream, asked), name=self._name, daemon=True).start()
+        try:
+            threading.Thread(target=self._attend, args=(stream, asked), name=self._name, daemon=True).start()
+        except RuntimeError as error:  # the process has reached its limit of threads
+            _LOG.warning("Cannot serve a %s request: %s.", self._name, error)
+            self._room.release()
+            stream.close()
 
     def _attend(self, stream: socket.socket, asked: Asked) -> None:
         try:
@@ -40,5 +48,7 @@ class Visitors(Generic[Asked]):
                     self._answer(stream, asked)
                 except (ClusterError, TimeoutError) as error:
                     stream.sendall(written(Refusal(reason=str(error))))
+        except Exception:  # noqa: BLE001  # one request fails, and the node continues
+            _LOG.exception("Cannot serve a %s request: unexpected error.", self._name)
         finally:
             self._room.release()

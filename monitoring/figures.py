@@ -50,11 +50,18 @@ class Watched:
     storage: TimedStorage
     space: Space
     memory_max: int
+    log_lines_dropped: Callable[[], int] = lambda: 0
 
 
 def figures(watched: Watched) -> tuple[Figure, ...]:
     """All of them, as they are now."""
-    return (*_of_consensus(watched), *_of_clients(watched), *_of_storage(watched))
+    dropped = Figure(
+        name="server_log_lines_dropped",
+        help="Log lines dropped because stderr was full or closed",
+        value=watched.log_lines_dropped(),
+        kind="counter",
+    )
+    return (*_of_consensus(watched), dropped, *_of_clients(watched), *_of_storage(watched))
 
 
 def _of_consensus(watched: Watched) -> tuple[Figure, ...]:

@@ -3,6 +3,7 @@
 As with recording, nobody who speaks or listens there knows of it. All of this runs on the core's thread.
 """
 
+from collections.abc import Callable
 from copy import copy
 from typing import Final
 
@@ -23,7 +24,8 @@ from serving.ports import Connections
 class Commits:
     """Stands between the store and Consensus: how long entries take from their proposal until they are committed."""
 
-    def __init__(self) -> None:
+    def __init__(self, on_leadership: Callable[[Leadership], None] = lambda _: None) -> None:
+        self.on_leadership: Final = on_leadership
         self.durations: Final = Durations()
         self.leaders_seen = 0
         """So often this node has heard of a new leader, itself included; one that was elected again counts again."""
@@ -82,8 +84,10 @@ class _Decisions:
         """Pass on."""
         if type(message) is Apply:
             self._commits.applies(message)
-        elif type(message) is Leadership and message.leader is not None:
-            self._commits.leaders_seen += 1
+        elif type(message) is Leadership:
+            self._commits.on_leadership(message)
+            if message.leader is not None:
+                self._commits.leaders_seen += 1
         self._store.tell(message)
 
 
@@ -115,7 +119,7 @@ class Turns:
                     since.setdefault(event.connection, traffic.at)
             elif type(event) is Connected:
                 self.connected += 1
-            elif type(event) is Disconnected:
+            elif type(event) is Disconnected and not event.half_closed:
                 since.pop(event.connection, None)
         self._gateway.tell(traffic)
 

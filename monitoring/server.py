@@ -1,6 +1,7 @@
 """The address of `--metrics`: a small HTTP server on threads of its own, for few who look, and not for clients."""
 
 import ipaddress
+import logging
 import socket
 import ssl
 import sys
@@ -19,6 +20,8 @@ SILENT_S: Final = 10.0
 """Who says nothing, or reads nothing, for so long is closed."""
 
 CLOSES_WITHIN_S: Final = 0.5
+
+_LOG: Final = logging.getLogger("request.failed")
 
 TEXT: Final = "text/plain; charset=utf-8"
 
@@ -94,10 +97,14 @@ class _Server(ThreadingHTTPServer):
     def process_request(self, request: socket.socket | tuple[bytes, socket.socket], client_address: object) -> None:
         """On a thread of its own, if there is one left."""
         assert isinstance(request, socket.socket)
-        if self.visitors.enter(client_address, request):
-            super().process_request(request, client_address)
-        else:
+        if not self.visitors.enter(client_address, request):
             self.shutdown_request(request)
+            return
+        try:
+            super().process_request(request, client_address)
+        except RuntimeError:  # the thread could not be started, so it cannot release its slot
+            self.visitors.leave(client_address)
+            raise
 
     def process_request_thread(
         self, request: socket.socket | tuple[bytes, socket.socket], client_address: object
@@ -119,9 +126,10 @@ class _Server(ThreadingHTTPServer):
             _Handler(safe, client_address, self)
 
     def handle_error(self, request: object, client_address: object) -> None:
-        """Whoever leaves early, or speaks no TLS, is no error."""
+        """Log a failed request, unless the client only left early or spoke no TLS."""
+        del request, client_address
         if not isinstance(sys.exc_info()[1], OSError):
-            super().handle_error(request, client_address)  # type: ignore[arg-type]  # as above
+            _LOG.exception("Cannot serve a metrics request: unexpected error.")
 
 
 class _Handler(BaseHTTPRequestHandler):

@@ -31,8 +31,8 @@ IDLE_S: Final = 0.05
 class Trail:
     """One replica's audit trail, in a file or more of `directory`; what it begins with is in `opening`.
 
-    Neither `write` nor `record` ever waits. When the disk refuses, that is said once on `complaints`, and the rest of
-    the trail is lost. `clock` is the one that stamps the records, in seconds; `wall` counts them from 1970.
+    Neither `write` nor `record` ever waits. When the disk refuses, that is said once on `complaints` (stderr), and the
+    rest of the trail is lost. `clock` stamps the records, in seconds; `wall` counts them from 1970.
     """
 
     def __init__(
@@ -41,11 +41,11 @@ class Trail:
         opening: Opening,
         *,
         rotation: Rotation = KEEP_ALL,
-        complaints: TextIO = sys.stderr,
+        complaints: TextIO | None = None,
         clock: Callable[[], float] = time.monotonic,
         wall: Callable[[], float] = time.time,
     ) -> None:
-        self._complaints: Final = complaints
+        self._complaints: Final = sys.stderr if complaints is None else complaints
         self._parts: Final = Parts(directory, opening, rotation, clock, wall)
         self._backlog = Backlog()
         self._ended = False
@@ -85,6 +85,8 @@ class Trail:
             self._write_until_closed()
         except OSError as error:
             self._end(error.strerror or str(error))
+        except Exception as error:  # noqa: BLE001  # it is reported, and costs the trail rather than the node
+            self._end(f"unexpected error: {error!r}")
         finally:
             self._ended = True
             self._parts.abandon()

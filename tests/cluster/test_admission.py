@@ -160,7 +160,7 @@ def test_nodes_of_two_clusters_both_say_what_is_wrong(stage: Stage, monkeypatch:
     one.network.start()
     wrong = f"{members[A]} belongs to cluster here and {members[B]} to there"
     stage.until(lambda: one.said and two.said)
-    assert one.said[0].startswith(f"Node 0002 cannot be reached: {members[B]} refuses: {wrong}")
+    assert one.said[0].startswith(f"Cannot reach node 0002: {members[B]} refuses: {wrong}")
     assert f"was refused: {wrong}" in two.said[0]
 
 

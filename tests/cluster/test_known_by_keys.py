@@ -123,7 +123,7 @@ def test_who_was_removed_is_refused_at_once(stage: Stage, tmp_path: Path) -> Non
     stage.until(
         lambda: (
             two.said[-1:]
-            == [f"Node 0001 cannot be reached: {cluster.members[A]} refuses: node 0002 was removed from this cluster."]
+            == [f"Cannot reach node 0001: {cluster.members[A]} refuses: node 0002 was removed from this cluster."]
         )
     )
 

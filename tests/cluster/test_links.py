@@ -80,7 +80,7 @@ def test_a_node_that_comes_back_is_linked_again_and_its_absence_is_told_once(
     one.network.send(SMALL)
     stage.until(again.payloads)
     assert dials <= 4, "each of two connections tells at most that it was closed, and that nobody listens"
-    assert one.said[-1] == "Node 0002 is there."
+    assert one.said[-1] == "Connected to node 0002."
 
 
 def test_nodes_find_each_other_when_all_of_their_addresses_have_changed(stage: Stage) -> None:
@@ -216,5 +216,5 @@ def test_people_hear_nothing_of_a_node_that_is_soon_back(stage: Stage) -> None:
     wire.ends[0].close()
     stage.until(lambda: len(wire.audit.events("link.up")) == 2)
     assert wire.audit.names() == ["link.up", "link.down", "link.up"]
-    assert wire.said == ["Node 0002 is there."]
+    assert wire.said == ["Connected to node 0002."]
     wire.ends[1].close()

@@ -71,7 +71,7 @@ def test_a_taken_port_is_refused_in_a_sentence() -> None:
     with listening() as other:
         taken = address_of(other)
         for place, option in ((None, "--address"), (taken, "--listen")):
-            with pytest.raises(ClusterError, match=rf"^Port \d+ is taken by .*, or name another port with {option}\.$"):
+            with pytest.raises(ClusterError, match=rf"^Cannot listen on \S+: address in use\. .* with {option}\.$"):
                 listen(taken, place)
 
 

@@ -43,7 +43,7 @@ def test_who_comes_sees_the_new_certificate_and_who_was_there_stays(stage: Stage
     renewing.look()
     renewing.look()
     after = visit(stage, cluster)
-    assert said == [f"New connections are made with the new {made.folder / 'node.pem'}."]
+    assert said == [f"Reloaded {made.folder / 'node.pem'}: new connections use the new certificate."]
     assert before.getpeercert()["serialNumber"] != after.getpeercert()["serialNumber"]
     assert ("DNS", "db9") in after.getpeercert()["subjectAltName"]
     before.sendall(b"PING\r\n")
@@ -79,11 +79,11 @@ def test_files_of_ones_own_authority_are_read_again_when_they_were_replaced(file
     renewing.look()
     renewing.look()
     wrong = f"{files / 'node.key'} does not fit {files / 'node.pem'}."
-    assert said == [f"{wrong} The certificate of before is shown until that is mended."]
+    assert said == [f"{wrong} The previous certificate stays in use."]
     for name in ("authority.pem", "node.pem"):
         (files / name).write_bytes((other / name).read_bytes())
     renewing.look()
-    assert said[1:] == [f"New connections are made with the new {files / 'node.pem'}."]
+    assert said[1:] == [f"Reloaded {files / 'node.pem'}: new connections use the new certificate."]
     assert tls.accepting is accepting, "whoever has it shows what is new all the same"
     assert shown(tls) == ssl.PEM_cert_to_DER_cert((other / "node.pem").read_text("ascii"))
 

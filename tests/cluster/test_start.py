@@ -133,7 +133,7 @@ def test_a_file_is_no_directory(tmp_path, capfd) -> None:
     file = tmp_path / "app.py"
     file.touch()
     assert main([str(file)]) == 2
-    assert capfd.readouterr().err == f"{file} is a file; name a directory.\n"
+    assert capfd.readouterr().err.endswith(f"Z ERROR   {file} is a file; name a directory.\n")
 
 
 def test_what_was_meant_otherwise_is_told(tmp_path, monkeypatch) -> None:
@@ -173,7 +173,7 @@ def test_a_directory_of_another_user_is_named(tmp_path, monkeypatch, capfd) -> N
 
     monkeypatch.setattr("cluster.plan.Path.exists", denied)
     assert main([str(tmp_path)]) == 2
-    assert capfd.readouterr().err == (
+    assert capfd.readouterr().err.split(maxsplit=2)[2] == (
         f"{tmp_path / 'node.json'} cannot be read: permission denied; "
         "start the node as the user who owns its directory.\n"
     )
@@ -183,8 +183,9 @@ def test_a_port_for_figures_that_is_taken_is_told_with_its_option(tmp_path, capf
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]
         assert main([str(tmp_path / "new"), "--metrics", f"127.0.0.1:{port}"]) == 2
-    assert capfd.readouterr().err == (
-        f"Port {port} is taken by another program: end that, or name another port with --metrics.\n"
+    assert capfd.readouterr().err.split(maxsplit=2)[2] == (
+        f"Cannot listen on 127.0.0.1:{port}: address in use. "
+        "Stop the other program, or choose another port with --metrics.\n"
     )
 
 
