@@ -3,7 +3,7 @@
 from typing import Final
 
 from simulator.scenarios.events import DiskError, DiskFull, DiskHang
-from tests.mutants.mutant import Mutant
+from tests.mutants.mutant import Edit, Mutant
 
 _ACTOR: Final = "actors/consensus/actor.py"
 _CORE: Final = "actors/consensus/core.py"
@@ -145,6 +145,22 @@ RESTARTS: Final = (
         wrong="        self._owed -= self.role is not Role.LEADER\n",
         bug="What was reported to a leader still counts as owed.",
         shows="A leader steps down soon after it was elected, and nobody leads for long.",
+    ),
+    Mutant(
+        name="proposal-does-not-tell-the-time",
+        file=_ACTOR,
+        right="        self._core.note_earlier_time(message.at)\n",
+        wrong="        if isinstance(message, Confirm):\n            self._core.note_time(message.at)\n",
+        bug="The wait for the disk is measured from the last message that told the time, and a proposal tells none.",
+        shows="A cluster of one takes only writes; its timer fires during a sync, and the leader steps down.",
+        situation="small_clusters",
+        also=(
+            Edit(
+                file=_CORE,
+                right="self._owed_since, self._is_now_current = None, False",
+                wrong="self._owed_since = self.now",
+            ),
+        ),
     ),
     Mutant(
         name="stranger-votes",

@@ -25,6 +25,7 @@ from simulator.explore.drawing.situations.feud import feud
 from simulator.explore.drawing.situations.laggards import laggards
 from simulator.explore.drawing.situations.latecomers import has_latecomers, latecomers
 from simulator.explore.drawing.situations.naps import naps
+from simulator.explore.drawing.situations.small_clusters import is_small_cluster, small_cluster
 from simulator.explore.drawing.situations.strangers import strangers
 from simulator.explore.drawing.situations.usurpers import usurpers
 from simulator.explore.drawing.stage import Stage
@@ -88,6 +89,10 @@ def drawn(seed: int, *, amnesia: bool = False) -> Config:
 
     With `amnesia`, replicas that keep nothing on disk are restarted under their old names, which breaks promises.
     """
+    if is_small_cluster(seed) and not amnesia:
+        return small_cluster(
+            seed, start_wait=_START_WAIT_S, end_wait=_END_WAIT_S, max_packets=_PACKETS, tests=JUST_CORRECT
+        )
     if changes_members(seed) and not amnesia:
         return members_scenario(seed, _of_replicas)
     if serves_redis(seed) and not amnesia:
@@ -115,6 +120,8 @@ def situation(seed: int) -> str | None:
 
     What is drawn for nodes that serve Redis clients is called `redis`, but for `members` and `latecomers`.
     """
+    if is_small_cluster(seed):
+        return "small_clusters"
     if changes_members(seed):
         return "members"
     if serves_redis(seed):
@@ -143,7 +150,7 @@ _RARE: Final[Mapping[str, tuple[float, Rare]]] = {
 }
 """In which share of scenarios what is rarest is all there is."""
 
-SITUATIONS: Final = frozenset({*_RARE, "latecomers"})
+SITUATIONS: Final = frozenset({*_RARE, "small_clusters", "latecomers"})
 
 
 def _repeats(rng: Random) -> float:

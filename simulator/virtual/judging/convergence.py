@@ -14,6 +14,7 @@ from simulator.network.cluster import GONE
 from simulator.scenarios.config import Config
 from simulator.scenarios.ids import NodeId as RunId
 from simulator.virtual.judging.counting import Counting
+from simulator.virtual.judging.elections import Elections
 from simulator.virtual.judging.electorate import Electorate
 from simulator.virtual.judging.heartbeats import Heartbeats
 from simulator.virtual.judging.quiescence import Quiescence, end_of_events
@@ -61,6 +62,7 @@ class Convergence:
         self._silence_s: Final = _silence_s(world.settings)
         self.events_until: Final = end_of_events(world.run.config)
         self._counting: Final = Counting(world)
+        self._elections: Final = Elections(world)
         self._heartbeats: Final = Heartbeats(world)
         self._stalled_disks: Final = StalledDisks(world)
         self._quiescence: Final = Quiescence(world, redis)
@@ -93,6 +95,7 @@ class Convergence:
         world = self._world
         world.at(world.now + _LOOK_EVERY_S, self._look, None)
         self._counting.look()
+        self._elections.look()
         self._heartbeats.look()
         self._stalled_disks.look()
         if not self._quiescence.is_now():

@@ -138,8 +138,16 @@ def test_some_scenarios_are_made_of_one_rare_situation() -> None:
     found = Counter(situation(seed) for seed in range(SEEDS))
     assert found.pop("unheard") > SEEDS / 100
     assert found.pop("latecomers") > 0
+    assert found.pop("small_clusters") > 0
     assert set(found) == {None, "feud", "naps", "laggards", "usurpers", "ballots", "strangers", "redis", "members"}
     assert all(count > SEEDS / 35 for count in found.values())
+
+
+def test_some_clusters_of_one_and_of_two_nodes_take_load_without_a_fault() -> None:
+    found = of("small_clusters")
+    assert {config.founders for config in found} == {1, 2}
+    assert all(event.time == config.lifetime for config in found for event in config.all_events)
+    assert not any(config.drops or config.virtual.haste for config in found)
 
 
 def test_some_leaders_are_heard_by_nobody_and_take_a_few_writes() -> None:

@@ -1,0 +1,67 @@
+"""An election of real nodes fails a test or benchmark, unless a fault was announced or the machine stalled."""
+
+import os
+from itertools import count
+
+import pytest
+
+from benchmarks import elections
+from benchmarks.elections import STALL_S, ElectionCheck, Stalls, UnexpectedElectionError
+from benchmarks.real_nodes import Nodes, Place, free_ports, until
+from cluster.address import Address
+from cluster.asking import Access
+from cluster.members import changed, members_of
+
+
+def begun(*terms: int | None, stall_s: float = 0.0) -> ElectionCheck:
+    """A check that reads these terms, one after another."""
+    check = ElectionCheck(iter(terms).__next__, lambda: lambda: stall_s)
+    check.begin()
+    return check
+
+
+def test_an_election_without_a_stall_is_an_error() -> None:
+    with pytest.raises(UnexpectedElectionError, match="from 1 to 3"):
+        begun(1, 3, stall_s=STALL_S / 2).verify()
+
+
+def test_an_election_on_a_machine_that_stalled_is_a_warning() -> None:
+    with pytest.warns(UserWarning, match="stalled for 0.60 s"):
+        begun(1, 3, stall_s=0.6).verify()
+
+
+def test_an_election_before_a_fault_is_still_reported_at_the_end() -> None:
+    check = begun(1, 2)
+    check.end()
+    with pytest.raises(UnexpectedElectionError):
+        check.verify()
+
+
+@pytest.mark.parametrize("terms", [(2, 2), (2, None), (None,)])
+def test_an_unchanged_or_unknown_term_passes(terms: tuple[int | None, ...]) -> None:
+    begun(*terms).verify()
+
+
+def test_time_spent_waiting_for_a_processor_is_a_stall(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(elections, "waited_s", lambda _, waited=count(7, 100): next(waited))
+    assert Stalls(lambda: [os.getpid()]).stop() >= 100
+
+
+def test_a_thread_that_stays_blocked_on_the_disk_is_a_stall(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(elections, "_blocked_threads", lambda _: ["1 2 3 4"])
+    assert Stalls(lambda: [os.getpid()]).stop() >= STALL_S
+
+
+def test_real_nodes_are_checked(tmp_path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A leadership transfer that was not announced stands in for a defect."""
+    monkeypatch.setattr(elections, "STALL_S", float("inf"))
+
+    def transfer(nodes: Nodes) -> bool:
+        address = Address.parse(nodes.leader().name)
+        known = members_of(address, Access())
+        other = next(each["node"] for each in known["members"] if each["node"] != known["leader"])
+        return changed("transfer", other, address, Access()) is None
+
+    places = [Place(port=port) for port in free_ports(2)]
+    with pytest.raises(UnexpectedElectionError), Nodes(tmp_path, places) as nodes:
+        until(lambda: transfer(nodes), "leadership was not transferred")
