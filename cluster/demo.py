@@ -12,7 +12,9 @@ import threading
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import Final
+from typing import Final, TypeVar
+
+import hiredis
 
 from cluster.address import Address
 from cluster.asking import Access, Asking
@@ -28,7 +30,10 @@ GROWN: Final = 6
 
 CLIENTS: Final = 4
 COUNTER: Final = "visits"
-PATIENCE_S: Final = 30.0
+PATIENCE_S: Final = 120.0
+"""Maximum time for one step. It only ends a demo that hangs, so it allows for a slow machine."""
+
+T = TypeVar("T")
 
 
 class Nodes:
@@ -59,7 +64,24 @@ class Nodes:
     def kill(self, address: Address) -> None:
         """As a power cut does."""
         self._processes[address].kill()
-        self._processes[address].wait()
+        self._processes.pop(address).wait()
+
+    def exit_code(self, address: Address) -> int | None:
+        """The exit code of a node that has stopped by itself; None while it runs."""
+        return self._processes[address].poll()
+
+    def until(self, look: Callable[[], T | None], what: str) -> T:
+        """Like `until`, but raises ClusterError as soon as a node has failed."""
+
+        def checked() -> T | None:
+            for address in self._processes:
+                if code := self.exit_code(address):
+                    raise ClusterError(f"{address} has stopped with exit code {code}.")
+            with contextlib.suppress(ClusterError):
+                return look()
+            return None
+
+        return until(checked, what)
 
     def stop(self) -> None:
         """End all."""
@@ -149,34 +171,34 @@ def _story(nodes: Nodes) -> bool:
     _say(f"Three nodes start: {', '.join(map(str, nodes.addresses))}.")
     for address in nodes.addresses:
         nodes.start(address)
-    leader = until(lambda: _leader(nodes, first))
+    nodes.until(lambda: _highest_applied(first), "all nodes to start")
+    leader = nodes.until(lambda: _leader(nodes, first), "a leader")
     _say(f"{leader} was elected. {CLIENTS} clients count, each at a node that does not lead.")
     ends = threading.Event()
-    others = [address for address in nodes.addresses if address != leader]
-    clients = [Counting(others[number % len(others)], ends) for number in range(CLIENTS)]
+    clients = [Counting(leader, ends) for _ in range(CLIENTS)]
+    _direct(clients, [address for address in nodes.addresses if address != leader])
     for client in clients:
         client.start()
-    time.sleep(2)
+    _count_on(nodes, clients, 2)
+    leader = _current_leader(nodes, first, leader)
+    others = [address for address in nodes.addresses if address != leader]
+    _direct(clients, others)
     nodes.kill(leader)
     _say(f"{leader} is killed, as by a power cut, after {_counted(clients)} increments.")
-    successor = until(lambda: _leader(nodes, others[0], but=leader))
+    successor = nodes.until(lambda: _leader(nodes, others[0], but=leader), "a new leader")
     _say(f"{successor} leads now.")
-    time.sleep(1)
+    _count_on(nodes, clients, 1)
     nodes.start(leader)
-    until(lambda: _is_level(nodes, others[0]))
+    _catch_up(nodes, leader, others[0])
     _say(f"{leader} is back, and has caught up.")
-    ends.set()
-    for client in clients:
-        client.join(PATIENCE_S)
-    with contextlib.closing(Asking(leader, Access())) as asking:
-        return _judge(clients, asking.ask("GET", COUNTER))
+    return _conclude(nodes, clients, ends, leader)
 
 
 def growing(nodes: Nodes) -> bool:
-    """One node becomes five; the leader is removed, and one that is lost is replaced."""
+    """One node becomes five; the first is removed, and one that is lost is replaced."""
     first, second, third, *others, last = nodes.addresses
     nodes.start(first, "--cluster", str(first))
-    until(lambda: _leader(nodes, first))
+    nodes.until(lambda: _leader(nodes, first), "a leader")
     _say(f"One node starts, and is a cluster: {first}. {CLIENTS} clients count.")
     ends = threading.Event()
     clients = [Counting(first, ends) for _ in range(CLIENTS)]
@@ -184,43 +206,93 @@ def growing(nodes: Nodes) -> bool:
         client.start()
     for address in (second, third, *others):
         nodes.start(address, "--join", str(first))
-    until(lambda: _vote(first, GROWN - 1))
+    nodes.until(lambda: _vote(first, GROWN - 1), "four nodes to join")
     _say(f"Four more have joined, caught up, and vote, after {_counted(clients)} increments.")
-    for client, address in zip(clients, (second, second, *others), strict=False):
-        client.address = address
-    _change("remove", first, second)
-    _say(f"{first}, which led, was removed: it let another one lead, and has ended by itself.")
+    _direct(clients, [second, second, *others])
+    has_led = _current_leader(nodes, second, first) == first
+    nodes.until(lambda: _remove(first, second), f"the removal of {first}")
+    nodes.until(lambda: nodes.exit_code(first), f"{first} to stop")
+    successor = nodes.until(lambda: _leader(nodes, second, but=first), "a leader")
+    _say(f"{first}{', which led,' if has_led else ''} was removed, and has ended by itself. {successor} leads.")
+    name = nodes.until(lambda: _name(third, second), f"the name of {third}")
     nodes.kill(third)
     _say(f"{third} is killed, and its disk is lost. A new node takes its place.")
-    nodes.start(last, "--join", str(second), "--replace", _name(third, second))
-    until(lambda: _vote(second, GROWN - 2, but=third))
+    nodes.start(last, "--join", str(second), "--replace", name)
+    nodes.until(lambda: _vote(second, GROWN - 2, but=third), f"{last} to vote")
     _say(f"{last} has caught up, and votes; {third} belongs to the cluster no more.")
-    ends.set()
-    for client in clients:
-        client.join(PATIENCE_S)
-    with contextlib.closing(Asking(last, Access())) as asking:
-        return _judge(clients, asking.ask("GET", COUNTER))
+    _count_on(nodes, clients, 0)
+    return _conclude(nodes, clients, ends, last)
+
+
+def _direct(clients: list[Counting], addresses: list[Address]) -> None:
+    """Spread the next connections of the clients over these nodes."""
+    for number, client in enumerate(clients):
+        client.address = addresses[number % len(addresses)]
+
+
+def _count_on(nodes: Nodes, clients: list[Counting], seconds: float) -> None:
+    """Let the clients count for at least so long, and until each has had another increment acknowledged."""
+    before = [(client, client.acknowledged) for client in clients]
+    time.sleep(seconds)
+    nodes.until(lambda: all(client.acknowledged > count for client, count in before) or None, "increments")
+
+
+def _current_leader(nodes: Nodes, asked: Address, earlier: Address) -> Address:
+    """The leader now; on an overloaded machine it may have changed, and then the user is told."""
+    leader = nodes.until(lambda: _leader(nodes, asked), "a leader")
+    if leader != earlier:
+        _say(f"Meanwhile there was an election, and {leader} leads.")
+    return leader
+
+
+def _catch_up(nodes: Nodes, node: Address, asked: Address) -> None:
+    """Wait until all nodes reply, and then until `node` has applied all that any had applied by then."""
+    target = nodes.until(lambda: _highest_applied(asked), f"{node} to start")
+
+    def has_reached() -> bool | None:
+        found = status_of(asked, Access()).nodes
+        return any(each.address == str(node) and each.applied_index >= target for each in found) or None
+
+    nodes.until(has_reached, f"{node} to catch up")
+
+
+def _highest_applied(asked: Address) -> int | None:
+    """The highest applied index of the cluster; None unless it serves, and every member replies."""
+    status = status_of(asked, Access())
+    if not status.serves or any(node.trouble for node in status.nodes):
+        return None
+    return max(node.applied_index for node in status.nodes)
 
 
 def _vote(asked: Address, count: int, but: Address | None = None) -> Address | None:
     """Whether so many vote, and one does not belong any more."""
-    with contextlib.suppress(ClusterError):
-        known = members_of(asked, Access())["members"]
-        voting = {each["address"] for each in known if each["standing"] == "voter"}
-        if len(voting) == len(known) == count and str(but) not in voting:
-            return asked
-    return None
-
-
-def _name(address: Address, asked: Address) -> str:
     known = members_of(asked, Access())["members"]
-    return next(str(each["node"]) for each in known if each["address"] == str(address))
+    voting = {each["address"] for each in known if each["standing"] == "voter"}
+    return asked if len(voting) == len(known) == count and str(but) not in voting else None
 
 
-def _change(verb: str, address: Address, asked: Address) -> None:
-    refusal = changed(verb, _name(address, asked), asked, Access())
-    if refusal is not None:
-        raise ClusterError(refusal)
+def _name(address: Address, asked: Address) -> str | None:
+    known = members_of(asked, Access())["members"]
+    return next((str(each["node"]) for each in known if each["address"] == str(address)), None)
+
+
+def _remove(address: Address, asked: Address) -> bool | None:
+    """Request the removal of a member; True once it is done. A refusal may be temporary, so it is None."""
+    name = _name(address, asked)
+    return name is None or changed("remove", name, asked, Access()) is None or None
+
+
+def _conclude(nodes: Nodes, clients: list[Counting], ends: threading.Event, asked: Address) -> bool:
+    """Stop the clients, and compare what they were told with the counter. An error reply says nothing about it."""
+    ends.set()
+    nodes.until(lambda: not any(client.is_alive() for client in clients) or None, "the clients to stop")
+
+    def read() -> tuple[object] | None:
+        with contextlib.closing(Asking(asked, Access())) as asking:
+            reply = asking.ask("GET", COUNTER)
+        return None if isinstance(reply, hiredis.ReplyError) else (reply,)
+
+    return _judge(clients, *nodes.until(read, "the value of the counter"))
 
 
 def _judge(clients: list[Counting], value: object) -> bool:
@@ -254,22 +326,12 @@ def _leader(nodes: Nodes, asked: Address, but: Address | None = None) -> Address
     return None
 
 
-def _is_level(nodes: Nodes, asked: Address) -> Address | None:
-    """Whether all are there, and nobody is far behind."""
-    with contextlib.suppress(ClusterError):
-        found = status_of(asked, Access()).nodes
-        last = max(node.applied_index for node in found)
-        if len(found) == len(nodes.addresses) and all(node.applied_index > last - 100 for node in found):
-            return asked
-    return None
-
-
-def until(look: Callable[[], Address | None]) -> Address:
-    """What it finds in the end; raises ClusterError when that takes too long."""
+def until(look: Callable[[], T | None], what: str = "the cluster") -> T:
+    """The first result of `look` that is not None; raises ClusterError, naming `what`, when that takes too long."""
     deadline = time.monotonic() + PATIENCE_S
     while (found := look()) is None:
         if time.monotonic() > deadline:
-            raise ClusterError(f"This took more than {PATIENCE_S:.0f} s.")
+            raise ClusterError(f"Timed out after {PATIENCE_S:.0f} s waiting for {what}.")
         time.sleep(0.1)
     return found
 

@@ -5,12 +5,17 @@ import signal
 import socket
 import subprocess
 import sys
+import threading
+from types import SimpleNamespace
 
+import hiredis
 import pytest
 
 from benchmarks.real_nodes import ROOT
 from cluster import demo
 from cluster.address import Address
+from cluster.errors import ClusterError
+from cluster.status import ClusterStatus, NodeStatus
 
 
 def free_port() -> int:
@@ -26,6 +31,45 @@ def test_the_leader_is_killed_and_nothing_is_lost(capfd) -> None:
     assert "is back, and has caught up" in said
     acknowledged, value = re.search(r"(\d+) increments were acknowledged.*; the counter says (\d+)", said).groups()
     assert 0 < int(acknowledged) <= int(value)
+
+
+ADDRESSES = tuple(Address(host="127.0.0.1", port=port) for port in (1, 2, 3))
+"""Only names: the tests that use them connect to nothing."""
+
+
+def status(*applied: int | None) -> ClusterStatus:
+    """A serving cluster whose nodes have applied so much; None stands for a node that does not reply."""
+    nodes = tuple(
+        NodeStatus(node=str(at.port), address=str(at), applied_index=index or 0, trouble="" if index else "away")
+        for at, index in zip(ADDRESSES, applied, strict=True)
+    )
+    return ClusterStatus(cluster="c", leader="2", serves=True, nodes=nodes)
+
+
+def test_a_node_has_caught_up_only_when_it_replies_and_has_applied_what_the_others_had(tmp_path, monkeypatch) -> None:
+    seen = [status(None, 40, 40), status(5, 50, 49), status(None, 55, 55), status(49, 60, 60), status(50, 70, 70)]
+    monkeypatch.setattr(demo, "status_of", lambda *_: seen.pop(0))
+    demo._catch_up(demo.Nodes(tmp_path, ADDRESSES), ADDRESSES[0], ADDRESSES[1])
+    assert seen == []
+
+
+@pytest.mark.parametrize(("value", "held"), [("7", True), ("6", False), (None, False)])
+def test_the_verdict_rests_on_a_value_and_not_on_an_error_reply(value, held, tmp_path, monkeypatch) -> None:
+    replies = [hiredis.ReplyError("UNAVAILABLE no leader"), value]
+    monkeypatch.setattr(demo, "Asking", lambda *_: SimpleNamespace(ask=lambda *_: replies.pop(0), close=lambda: None))
+    client = demo.Counting(ADDRESSES[0], ends := threading.Event())
+    client.acknowledged = 7
+    assert demo._conclude(demo.Nodes(tmp_path, ADDRESSES), [client], ends, ADDRESSES[0]) is held
+    assert replies == []
+
+
+def test_a_node_that_fails_ends_the_wait_at_once(tmp_path) -> None:
+    nodes = demo.Nodes(tmp_path, ADDRESSES)
+    with subprocess.Popen(["/bin/false"]) as failed:
+        failed.wait()
+        nodes._processes[ADDRESSES[0]] = failed
+        with pytest.raises(ClusterError, match="has stopped with exit code 1"):
+            nodes.until(lambda: None, "nothing")
 
 
 def test_a_story_that_is_broken_off_has_not_shown_anything(monkeypatch) -> None:
@@ -57,7 +101,7 @@ def test_whoever_ends_it_ends_its_nodes_too(ending, tmp_path, monkeypatch):
         while b"was elected" not in demo.stdout.readline():
             pass
         demo.send_signal(ending)
-        assert demo.wait(20) == 128 + ending
+        assert demo.wait(60) == 128 + ending
     assert list(tmp_path.iterdir()) == []
     for port in ports:
         with pytest.raises(ConnectionRefusedError), socket.create_connection(("127.0.0.1", int(port))):
