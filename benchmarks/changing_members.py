@@ -96,6 +96,7 @@ class _Story:
 
     def _play(self, asking: ExitStack) -> None:
         first = self._nodes.all[0]
+        self._nodes.elections.end()
         self._asked(asking, first)
         self._step("four join", self._join)
         for node in self._nodes.all[1:]:

@@ -41,6 +41,7 @@ def main() -> int:
         relayed(asked.nodes) as ways,
         Nodes(Path(directory), ways.places) as nodes,
     ):
+        nodes.elections.end()
         return 0 if Trial(asked, nodes, ways).holds() else 1
 
 

@@ -57,6 +57,7 @@ def main(arguments: list[str]) -> int:
 
 def _holds(asked: argparse.Namespace, directory: Path) -> bool:
     with machines(directory) as ways, Nodes(directory, ways.places) as nodes:
+        nodes.elections.end()
         trial = Trial(asked, nodes, ways)
         words = (*trial.clients.words, ways.password)
         with Listener(BRIDGE, (PORT,), words) as listener:

@@ -4,8 +4,8 @@ A machine that keeps a node from running is a fault too, although nobody injecte
 check is on, and an election counts as a defect only if there was none.
 """
 
+import sys
 import time
-import warnings
 from collections import deque
 from collections.abc import Callable, Iterable
 from contextlib import suppress
@@ -109,7 +109,7 @@ class ElectionCheck:
             return
         grown = f"The term went from {first} to {last} without an injected fault"
         if stall_s >= STALL_S:
-            warnings.warn(f"{grown}, but the machine stalled for {stall_s:.2f} s.", stacklevel=2)
+            print(f"{grown}, but the machine stalled for {stall_s:.2f} s.", file=sys.stderr)
         else:
             hint = "Call `elections.end()` before a fault or a leadership transfer that is intended."
             self._failure = f"{grown}, and the longest stall was {stall_s:.2f} s. {hint}"

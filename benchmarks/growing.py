@@ -28,6 +28,7 @@ class Growing(Together):
         """Start one more, at the next place; it joins by way of the nodes that `options` name."""
         number = len(self.all)
         node = Node(self._directory / f"node{number + 1}", self._places[number], None, options)
+        node.before_signal = self.elections.end
         self.all.append(node)
         node.start()
         return node

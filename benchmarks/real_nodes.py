@@ -8,8 +8,9 @@ import sys
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from pathlib import Path
 from random import Random
 from types import TracebackType
@@ -19,6 +20,7 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
+from benchmarks.elections import ElectionCheck, Stalls
 from simulator.real.processes import waited_s
 
 ROOT: Final = Path(__file__).resolve().parent.parent
@@ -89,6 +91,8 @@ class Node:
         self._log: Final = directory.with_suffix(".log")
         self._more: Final = (*(() if cluster is None else ("--cluster", cluster)), *more)
         self._process: subprocess.Popen[bytes] | None = None
+        self.before_signal: Callable[[], None] = lambda: None
+        """Called before each signal, which is a fault for the cluster."""
 
     def start(self, *more: str) -> None:
         """Start it, perhaps with more options, and do not wait."""
@@ -110,6 +114,11 @@ class Node:
         """How long its threads have wanted a processor and had none, together; 0 where the system does not tell."""
         return 0.0 if self._process is None else waited_s(self._process.pid) or 0.0
 
+    @property
+    def pid(self) -> int | None:
+        """The id of its latest process; None before the first start."""
+        return None if self._process is None else self._process.pid
+
     def move(self, port: int) -> None:
         """It is at another port when it is started again; it must have ended."""
         self.place = replace(self.place, port=port, address="")
@@ -117,6 +126,7 @@ class Node:
     def signal(self, number: signal.Signals) -> None:
         """Send it a signal, if it is there."""
         if self._process is not None:
+            self.before_signal()
             self._process.send_signal(number)
 
     def kill(self) -> None:
@@ -163,7 +173,11 @@ class Node:
 
 
 class Together(ABC):
-    """Several nodes, whose processes all end with the `with` statement, whatever they are doing."""
+    """Several nodes, whose processes all end with the `with` statement, whatever they are doing.
+
+    The statement raises UnexpectedElectionError if there was an election before the first fault. A signal to a node
+    ends that check; call `elections.end()` before any other fault, and before a leadership transfer.
+    """
 
     all: Sequence[Node]
     """Those that were ever started."""
@@ -176,6 +190,9 @@ class Together(ABC):
         """Begin."""
         try:
             self._begin()
+            for node in self.all:
+                node.before_signal = self.elections.end
+            self.elections.begin()
         except BaseException:
             self._end()
             raise
@@ -184,8 +201,23 @@ class Together(ABC):
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        """End them."""
+        """End them, and report an election that had no cause."""
         self._end()
+        if error is None:
+            self.elections.verify()
+
+    @cached_property
+    def elections(self) -> ElectionCheck:
+        """The check that there is no election without a fault."""
+        return ElectionCheck(self._term, lambda: Stalls(lambda: filter(None, (node.pid for node in self.all))).stop)
+
+    def _term(self) -> int | None:
+        """The highest term of the nodes that reply."""
+        terms = []
+        for node in self.all:
+            with suppress(redis.RedisError, KeyError), node.place.connect() as client:
+                terms.append(int(client.info("raft")["term"]))
+        return max(terms, default=None)
 
     def _end(self) -> None:
         with ExitStack() as stack:

@@ -18,6 +18,7 @@ from typing import Final, Self
 
 import msgspec
 
+from benchmarks.elections import ElectionCheck, Stalls
 from simulator.real.sockets import open_socket
 
 ROOT: Final = Path(__file__).resolve().parent.parent
@@ -51,7 +52,7 @@ class SmallCluster:
     """Three replicas, the network between them, and one client that counts; a context that leaves nothing behind.
 
     `environment` is added to that of the replicas. `answered` is called with each MID that was answered `ok`, and how
-    many seconds that took.
+    many seconds that took. The context raises UnexpectedElectionError for an election before the first kill.
     """
 
     def __init__(self, environment: dict[str, str]) -> None:
@@ -70,6 +71,7 @@ class SmallCluster:
         """What each replica last said that its log agrees with."""
         self.types: Final[dict[str, int]] = {}
         """How many datagrams of each type there were."""
+        self.elections: Final = ElectionCheck(lambda: max(self.terms, default=None), lambda: Stalls(self._pids).stop)
 
     def __enter__(self) -> Self:
         for name in NAMES:
@@ -85,6 +87,8 @@ class SmallCluster:
             each.close()
         self._selector.close()
         self._scratch.cleanup()
+        if error is None:
+            self.elections.verify()
 
     # --- processes ---------------------------------------------------------------------------------------------
 
@@ -100,11 +104,15 @@ class SmallCluster:
 
     def kill(self, name: str) -> None:
         """End a replica as a power cut would."""
+        self.elections.end()
         process = self._processes.pop(name)
         process.send_signal(signal.SIGKILL)
         process.wait()
         if self.leader == name:
             self.leader = ""
+
+    def _pids(self) -> list[int]:
+        return [process.pid for process in tuple(self._processes.values())]
 
     def is_ready(self, name: str) -> bool:
         """Whether a replica has said anything since it was started."""
@@ -137,6 +145,8 @@ class SmallCluster:
     def wait_for_leader(self) -> None:
         """Carry datagrams until somebody leads."""
         self.wait_for("nobody leads", lambda: bool(self.leader))
+        if len(self.terms) == 1:
+            self.elections.begin()
 
     def play(self, seconds: float, each_time: Callable[[float], object] = _ignore) -> None:
         """Carry datagrams for so long, and call `each_time` with the time now and then."""

@@ -152,6 +152,7 @@ def main() -> int:
         nodes.joined()
         handovers = Handovers(nodes)
         told("Nothing happens", [handovers.rest() for _ in range(times)])
+        nodes.elections.end()
         transfer_ms = told("`typed-raft transfer`", [handovers.transfer() for _ in range(times)])
         end_ms = told("SIGTERM", [handovers.end() for _ in range(times)])
     print("\n".join(sorted(set(handovers.refusals))) or "No write was refused.")

@@ -25,9 +25,9 @@ def test_an_election_without_a_stall_is_an_error() -> None:
         begun(1, 3, stall_s=STALL_S / 2).verify()
 
 
-def test_an_election_on_a_machine_that_stalled_is_a_warning() -> None:
-    with pytest.warns(UserWarning, match="stalled for 0.60 s"):
-        begun(1, 3, stall_s=0.6).verify()
+def test_an_election_on_a_machine_that_stalled_is_only_mentioned(capsys: pytest.CaptureFixture[str]) -> None:
+    begun(1, 3, stall_s=0.6).verify()
+    assert "stalled for 0.60 s" in capsys.readouterr().err
 
 
 def test_an_election_before_a_fault_is_still_reported_at_the_end() -> None:
@@ -43,7 +43,8 @@ def test_an_unchanged_or_unknown_term_passes(terms: tuple[int | None, ...]) -> N
 
 
 def test_time_spent_waiting_for_a_processor_is_a_stall(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(elections, "waited_s", lambda _, waited=count(7, 100): next(waited))
+    waited = count(7, 100)
+    monkeypatch.setattr(elections, "waited_s", lambda _: next(waited))
     assert Stalls(lambda: [os.getpid()]).stop() >= 100
 
 

@@ -18,6 +18,7 @@ def nodes(tmp_path_factory):
             node = nodes.start("--join", nodes.all[0].name)
             until(lambda: len(nodes.members(nodes.all[0])) == number, "it has not joined")  # noqa: B023  # at once
         until(lambda: list(nodes.standing(node).values()) == ["voter"] * 3, "they have no votes")
+        nodes.elections.end()  # the tests transfer leadership, and remove leaders
         yield nodes
 
 

@@ -92,6 +92,7 @@ def test_a_follower_that_the_leader_does_not_reach_serves_by_way_of_the_third(no
     between = [(leader, follower), (follower, leader)]
     with Clients([nodes.all[follower]], each=2, seed=f"3/{how}") as clients:
         clients.answered(50)
+        nodes.elections.end()
         for way in between:
             ways.become(way, how)
         clients.answered(100)
@@ -106,21 +107,17 @@ def test_scripts_without_end_unseat_no_leader(nodes) -> None:
     leader = nodes.leader()
     other = next(node for node in nodes.all if node is not leader)
 
-    def term() -> int:
-        with leader.place.connect() as client:
-            return client.info("raft")["term"]
-
     def run(number: int) -> str:
         with nodes.all[number % 3].place.connect() as client, pytest.raises(redis.ResponseError) as refused:
             client.eval("while true do end", 0)
         return str(refused.value)
 
-    before = term()
+    nodes.elections.begin()
     with ThreadPoolExecutor(3) as pool, Clients([other], each=2, seed=4) as clients:
         said = pool.map(run, range(30))
         clients.answered(20)
         assert {text.partition(",")[0] for text in said} == {"this script takes too long"}
-    assert term() == before
+    nodes.elections.verify()
     assert clients.errors == {}
 
 
