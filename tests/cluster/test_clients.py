@@ -237,3 +237,30 @@ def test_a_node_without_room_for_one_more_file_goes_on_and_lets_them_in_later(st
     assert connected(node) == [1]
     assert 1 <= shut < 10, "it does not try again at once"
     stage.until(lambda: connected(node) == [1, 2, 3, 4])
+
+
+@pytest.mark.parametrize("is_closed_first", [False, True])
+def test_replies_are_sent_after_a_half_close(is_closed_first: bool, stage: Stage) -> None:
+    node, reply = stage.alone(), b"x" * 20_000_000
+    stream, connections = client(stage, node), node.network.connections
+    stage.until(lambda: connected(node))
+    if not is_closed_first:
+        stream.shutdown(socket.SHUT_WR)
+        stage.until(lambda: Disconnected(connection=1, half_closed=True) in node.events())
+    connections.send(1, reply)
+    connections.close(1)
+    if is_closed_first:
+        stream.shutdown(socket.SHUT_WR)
+    with ThreadPoolExecutor(1) as thread:
+        reading = thread.submit(read_all, stream)
+        stage.until(reading.done)
+    assert len(reading.result()) == len(reply)
+    assert not connections._by_fd
+
+
+def test_a_client_that_has_closed_both_sides_is_dropped_at_its_first_reply(stage: Stage) -> None:
+    node = stage.alone()
+    client(stage, node).close()
+    stage.until(lambda: gone(node))
+    node.network.connections.send(1, b"+PONG\r\n")
+    stage.until(lambda: Disconnected(connection=1) in node.events())

@@ -218,3 +218,20 @@ def test_people_hear_nothing_of_a_node_that_is_soon_back(stage: Stage) -> None:
     assert wire.audit.names() == ["link.up", "link.down", "link.up"]
     assert wire.said == ["Connected to node 0002."]
     wire.ends[1].close()
+
+
+def test_a_link_dials_again_after_an_unexpected_error(stage: Stage) -> None:
+    class Failing(Wire):
+        def connect(self, node: NodeId, lane: str) -> socket.socket:
+            if not self.audit.events("link.down"):
+                raise KeyError(node)
+            return super().connect(node, lane)
+
+    wire = Failing()
+    wire.link.start()
+    stage.callback(wire.link.close)
+    wire.until(stage, "link.up")
+    wire.link.close()
+    for end in wire.ends:
+        end.close()
+    assert wire.audit.events("link.down")[0]["reason"] == "unexpected error: KeyError('0002')"

@@ -1,17 +1,20 @@
 """New certificates are shown while a node runs, whoever makes them."""
 
+import os
 import socket
 import ssl
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from cryptography.hazmat.primitives import serialization
 
 from cluster.address import Address
+from cluster.errors import ClusterError
 from cluster.renewing import Renewing
 from cluster.tls import Tls, tls_from
 from tests.cluster.certificates import Authority
-from tests.cluster.secured import Secured, meanwhile
+from tests.cluster.secured import Secured, credentials, meanwhile
 from tests.cluster.stage import Stage, names
 
 A, B = names(2)
@@ -99,3 +102,48 @@ def shown(tls: Tls) -> bytes | None:
             side.do_handshake()
     client.do_handshake()
     return client.getpeercert(binary_form=True)
+
+
+def encrypt(key: Path) -> bytes:
+    """Put a passphrase on a key file, and return its earlier content."""
+    plain = key.read_bytes()
+    encryption = serialization.BestAvailableEncryption(b"passphrase")
+    found = serialization.load_pem_private_key(plain, None)
+    key.write_bytes(found.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, encryption))
+    return plain
+
+
+def test_an_encrypted_key_is_named_at_the_start(files: Path) -> None:
+    encrypt(files / "node.key")
+    with pytest.raises(ClusterError, match=r"node\.key: the key is encrypted"):
+        tls_from(files)
+
+
+@pytest.mark.parametrize("name", ["node.key", "authority.key"])
+def test_an_encrypted_key_is_named_when_a_certificate_is_signed(name: str, tmp_path: Path) -> None:
+    made = credentials(tmp_path / "secure")
+    encrypt(made.folder / name)
+    with pytest.raises(ClusterError, match=f"{name} .*: the key is encrypted"):
+        made.renew(Address(host="db9", port=7001))
+
+
+def test_reloading_continues_after_an_encrypted_key(files: Path) -> None:
+    said: list[str] = []
+    renewing = Renewing(files, tls_from(files), said.append)
+    plain = encrypt(files / "node.key")
+    os.utime(files / "node.key", (1, 1))
+    renewing.look()
+    renewing.look()
+    (files / "node.key").write_bytes(plain)
+    os.utime(files / "node.key", (2, 2))
+    renewing.look()
+    assert [message.event for message in said] == ["certificate.reload_failed", "certificate.reloaded"]
+    assert "node.key: the key is encrypted" in said[0]
+
+
+def test_an_unexpected_error_at_renewal_is_logged_and_not_raised(files: Path) -> None:
+    said: list[str] = []
+    renewing = Renewing(files, tls_from(files), said.append, lambda: 1 / 0)
+    renewing.look()
+    renewing.look()
+    assert ["ZeroDivisionError" in message for message in said] == [True]

@@ -2,6 +2,7 @@
 
 import socket
 import ssl
+import struct
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
@@ -11,8 +12,9 @@ import pytest
 
 from cluster import news, tls
 from cluster.errors import ClusterError
-from cluster.greeting import Link, Refusal, Sender, exchange
+from cluster.greeting import TLS_BEGINS, Link, Refusal, Sender, exchange
 from cluster.tls import Tls, tls_from
+from messages.gateway import Disconnected
 from messages.ids import NOBODY, Term
 from messages.wire import LeaderCheck
 from tests.cluster.certificates import DAY, Authority
@@ -200,3 +202,30 @@ def test_a_file_that_is_of_no_use_is_named(
         (directory / file).write_bytes((foreign / other).read_bytes())
     with pytest.raises(ClusterError, match=sentence):
         tls_from(directory)
+
+
+@pytest.mark.parametrize("how", ["close_notify", "tcp"])
+def test_replies_are_sent_after_a_half_close(how: str, stage: Stage, safe: Node, tmp_path: Path) -> None:
+    stream = client(stage, safe, tmp_path / "a")
+    stream.sendall(b"PING\r\n")
+    if how == "tcp":
+        socket.socket.shutdown(stream, socket.SHUT_WR)  # SSLSocket.shutdown would drop the TLS state
+    else:
+        stream.setblocking(False)
+        with pytest.raises(ssl.SSLWantReadError):
+            stream.unwrap()
+        stream.setblocking(True)
+    stage.until(lambda: Disconnected(connection=1, half_closed=True) in safe.events())
+    safe.network.connections.send(1, b"+PONG\r\n")
+    safe.network.connections.close(1)
+    assert stream.recv(100) == b"+PONG\r\n"
+
+
+def test_a_connection_reset_before_the_handshake_does_not_end_the_thread(
+    stage: Stage, safe: Node, tmp_path: Path
+) -> None:
+    with socket.create_connection(safe.bound.getsockname()) as early:
+        early.sendall(bytes([TLS_BEGINS]))
+        early.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+    client(stage, safe, tmp_path / "a").sendall(b"PING\r\n")
+    stage.until(safe.events)
