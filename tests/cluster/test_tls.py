@@ -118,7 +118,7 @@ def client(stage: Stage, node: Node, authority: Path) -> ssl.SSLSocket:
     """Who trusts the authority, and shows nothing."""
     context = ssl.create_default_context(cafile=authority / "authority.pem")
     context.check_hostname = False
-    stream = socket.create_connection(node.bound.getsockname())
+    stream = socket.create_connection(node.bound.getsockname(), timeout=30)
     with ThreadPoolExecutor(1) as thread:
         safe = thread.submit(context.wrap_socket, stream)
         stage.until(safe.done)
