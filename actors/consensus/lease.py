@@ -44,7 +44,7 @@ class Lease:
         known[peer] = max(known[peer], sent_at)
 
     def give_up(self) -> None:
-        """Never hold again, whatever is confirmed: leadership is being transferred (thesis §3.10), or leases are off."""
+        """Disable the lease for this term: leadership is being transferred (thesis §3.10), or lease reads are off."""
         self._is_given_up = True
 
     def confirmed_by(self, peer: NodeId) -> Instant:

@@ -46,6 +46,8 @@ class Pause:
     """Stop a replica where it stands (SIGSTOP); its socket goes on collecting datagrams."""
 
     replica: NodeId
+    stops_clock: bool = False
+    """Whether its monotonic clock stops too; only in virtual time."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

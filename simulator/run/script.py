@@ -218,7 +218,7 @@ class Script:
             case Wipe():
                 self._wipe(now, self._choice.of(event.replica), event.after_s)
             case PauseEvent():
-                self._pause(now, self._choice.of(event.replica))
+                self._pause(now, self._choice.of(event.replica), stops_clock=event.stops_clock)
             case ResumeEvent():
                 self._resume(now, event.replica)
             case HandOver():
@@ -277,7 +277,7 @@ class Script:
         self._journal.add(now, spoilt(name, event))
         self._act(Spoil(replica=name, event=event))
 
-    def _pause(self, now: float, name: NodeId | None) -> None:
+    def _pause(self, now: float, name: NodeId | None, *, stops_clock: bool) -> None:
         if name is None or self._cluster.replicas[name].state is not State.UP:
             self._journal.add(now, "there is no such replica to pause")
             return
@@ -286,7 +286,9 @@ class Script:
         if led:
             self._failovers.begin(now, name, "paused")
         self._journal.add(now, f"paused {name}{', the leader' if led else ''}")
-        self._act(Pause(replica=name))
+        if stops_clock:
+            self._journal.add(now, f"the clock of {name} has stopped")
+        self._act(Pause(replica=name, stops_clock=stops_clock))
 
     def _hand_over(self, now: float, name: NodeId | None) -> None:
         if name is None or self._cluster.replicas[name].state is not State.UP:

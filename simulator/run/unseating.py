@@ -17,7 +17,6 @@ from simulator.scenarios.events import (
     Pause,
     Resume,
     Unseat,
-    UnseatWay,
 )
 from simulator.scenarios.ids import NodeId
 
@@ -83,7 +82,7 @@ class Unseating:
 
     def _strike(self, order: Unseat, leader: NodeId, reign: int, now: float) -> None:
         """The leader of a reign is away, from now on and for a while; some clients have not heard of that."""
-        self._happen(now, self._taken_away(now, order.way, leader))
+        self._happen(now, self._taken_away(now, order, leader))
         away_ms = order.lasts_ms * self._rng.random()
         for _ in range(order.flood):
             whom = leader if self._rng.random() < _ASK_IT else None
@@ -93,8 +92,8 @@ class Unseating:
     def _ask_of(self, whom: NodeId | None, now: float) -> None:
         self._ask(now, whom)
 
-    def _taken_away(self, now: float, way: UnseatWay, leader: NodeId) -> AnyEvent:
-        match way:
+    def _taken_away(self, now: float, order: Unseat, leader: NodeId) -> AnyEvent:
+        match order.way:
             case "split":
                 return PartLeader(time=now, replica=leader)
             case "hard":
@@ -102,9 +101,9 @@ class Unseating:
             case "oneway":
                 return PartOneway(time=now, replica=leader, direction=self._rng.choice(("send_only", "receive_only")))
             case "pause":
-                return Pause(time=now, replica=leader)
+                return Pause(time=now, replica=leader, stops_clock=order.stops_clock)
             case _:
-                assert_never(way)
+                assert_never(order.way)
 
     def _give_back(self, leader: NodeId, reign: int, now: float) -> None:
         """All are back; where nobody else has led since, the same leader is the next one."""

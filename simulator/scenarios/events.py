@@ -129,6 +129,8 @@ class Pause(OwnEvent, frozen=True, kw_only=True, tag="pause"):
     """Stop a replica's process where it stands; its socket goes on collecting datagrams."""
 
     replica: str = "leader"
+    stops_clock: bool = False
+    """Whether its monotonic clock stops too, as in a paused VM; only in virtual time."""
 
 
 class Resume(OwnEvent, frozen=True, kw_only=True, tag="resume"):
@@ -223,6 +225,8 @@ class Unseat(OwnEvent, frozen=True, kw_only=True, tag="unseat"):
     """So many leaders at most; 0 ends it."""
     flood: int = 0
     """So many requests more are sent while it is away, and just after."""
+    stops_clock: bool = False
+    """As in `Pause`, if `way` is `pause`."""
 
 
 SlowActor: TypeAlias = Literal[

@@ -139,6 +139,8 @@ def virtual_only(config: Config) -> str | None:
         for number, event in enumerate(events):
             if isinstance(event, VirtualEvent):
                 return f"`{name}[{number}]` is {type_of(event)}"
+            if isinstance(event, Pause | Unseat) and event.stops_clock:
+                return f"`{name}[{number}]` has `stops_clock`"
     return None
 
 

@@ -98,6 +98,13 @@ def test_runs_with_different_settings_are_told_apart(tmp_path: Path) -> None:
     assert "their settings differ" in damage(read(tmp_path))[0]
 
 
+def test_nodes_with_different_read_modes_or_without_one_belong_to_one_run(tmp_path: Path) -> None:
+    run_of(tmp_path, ("0001", "0002", "0003"), settings={"heartbeat_ms": 100})
+    other = [opened("0002", ("0001", "0003"), settings={"heartbeat_ms": 100, "lease_reads": 0})]
+    write(tmp_path, "0002.jsonl", encoded(other))
+    assert not damage(read(tmp_path))
+
+
 def test_runs_at_different_times_are_told_apart(tmp_path: Path) -> None:
     run_of(tmp_path, ("0001", "0002", "0003"))
     write(tmp_path, "0002.jsonl", encoded([opened("0002", ("0001", "0003"), wall=WALL_LATER)]))

@@ -30,7 +30,7 @@ class Mutant(Edit):
     needs: type[Event] | None = None
     """What has to happen for this bug to show, and happens in few scenarios."""
     situation: str | None = None
-    """The rare situation that is drawn for bugs like this one, by its name in `SITUATIONS`."""
+    """The rare situation that is drawn for bugs like this one, by its name in `SITUATIONS`, or `redis`."""
     also: tuple[Edit, ...] = ()
     """Where the same is checked once more, which would hide the bug."""
 

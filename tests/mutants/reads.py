@@ -64,6 +64,15 @@ READS: Final = (
         situation="usurpers",
     ),
     Mutant(
+        name="majority-reads-trust-the-lease",
+        file=_LEADING,
+        right="        if not self._core.settings.lease_reads:\n            lease.give_up()\n",
+        wrong="",
+        bug="A leader that is to confirm reads with a majority serves them under its lease.",
+        shows="It was paused with its clock, another leader has committed meanwhile, and its lease seems to hold.",
+        situation="redis",
+    ),
+    Mutant(
         name="reads-lost-with-the-lead",
         file=_LEADING,
         right="        self._requests.hold_reads()\n",

@@ -65,7 +65,7 @@ def test_what_a_mutant_is_about_is_told_in_one_sentence_each() -> None:
 
 
 def test_situations_that_mutants_name_are_drawn() -> None:
-    assert {mutant.situation for mutant in ALL} <= {None, *SITUATIONS}
+    assert {mutant.situation for mutant in ALL} <= {None, "redis", *SITUATIONS}
 
 
 def test_seeds_are_remembered_only_of_mutants_that_there_are() -> None:

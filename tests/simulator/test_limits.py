@@ -167,6 +167,12 @@ def test_the_first_event_that_needs_virtual_time_is_named_with_its_place(field: 
     assert virtual_only(config_of(f'"durable": true, "{field}": [{listed}]')) == f"`{field}[1]` is {kind}"
 
 
+@pytest.mark.parametrize("kind", ["pause", "unseat"])
+def test_only_virtual_time_can_stop_a_clock(kind: str) -> None:
+    config = config_of(f'"extra_events": [{{"type": "{kind}", "time": 1, "stops_clock": true}}]')
+    assert virtual_only(config) == "`extra_events[0]` has `stops_clock`"
+
+
 def test_events_that_machines_can_make_happen_need_no_virtual_time() -> None:
     config = Config(lifetime=5, replicas=3, requests=1, events=(KillLeader(time=1),), extra_events=(PartStar(time=1),))
     assert virtual_only(config) is None

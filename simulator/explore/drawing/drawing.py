@@ -19,6 +19,7 @@ from simulator.explore.drawing.dice import log_uniform, milliseconds, one_of
 from simulator.explore.drawing.faults import faults
 from simulator.explore.drawing.machines import Machines, machines, snapshot_settings
 from simulator.explore.drawing.members import changes_members, members_scenario
+from simulator.explore.drawing.reads import with_read_mode
 from simulator.explore.drawing.redis import redis_scenario, serves_redis
 from simulator.explore.drawing.situations.ballots import ballots
 from simulator.explore.drawing.situations.feud import feud
@@ -94,10 +95,10 @@ def drawn(seed: int, *, amnesia: bool = False) -> Config:
             seed, start_wait=_START_WAIT_S, end_wait=_END_WAIT_S, max_packets=_PACKETS, tests=JUST_CORRECT
         )
     if changes_members(seed) and not amnesia:
-        return members_scenario(seed, _of_replicas)
+        return with_read_mode(seed, members_scenario(seed, _of_replicas))
     if serves_redis(seed) and not amnesia:
         common = redis_scenario(seed, _of_replicas)
-        return latecomers(seed, common) if has_latecomers(seed) else common
+        return latecomers(seed, common) if has_latecomers(seed) else with_read_mode(seed, common)
     return _of_replicas(str(seed), amnesia=amnesia)
 
 

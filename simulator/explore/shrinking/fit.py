@@ -76,9 +76,18 @@ def allowed_from(first: Failure) -> Callable[[Config], bool]:
     def is_allowed(config: Config) -> bool:
         if any(problems(config)) or _settings(config) is None or config.is_amnesiac > first.config.is_amnesiac:
             return False
+        if _breaks_leases(config) > _breaks_leases(first.config):
+            return False
         return before is None or before.issuperset(lacks(config))
 
     return is_allowed
+
+
+def _breaks_leases(config: Config) -> bool:
+    """Whether a clock stops while reads use leases: correct code may then return stale data."""
+    settings = _settings(config)
+    stops_clock = any(isinstance(event, Pause | Unseat) and event.stops_clock for event in config.all_events)
+    return stops_clock and settings is not None and bool(settings.lease_reads)
 
 
 def lacks(config: Config) -> Iterator[str]:

@@ -63,6 +63,13 @@ class Node(Process):
         for timer in self._timers:
             timer.set_again()
 
+    def resume(self) -> None:
+        """Continue after a pause. A stopped clock continues from its last reading, which postpones all timers."""
+        if self._stopped_clock is not None:
+            self.drift(self._clock_rate)
+            self._stopped_clock = None
+        super().resume()
+
     # --- the runtime -------------------------------------------------------------------------------------------
 
     def spawn(self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs) -> Address[M]:

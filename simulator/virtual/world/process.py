@@ -58,6 +58,8 @@ class Process:
         """So many its disk held when it began, if it has taken no snapshot since then."""
         self._clock_start = clock_start
         self._clock_rate = clock_rate
+        self._stopped_clock: Instant | None = None
+        """The reading of its clock during a pause that stops it."""
         self._parked: list[Waiting] = []
         self._hung: list[Waiting] = []
         self._to_do: list[Callable[[], None]] = []
@@ -81,6 +83,8 @@ class Process:
 
     def now(self) -> Instant:
         """What its own clock says: it began anywhere, and goes a little wrong."""
+        if self._stopped_clock is not None:
+            return self._stopped_clock
         return Instant(self._clock_start + self.world.now * self._clock_rate)
 
     def date_s(self) -> float:
@@ -92,6 +96,12 @@ class Process:
         return (due - self._clock_start) / self._clock_rate
 
     # --- its life ----------------------------------------------------------------------------------------------
+
+    def pause(self, *, stops_clock: bool = False) -> None:
+        """Stop until `resume`. With `stops_clock` the monotonic clock leaves the pause out, as in a paused VM."""
+        self.is_paused = True
+        if stops_clock:
+            self._stopped_clock = self.now()
 
     def park(self, mailbox: Waiting) -> None:
         """It stands still, and this actor would have been next."""

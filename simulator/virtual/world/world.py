@@ -257,7 +257,7 @@ class World(Surroundings):
                     how = self.machines.terminate(NodeId(action.replica))
                     self._perform(self.run.exited(self.now, action.replica, how))
                 case Pause():
-                    self.machines.nodes[NodeId(action.replica)].is_paused = True
+                    self.machines.nodes[NodeId(action.replica)].pause(stops_clock=action.stops_clock)
                 case Resume():
                     self.machines.nodes[NodeId(action.replica)].resume()
                 case Disturb():

@@ -403,3 +403,12 @@ def test_log_uniform_gives_each_order_of_magnitude_its_share() -> None:
 
 def test_times_are_whole_milliseconds() -> None:
     assert milliseconds(1.23456) == 1.235
+
+
+def test_redis_clusters_have_both_read_modes_and_clocks_stop_only_without_leases() -> None:
+    def kind(config: Config) -> tuple[int, bool]:
+        stops_clock = any(isinstance(event, Pause | Unseat) and event.stops_clock for event in config.all_events)
+        return settings_from(config.environment).lease_reads, stops_clock
+
+    assert set(map(kind, of("redis"))) == set(map(kind, of("members"))) == {(1, False), (0, False), (0, True)}
+    assert (1, True) not in map(kind, scenarios())

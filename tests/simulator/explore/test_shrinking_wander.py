@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from simulator.explore.shrinking.fit import allowed_from
 from simulator.explore.shrinking.shrinking import Shrunk, shrunk
 from simulator.scenarios.config import Config
-from simulator.scenarios.events import Heal, KillLeader, PartHard, PartLeader, Restart, Resume
+from simulator.scenarios.events import Heal, KillLeader, PartHard, PartLeader, Pause, Restart, Resume
 from tests.simulator.explore.shrinking_stage import LIVE, Replayed, Why, has, lavish
 
 SEED = 77
@@ -57,6 +57,17 @@ def test_replicas_that_keep_their_promises_are_not_made_to_forget_them() -> None
     found = reduced(play, durable)
     assert not any(config.is_amnesiac for config in play.configs)
     assert not allowed_from(found.before)(replace(durable, durable=False))
+
+
+def test_shrinking_does_not_turn_on_leases_while_a_clock_stops() -> None:
+    """Correct code returns stale reads then, which would replace the failure that is being shrunk."""
+    events = (Pause(time=1, stops_clock=True), Resume(time=2))
+    majority = replace(lavish(), environment={"RAFT_LEASE_READS": "0"}, events=(), extra_events=events)
+
+    def fails(config: Config, _: int) -> float | None:
+        return 1.0 if any(isinstance(each, Pause) and each.stops_clock for each in config.all_events) else None
+
+    assert reduced(Replayed(fails), majority).after.config.environment == {"RAFT_LEASE_READS": "0"}
 
 
 def test_where_forgetting_is_what_fails_it_may_stay() -> None:

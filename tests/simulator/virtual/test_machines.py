@@ -102,6 +102,25 @@ def test_drifting_clocks_are_at_one_bound_and_then_at_the_other() -> None:
     assert [rates - {1.0} for rates in seen.values()] == [{round(1 / 0.9, 6), round(1 / 1.1, 6)}] * 3
 
 
+@pytest.mark.parametrize(("stops_clock", "lost_s"), [(False, 0.0), (True, 2.0)])
+def test_a_pause_that_stops_the_clock_postpones_all_later_instants(stops_clock: bool, lost_s: float) -> None:
+    started = world(Register().factory, config(virtual=Virtual(clocks="exact")))
+    due_s: list[float] = []
+
+    def pause(_: None) -> None:
+        due_s.append(started.machines.nodes[FIRST].time_of(Instant(1e6)))
+        started.machines.nodes[FIRST].pause(stops_clock=stops_clock)
+
+    def resume(_: None) -> None:
+        started.machines.nodes[FIRST].resume()
+        due_s.append(started.machines.nodes[FIRST].time_of(Instant(1e6)))
+
+    started.at(0.5, pause, None)
+    started.at(2.5, resume, None)
+    started.play()
+    assert due_s[1] - due_s[0] == pytest.approx(lost_s, abs=1e-6)
+
+
 def test_no_two_clocks_begin_at_the_same_time() -> None:
     played = play(nothing)
     assert len({node.now() for node in played.machines.nodes.values()}) == 3
