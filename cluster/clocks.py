@@ -1,15 +1,86 @@
-"""Whether the clocks of nodes differ: keys expire by the leader's, so they would end earlier or later under another."""
+"""The clocks of a running node: cluster time for its store, and warnings about wall clocks that differ."""
 
+import threading
+import time
 from collections.abc import Callable
 from typing import Final
 
 from structlog.typing import FilteringBoundLogger
 
-from messages.ids import NodeId
+from actors.clock import now
+from messages.ids import Instant, NodeId
+from messages.members import Configuration
+from messages.store import TimeOfDay
+from serving.cluster_clock import ClusterClock, step_ms
 
 APART_MS: Final = 1000
 TOLD: Final = 30
 """So many times of day are looked at together: what is late on its way makes the other clock seem to be behind."""
+
+
+def wall_ms() -> int:
+    """This machine's wall clock, in milliseconds since 1970."""
+    return time.time_ns() // 1_000_000
+
+
+class Timekeeper:
+    """Runs a `ClusterClock` on this machine's clocks, and logs what an operator must know of it; thread-safe."""
+
+    def __init__(
+        self, me: NodeId, configuration: Configuration, audit: FilteringBoundLogger, say: Callable[[str], None]
+    ) -> None:
+        self._clock: Final = ClusterClock(me, _voters(configuration))
+        self._audit: Final = audit
+        self._say: Final = say
+        self._lock: Final = threading.Lock()
+        self._time = TimeOfDay(at=Instant(0.0), unix_ms=0, has_majority=False)
+        self.tell_store: Callable[[TimeOfDay], None] = lambda _: None
+        """Set before the first update."""
+
+    def configure(self, configuration: Configuration) -> None:
+        """Count the clocks of this configuration's voters from now on."""
+        with self._lock:
+            self._clock.set_voters(_voters(configuration))
+
+    def receive(self, peer: NodeId, peer_wall_ms: int, peer_cluster_ms: int) -> None:
+        """Take a peer's report that has just arrived."""
+        with self._lock:
+            self._clock.receive(peer, wall_ms=peer_wall_ms, cluster_ms=peer_cluster_ms, at=now())
+        self.update()
+
+    def update(self) -> tuple[int, int]:
+        """Read the clocks, and send the store the time if that is due; returns wall and cluster time for a report."""
+        with self._lock:
+            wall = wall_ms()  # first: a delay before the next line makes it appear behind, which steps nothing
+            at = now()
+            before = self._time
+            if (after := self._clock.update(wall_ms=wall, at=at)) is not None:
+                self._time = after
+                self.tell_store(after)
+            cluster_ms = self._clock.cluster_ms(at)
+        if after is not None and after.has_majority:
+            self._log(before, after)
+        return wall, cluster_ms
+
+    def _log(self, before: TimeOfDay, after: TimeOfDay) -> None:
+        was_uncertain = before.has_majority and before.uncertainty_ms > 0
+        if after.uncertainty_ms:
+            if not was_uncertain:
+                self._audit.warning("clock.uncertain", uncertainty_ms=after.uncertainty_ms)
+                self._say(
+                    f"The clocks of the reachable voters differ by {after.uncertainty_ms / 1000:.1f} s, and no "
+                    "majority agrees: keys may expire that much late. Correct the wrong clock, or start more voters."
+                )
+        elif was_uncertain:
+            self._audit.info("clock.agreed")
+            self._say("A majority of the voters' clocks agrees now.")
+        elif before.has_majority and abs(by_ms := step_ms(before, after)) > APART_MS:
+            self._audit.warning("clock.stepped", by_ms=by_ms)
+            self._say(f"Cluster time on this node was stepped by {by_ms / 1000:+.1f} s to follow the voters' clocks.")
+
+
+def _voters(configuration: Configuration) -> list[NodeId]:
+    return [NodeId(member.node) for member in configuration.members if member.standing == "voter"]
 
 
 class Clocks:
@@ -40,7 +111,7 @@ class Clocks:
         self.ahead_ms[node] = ahead_ms
         if not is_known:
             self._audit.warning("clock.differs", peer=node, ahead_ms=ahead_ms)
-            self._say(f"{described(node, ahead_ms)} this node's; keys expire by the leader's clock, so set both alike.")
+            self._say(f"{described(node, ahead_ms)} this node's; synchronize the machines' clocks.")
 
 
 def described(node: str, ahead_ms: int) -> str:

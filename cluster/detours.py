@@ -9,7 +9,7 @@ which no message begins: `SIGHT`, before such a telling, and `ONWARD`, before th
 """
 
 from collections.abc import Iterable, Mapping
-from typing import Final
+from typing import Annotated, Final, TypeAlias
 
 import msgspec
 
@@ -23,14 +23,18 @@ SIGHTS_EVERY_S: Final = 0.1
 HEARD_S: Final = 0.4
 """Who has told nothing for so long is not heard."""
 
+_Milliseconds: TypeAlias = Annotated[int, msgspec.Meta(ge=-(2**53), le=2**53)]
+
 
 class Sight(msgspec.Struct, frozen=True, kw_only=True):
     """Whom `node` hears, and whom those hear, as they have told it."""
 
     node: WireNodeId
     hears: dict[WireNodeId, tuple[WireNodeId, ...]]
-    unix_ms: int = 0
-    """What time of day it was there; 0 from releases that do not say so."""
+    unix_ms: _Milliseconds = 0
+    """The sender's wall clock; 0 from releases that do not report it."""
+    cluster_ms: _Milliseconds = 0
+    """The sender's cluster time; 0 if it has none."""
 
 
 _decode: Final = msgspec.json.Decoder(Sight).decode
@@ -73,14 +77,14 @@ class Detours:
         self._told[NodeId(sight.node)] = at, sight
         return sight
 
-    def look(self, at: Instant, unix_ms: int = 0) -> bytes:
-        """Find out who is to be reached by whom, and what to tell the others; `unix_ms` is the time of day."""
+    def look(self, at: Instant, unix_ms: int = 0, cluster_ms: int = 0) -> bytes:
+        """Find out who is to be reached by whom, and what to tell the others, which includes this node's clocks."""
         heard = {node: told[1] for node, told in self._told.items() if told is not None and at - told[0] <= HEARD_S}
         hears = {node: sight.hears.get(node, ()) for node, sight in heard.items()} | {self._me: tuple(heard)}
         known = {other: told for sight in heard.values() for other, told in sight.hears.items()} | hears
         self.by = {node: by for node in self._told if (by := self._detour(node, known)) is not None}
         self.silent = frozenset(self._told).difference(heard, *known.values())
-        return SIGHT + _encode(Sight(node=self._me, hears=hears, unix_ms=unix_ms))
+        return SIGHT + _encode(Sight(node=self._me, hears=hears, unix_ms=unix_ms, cluster_ms=cluster_ms))
 
     def _detour(self, node: NodeId, known: Mapping[NodeId, tuple[NodeId, ...]]) -> NodeId | None:
         """Who is to pass on what is for `node`; None when that one is reached, or nobody reaches him.

@@ -3,7 +3,6 @@
 import secrets
 import socket
 import threading
-import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from typing import Final
 
@@ -14,7 +13,7 @@ from actors.logical_clock import LogicalClock
 from cluster.address import Address
 from cluster.admission import Admission, nobody
 from cluster.arrivals import Visit
-from cluster.clocks import Clocks
+from cluster.clocks import Clocks, Timekeeper, wall_ms
 from cluster.detours import FEATURE, ONWARD, SIGHT, SIGHTS_EVERY_S, Detours, destination, onward
 from cluster.dialling import Dialler, ask
 from cluster.errors import ClusterError
@@ -117,6 +116,7 @@ class Network:
         self._links: Mapping[Lane, Mapping[NodeId, Link]] = {lane: {} for lane in LANES}
         self._detours: Final = Detours(identity.node, ())
         self.clocks: Final = Clocks(audit, say)
+        self.timekeeper: Final = Timekeeper(identity.node, identity.last_configuration, audit, say)
         self._is_started = False
         self.told: Mapping[NodeId, str] = {identity.node: str(address)}
         """Where nodes have said that they are since this one began."""
@@ -290,7 +290,7 @@ class Network:
     def _tell_sights(self) -> None:
         """Tell the others whom this node hears, as long as it runs."""
         while not self._is_closed.wait(SIGHTS_EVERY_S):
-            sight = frame(self._detours.look(now(), _time_of_day()))
+            sight = frame(self._detours.look(now(), *self.timekeeper.update()))
             for node, link in self._links["urgent"].items():
                 if self._dialler.understands(node, FEATURE):
                     link.send(sight)
@@ -320,7 +320,8 @@ class Network:
         for payload in self._port.arrivals.taken:
             if payload.startswith(SIGHT):
                 if (sight := self._detours.take(payload, now())) is not None:
-                    self.clocks.heard(sight.node, sight.unix_ms, _time_of_day())
+                    self.clocks.heard(sight.node, sight.unix_ms, wall_ms())
+                    self.timekeeper.receive(sight.node, sight.unix_ms, sight.cluster_ms)
             elif payload.startswith(ONWARD):
                 node, message = destination(payload)
                 if (link := self._lane(message).get(node)) is not None:
@@ -351,8 +352,3 @@ def _greeter(identity: Identity, address: Address) -> Sender:
         process=secrets.token_hex(8),
         address=str(address),
     )
-
-
-def _time_of_day() -> int:
-    """In milliseconds since 1970."""
-    return time.time_ns() // 1_000_000

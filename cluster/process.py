@@ -31,11 +31,10 @@ from cluster.identity import Identity
 from cluster.log import Log
 from cluster.log_message import LogMessage
 from cluster.network import TCP, Network
-from messages.address import Address, Forward
+from messages.address import Address
 from messages.consensus import ConsensusMessage, HandOver
 from messages.leadership import ForSuperior, HandedOver, Leadership
 from messages.members import Configured, Founded, Known, Ruled, Survey, Surveyed
-from messages.store import StoreMessage, TimeOfDay
 from messages.versions import NEWEST
 from monitoring.figures import Watched
 from monitoring.looking import Looking
@@ -88,7 +87,7 @@ SWITCH_S: Final = 0.0005
 dozen times for each transaction, and all wait for that while the core applies large entries."""
 
 CLOCK_S: Final = 1.0
-"""The store is told the time of day so often."""
+"""Interval of the periodic work: garbage collection, and the survey of members."""
 
 OF_REQUESTS: Final = frozenset({"entry.committed", "append.rejected", "append.goes_along", "datagram.rejected"})
 """Events that come with each request, or may; only a full trail has them."""
@@ -131,7 +130,6 @@ class NodeProcess:
             self._write, node=who.node, clock=now, logical_clock=lambda: self._clock.value, level=options.trail
         )
         self._failing: Final = threading.Lock()
-        self._store: Final[Forward[StoreMessage]] = Forward()
         self._facts: Final = Facts(who, options.address, options.memory_max)
         self._consensus: Address[ConsensusMessage]
         self._handed_over: Final[queue.SimpleQueue[HandedOver]] = queue.SimpleQueue()
@@ -170,7 +168,7 @@ class NodeProcess:
         runtime = SeenRuntime(bound=intake.listener, clock=self._clock, fail_stop=self.fail, intake=intake)
         self._wire(runtime, intake)
         self.audit.info("node.started", version=VERSION, port=self._options.address.port)
-        self._tell_time()  # before anybody can ask for anything
+        intake.timekeeper.update()  # before anybody can ask for anything
         collecting.begin()
         sys.setswitchinterval(SWITCH_S)
         runtime.run()
@@ -203,6 +201,7 @@ class NodeProcess:
 
     def _configured(self, message: Configured) -> None:
         configuration = self._administration.configuration = message.configuration
+        self._network.timekeeper.configure(configuration)
         if not message.is_committed:
             return
         if all(member.node != self._who.node for member in configuration.members):
@@ -261,9 +260,6 @@ class NodeProcess:
         """Another node is found elsewhere now."""
         self._facts.identity = who
 
-    def _tell_time(self) -> None:
-        self._store.tell(TimeOfDay(at=now(), unix_ms=time.time_ns() // 1_000_000))
-
     def _keep_time(self, runtime: SeenRuntime) -> Never:
         anew_at = now() + collecting.ANEW_EVERY_S
         while True:
@@ -272,7 +268,6 @@ class NodeProcess:
             runtime.on_core(collecting.begin_anew if is_anew else collecting.go_on)
             if is_anew:
                 anew_at = now() + collecting.ANEW_EVERY_S
-            self._tell_time()
             versions = tuple((node, each.knows) for node, each in self._network.met().items())
             self._consensus.tell(Known(versions=versions, at=now()))
             self._consensus.tell(Survey(at=now()))
@@ -318,7 +313,7 @@ class NodeProcess:
         )
         self._facts.network = network
         network.clients = turns.to(serving.to_gateway)
-        self._store.bind(serving.to_store)
+        network.timekeeper.tell_store = serving.to_store.tell
         watched = Watched(
             serving=serving,
             standing=runtime.standing,

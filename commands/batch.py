@@ -36,8 +36,9 @@ class Failure:
 class Batch:
     """The commands of one log entry, on top of all that is committed.
 
-    `index` is that of the entry, `now_ms` the clock of whoever leads, in milliseconds since 1970. While records need
-    more than `memory_max` bytes, what grows is refused. If the entry is not to be, forget all of this and its answers.
+    `index` is that of the entry, `now_ms` the leader's cluster time, in milliseconds since 1970. While records
+    need more than `memory_max` bytes, what grows is refused. If the entry is not to be, forget all of this and its
+    answers. New TTLs are extended by `uncertainty_ms`, by which the true time may be later.
     What is left to chance follows from `seed`, and from the other two.
     Commands that need more than what is `usable` are refused.
     """
@@ -51,8 +52,9 @@ class Batch:
         memory_max: int | None = None,
         seed: object = None,
         usable: Usable = Usable(),  # noqa: B008  # it cannot be changed
+        uncertainty_ms: int = 0,
     ) -> None:
-        self._state = State(keyspace, index=index, now_ms=now_ms, seed=seed)
+        self._state = State(keyspace, index=index, now_ms=now_ms, seed=seed, uncertainty_ms=uncertainty_ms)
         self._state.calls = _calls_of(ref(self))
         self._state.is_rule = is_rule
         self._users: Final = keyspace.users

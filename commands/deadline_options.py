@@ -52,6 +52,8 @@ def moment(state: State, unit: str, number: int, command: str) -> int:
     """The same for any number: an end that is over already removes the key."""
     factor, from_now = _UNITS[unit]
     end = number * factor + (state.now_ms if from_now else 0)
+    if from_now and number > 0:
+        end += state.uncertainty_ms  # so that the TTL is not cut short when the time turns out to be later
     if abs(number * factor) > INTEGER_MAX or end > INTEGER_MAX:
         raise invalid(command)
     return end

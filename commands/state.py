@@ -63,8 +63,12 @@ class State:
     A command gives back what it changes, and `change` takes it in; looking changes nothing that a client can see.
     """
 
-    def __init__(self, keyspace: Keyspace, *, index: int, now_ms: int, seed: object = None) -> None:
+    def __init__(
+        self, keyspace: Keyspace, *, index: int, now_ms: int, seed: object = None, uncertainty_ms: int = 0
+    ) -> None:
         self.now_ms: Final = now_ms
+        self.uncertainty_ms: Final = uncertainty_ms
+        """The true time may be up to this much later than `now_ms`."""
         self.protocol: Version = 2
         self._keyspace: Final = keyspace
         self.index: Final = index

@@ -12,10 +12,14 @@ from messages.wire import Forward
 
 
 class TimeOfDay(Message, frozen=True, kw_only=True):
-    """At `at` it was `unix_ms`, in milliseconds since 1970; told again now and then, for clocks are set."""
+    """Cluster time at the monotonic time `at`, in milliseconds since 1970 (`serving.cluster_clock`)."""
 
     at: Instant
     unix_ms: int
+    uncertainty_ms: int = 0
+    """While the voters' clocks have not agreed yet, the true time may be up to this much later."""
+    has_majority: bool = True
+    """False until the clocks of a majority were compared: the time may be that of one wrong clock."""
 
 
 class Forwarded(Message, frozen=True, kw_only=True):

@@ -37,6 +37,9 @@ EXPIRY_S: Final = 0.1
 EXPIRING_S: Final = 0.012
 """... and while there are more of them than one entry removes: clients are served in between."""
 
+CLOCKS_WAIT_S: Final = 1.5
+"""A new leader that has never compared the clocks of a majority waits this long for them, then uses those it has."""
+
 SNAPSHOT_RECORDS: Final = 500
 """A snapshot takes in so many changed records at the latest: nothing else becomes durable while a disk takes them."""
 
@@ -97,6 +100,8 @@ class Store(Actor):
         self._users_told: Mapping[str, str] = self._records.keyspace.users
         self._usable = Usable()
         self._time = TimeOfDay(at=Instant(0.0), unix_ms=0)
+        self._clocks_due: Instant | None = None
+        """The end of a new leader's wait for the clocks of a majority."""
 
     def on_receive(self, message: StoreMessage) -> None:
         """Apply, or work out."""
@@ -114,7 +119,7 @@ class Store(Actor):
             case Leadership() | Usable():
                 self._lead(message)
             case TimeOfDay():
-                self._time = message
+                self._set_time(message)
             case Rang():
                 self._rang(message)
             case Read():
@@ -227,7 +232,7 @@ class Store(Actor):
                 self._led.usable = message
             return
         self._term, self._leader = message.term, message.leader
-        self._led = None
+        self._led, self._clocks_due = None, None
         self._serve()
         heard = self._leader if self._term == self._told else None
         if heard != self._heard:
@@ -240,6 +245,8 @@ class Store(Actor):
         if leader is None or term != self._records.last_term:
             return
         if leader == self._me and self._led is None:
+            if self._waits_for_clocks():
+                return
             self._led = LedTerm(
                 me=self._me,
                 term=term,
@@ -268,7 +275,7 @@ class Store(Actor):
             self._follow(message)
         elif self._led is not None:
             at = self._asked_at = max(self._asked_at, message.at)
-            self._led.take(message.forwards, at, self._unix_ms(at))
+            self._led.take(message.forwards, at, self._unix_ms(at), self._time.uncertainty_ms)
 
     def _confirmed(self, message: Confirmed) -> None:
         if self._led is not None and message.term == self._led.term:
@@ -286,9 +293,24 @@ class Store(Actor):
     def _expire(self, led: LedTerm, at: Instant) -> None:
         """Have the keys removed whose time is over, many at once: a key is there until an entry removes it."""
         if at >= self._expires_at:
-            has_more = led.expire(at, self._unix_ms(at))
+            has_more = led.expire(at, self._unix_ms(at), self._time.uncertainty_ms)
             self._expires_at = Instant(at + (EXPIRING_S if has_more else EXPIRY_S))
         self._alarm.ring_by(self._expires_at)
+
+    # --- cluster time ------------------------------------------------------------------------------------------
+
+    def _set_time(self, message: TimeOfDay) -> None:
+        self._time = message
+        if self._clocks_due is not None:
+            self._serve()
+
+    def _waits_for_clocks(self) -> bool:
+        """Whether a new leader must not serve yet: it has only just started, and its own clock may be wrong."""
+        if self._time.has_majority:
+            return False
+        if self._clocks_due is None:
+            self._clocks_due = Instant(self._time.at + CLOCKS_WAIT_S)
+        return self._time.at < self._clocks_due
 
     def _unix_ms(self, at: Instant) -> int:
         return self._time.unix_ms + int((at - self._time.at) * 1000)

@@ -96,7 +96,8 @@ class LedTerm:
         """What was taken into it, in order, and which of these it has parked."""
         self._unconfirmed: Final[deque[tuple[int, list[Done]]]] = deque()
         self._confirmations = 0
-        self._now = (Instant(0.0), 0)
+        self._now = (Instant(0.0), 0, 0)
+        """Monotonic time, cluster time, and its uncertainty in milliseconds."""
         self._is_expiring = False
         """Whether the next entry is to remove keys whose time is over."""
         self._has_overdue = False
@@ -106,9 +107,9 @@ class LedTerm:
 
     # --- what is asked -----------------------------------------------------------------------------------------
 
-    def take(self, forwards: Iterable[Forward], at: Instant, unix_ms: int) -> None:
+    def take(self, forwards: Iterable[Forward], at: Instant, unix_ms: int, uncertainty_ms: int = 0) -> None:
         """Take requests that came at `at`, in the order in which each node numbered them."""
-        self._now = (at, unix_ms)
+        self._now = (at, unix_ms, uncertainty_ms)
         reads: list[Request] = []
         for forward in forwards:
             if forward.term != self.term:
@@ -207,6 +208,7 @@ class LedTerm:
             self._records.keyspace,
             index=self._records.last_applied + 1,
             now_ms=self._now[1],
+            uncertainty_ms=self._now[2],
             memory_max=self._memory_max,
             seed=self._now[0],
             usable=self.usable,
@@ -285,9 +287,9 @@ class LedTerm:
         for failure in batch.failures:
             self._audit.error("command.failed", command=failure.call.arguments[0], error=repr(failure.error))
 
-    def expire(self, at: Instant, unix_ms: int) -> bool:
+    def expire(self, at: Instant, unix_ms: int, uncertainty_ms: int = 0) -> bool:
         """Remove keys whose time is over, with what clients change or by themselves; whether to ask soon for more."""
-        self._now = (at, unix_ms)
+        self._now = (at, unix_ms, uncertainty_ms)
         self._is_expiring = True
         self._is_resting = False
         self._go_on()

@@ -1,8 +1,10 @@
-"""Clocks that differ are told of once, and what is only late on its way is no difference."""
+"""Clocks that differ are logged once, a late report is no difference, and the store gets cluster time."""
 
 import pytest
 
-from cluster.clocks import TOLD, Clocks
+from cluster import clocks
+from cluster.clocks import TOLD, Clocks, Timekeeper
+from messages.members import Configuration, Member
 from tests.actors.probes import AuditProbe
 from tests.cluster.stage import names
 
@@ -30,9 +32,7 @@ def test_a_clock_that_differs_by_more_than_a_second_is_told_of_once(ahead_ms, ho
     for _ in range(3):
         heard.hear(A, 999)
         heard.hear(B, ahead_ms, delays_ms=(0, 700))
-    assert heard.said == [
-        f"The clock of node 0002 is {how} this node's; keys expire by the leader's clock, so set both alike."
-    ]
+    assert heard.said == [f"The clock of node 0002 is {how} this node's; synchronize the machines' clocks."]
     assert len(heard.audit.events("clock.differs")) == 1
     assert heard.clocks.ahead_ms == {B: ahead_ms}
     heard.hear(B, 0)
@@ -50,3 +50,30 @@ def test_releases_that_do_not_say_the_time_are_not_judged() -> None:
     for _ in range(TOLD):
         heard.clocks.heard(A, 0, heard.now)
     assert heard.said == []
+
+
+def test_the_operator_is_told_when_cluster_time_is_uncertain_agreed_and_stepped(monkeypatch) -> None:
+    true_ms, hour_ms = 1_767_225_600_000, 3_600_000
+    monkeypatch.setattr(clocks, "now", lambda: 5.0)
+    monkeypatch.setattr(clocks, "wall_ms", lambda: true_ms + hour_ms)
+    me, one, other, learner = names(4)
+    members = (Member(node=me), Member(node=one), Member(node=other), Member(node=learner, standing="learner"))
+    audit, said, told = AuditProbe(), [], []
+    keeper = Timekeeper(me, Configuration(members=members, next=5), audit.log, said.append)
+    keeper.tell_store = told.append
+    assert keeper.update() == (true_ms + hour_ms, 0)
+    keeper.receive(learner, true_ms + hour_ms, 0)
+    keeper.receive(one, true_ms, 0)
+    keeper.receive(other, true_ms, 0)
+    assert keeper.update() == (true_ms + hour_ms, true_ms)
+    keeper.configure(Configuration(members=(Member(node=me), Member(node=one), Member(node=learner)), next=5))
+    keeper.update()
+    assert [(time.unix_ms - true_ms, time.uncertainty_ms, time.has_majority) for time in told] == [
+        (hour_ms, 0, False),
+        (0, hour_ms, True),
+        (0, 0, True),
+        (hour_ms, 0, True),
+    ]
+    assert [len(audit.events(f"clock.{name}")) for name in ("uncertain", "agreed", "stepped")] == [1, 1, 1]
+    assert "differ by 3600.0 s, and no majority agrees" in said[0]
+    assert "stepped by +3600.0 s" in said[2]

@@ -10,6 +10,7 @@ from cluster.arrivals import Arrivals
 from messages.codec import decode
 from messages.gateway import Connected, Disconnected, Received
 from messages.ids import NOBODY, LogIndex, NodeId, Term
+from messages.store import TimeOfDay
 from messages.wire import PreVote
 from tests.cluster.stage import Node, Stage, address_of, identity, listening, names
 
@@ -103,3 +104,10 @@ def test_what_finds_no_way_to_a_node_goes_by_another_one(stage: Stage, monkeypat
     assert {decode(payload) for payload in two.payloads()} <= {pre_vote(B), pre_vote(NOBODY, term=2)}
     assert {decode(payload) for payload in three.payloads()} == {pre_vote(NOBODY, term=2)}
     assert not [event for event in one.audit.events("link.up") if event["peer"] == B]
+
+
+def test_nodes_get_cluster_time_from_the_reports_of_their_peers(stage: Stage) -> None:
+    one, *_ = stage.cluster(3)
+    told: list[TimeOfDay] = []
+    one.network.timekeeper.tell_store = told.append
+    stage.until(lambda: told and told[-1].has_majority and not told[-1].uncertainty_ms)

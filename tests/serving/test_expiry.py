@@ -116,3 +116,54 @@ def test_a_follower_whose_clock_is_ahead_removes_nothing_and_reads_what_is_there
     for reader in readers:
         assert {asked.answer for asked in reader.answered("GET")} == {"x"}
     assert count_of(stage) == {10}
+
+
+def tell_all(stage: Stage, unix_ms: int, **more: object) -> None:
+    for name, node in stage.cluster.nodes.items():
+        stage.stores[name].tell(TimeOfDay(at=node.now(), unix_ms=unix_ms, **more))
+
+
+def replies(stage: Stage, *commands: str) -> list[object]:
+    once = iter([[tuple(command.split("|")) for command in commands]])
+    talker = Talker(stage, stage.leader().name, lambda: next(once, [("PING",)]), pause_s=10.0)
+    talker.begin()
+    stage.cluster.run(0.2)
+    return [asked.answer for asked in talker.done[: len(commands)]]
+
+
+def test_a_ttl_that_is_set_while_the_time_is_uncertain_is_not_cut_short_when_it_turns_out_later() -> None:
+    stage = Stage(1)
+    stage.cluster.run(3.0)
+    tell_all(stage, UNIX_MS, uncertainty_ms=3_600_000)
+    script = "EVAL|return redis.call('set', KEYS[1], 'x', 'px', 60000)|1|c"
+    absolute = f"SET|at|x|PXAT|{UNIX_MS + 3_630_000}"
+    made = replies(stage, "SET|a|x|EX|60", "MSET|b|x|gone|x", "EXPIRE|b|60", script, absolute, "EXPIRE|gone|0")
+    assert made == ["OK", "OK", 1, "OK", "OK", 1]
+    assert replies(stage, "EXISTS|gone") == [0]
+    tell_all(stage, UNIX_MS + 3_600_000)
+    assert replies(stage, "TTL|a", "TTL|b", "TTL|c", "TTL|at") == [60, 60, 60, 30]
+
+
+def elected_without_clocks() -> Stage:
+    """Keys have a minute left; the new leader knows only its own clock, which is an hour ahead."""
+    stage = Stage(4)
+    stage.cluster.run(3.0)
+    make(stage, UNIX_MS + 60_000, 10)
+    stage.leader().is_dead = True
+    tell_all(stage, UNIX_MS + 3_600_000, has_majority=False)
+    stage.cluster.run(3.0)
+    assert stage.leader().consensus._core.role == "leader"
+    return stage
+
+
+def test_a_new_leader_serves_only_once_it_has_compared_the_clocks_of_a_majority() -> None:
+    stage = elected_without_clocks()
+    assert replies(stage, "GET|key:1") == []
+    tell_all(stage, UNIX_MS + 10_000)
+    assert replies(stage, "GET|key:1", "DBSIZE") == ["x", 10]
+
+
+def test_a_new_leader_whose_peers_report_no_clocks_serves_after_a_wait() -> None:
+    stage = elected_without_clocks()
+    tell_all(stage, UNIX_MS + 10_000, has_majority=False)
+    assert replies(stage, "GET|key:1") == ["x"]

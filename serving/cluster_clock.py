@@ -1,0 +1,154 @@
+"""Cluster time: the time by which keys expire, which a minority of wrong wall clocks cannot move.
+
+Every majority of voters includes a correct wall clock. So the true time is no earlier than the time that a majority
+has reached, and no later than the time that a majority has not passed. Cluster time advances by the monotonic clock,
+and is stepped only when it leaves these bounds, to the nearer one. With all of three voters reachable, both bounds are
+the median. With two, they are the two clocks, so that neither can move cluster time by itself.
+"""
+
+from collections.abc import Iterable
+from typing import Final, NamedTuple
+
+from messages.ids import Instant, NodeId
+from messages.store import TimeOfDay
+
+REPORT_VALID_S: Final = 0.4
+"""Maximum age of a peer's report: less than an election timeout, so no new leader uses one from before a VM pause."""
+
+AGREEMENT_MS: Final = 1000
+"""Maximum distance between the bounds at which a node without cluster time takes it from the wall clocks."""
+
+DELAY_MS: Final = 100
+"""Allowance for the network delay of a report, which makes the peer's clock appear to be behind."""
+
+STEP_BACK_AFTER_S: Final = 3.0
+"""Time for which cluster time must be above the upper bound before it steps back: the reports may only be late."""
+
+UPDATE_GAP_MAX_S: Final = 0.2
+"""Maximum that the time between two updates counts towards `STEP_BACK_AFTER_S`: the process may have been stopped."""
+
+ANNOUNCE_EVERY_S: Final = 1.0
+ANNOUNCE_STEP_MS: Final = 20
+"""The store gets the time at this interval, and at once after a step of this size."""
+
+
+class _Report(NamedTuple):
+    """A peer's clocks as offsets: the milliseconds to add to this node's monotonic clock."""
+
+    at: Instant
+    wall: float
+    cluster: float | None
+
+
+class _Bounds(NamedTuple):
+    """The earliest and the latest that the true time can be, as offsets."""
+
+    lower: float
+    upper: float
+
+
+class ClusterClock:
+    """One node's cluster time, computed from the clock readings that it is given; it reads no clock itself.
+
+    Times named `at` are monotonic seconds, the others milliseconds since 1970. Call `update` several times a second,
+    and after `receive`.
+    """
+
+    def __init__(self, me: NodeId, voters: Iterable[NodeId]) -> None:
+        self._me: Final = me
+        self._voters = frozenset(voters)
+        self._reports: Final[dict[NodeId, _Report]] = {}
+        self._offset: float | None = None
+        """Cluster time; None until a majority agrees, or a voter reports its own."""
+        self._last_bounds: _Bounds | None = None
+        """The bounds when a majority was last reachable."""
+        self._ahead_for_s = 0.0
+        self._updated_at = Instant(0.0)
+        self._announced: TimeOfDay | None = None
+
+    def set_voters(self, voters: Iterable[NodeId]) -> None:
+        """Count the clocks of these nodes from now on."""
+        self._voters = frozenset(voters)
+
+    def receive(self, peer: NodeId, *, wall_ms: int, cluster_ms: int, at: Instant) -> None:
+        """Record a report that arrived at `at`; 0 stands for a time that the peer did not report."""
+        if wall_ms:
+            cluster = cluster_ms - at * 1000 if cluster_ms else None
+            self._reports[peer] = _Report(at=at, wall=wall_ms - at * 1000, cluster=cluster)
+
+    def cluster_ms(self, at: Instant) -> int:
+        """The cluster time to report to peers; 0 while this node has none."""
+        return 0 if self._offset is None else int(at * 1000 + self._offset)
+
+    def update(self, *, wall_ms: int, at: Instant) -> TimeOfDay | None:
+        """Compare cluster time with this node's wall clock and the reports; returns a message for the store, if due."""
+        own = wall_ms - at * 1000
+        reports = [
+            report
+            for peer, report in self._reports.items()
+            if peer in self._voters and at - report.at <= REPORT_VALID_S
+        ]
+        walls = [report.wall for report in reports] + ([own] if self._me in self._voters else [])
+        bounds = self._bounds(sorted(walls))
+        self._follow_peers(reports, bounds)
+        if bounds is not None:
+            self._last_bounds = bounds
+            self._follow_majority(own, bounds, min(at - self._updated_at, UPDATE_GAP_MAX_S))
+        self._updated_at = at
+        return self._announce(self._time(at, walls or [own]))
+
+    def _bounds(self, walls: list[float]) -> _Bounds | None:
+        """The bounds that sorted wall clocks of voters give; None if they are not a majority."""
+        majority = len(self._voters) // 2 + 1
+        return _Bounds(lower=walls[-majority], upper=walls[majority - 1]) if len(walls) >= majority else None
+
+    def _follow_peers(self, reports: list[_Report], bounds: _Bounds | None) -> None:
+        """Catch up with the latest cluster time of a voter: a restart loses it, and a VM pause leaves it behind."""
+        latest = max((report.cluster for report in reports if report.cluster is not None), default=None)
+        if latest is None:
+            return
+        if bounds is not None:
+            latest = min(latest, bounds.upper)
+        if self._offset is None or latest > self._offset:
+            self._offset = latest
+
+    def _follow_majority(self, own: float, bounds: _Bounds, elapsed_s: float) -> None:
+        """Keep cluster time within the bounds, or start it if they are narrow."""
+        if self._offset is None:
+            if bounds.upper - bounds.lower > AGREEMENT_MS:
+                return
+            self._offset = min(own, bounds.upper)
+        self._offset = max(self._offset, bounds.lower)
+        self._ahead_for_s = self._ahead_for_s + elapsed_s if self._offset > bounds.upper + DELAY_MS else 0.0
+        if self._ahead_for_s >= STEP_BACK_AFTER_S:
+            self._offset, self._ahead_for_s = bounds.upper, 0.0
+
+    def _time(self, at: Instant, walls: list[float]) -> TimeOfDay:
+        """Cluster time, or else the range in which it must be."""
+        if self._offset is not None:
+            return TimeOfDay(at=at, unix_ms=self.cluster_ms(at))
+        lower, upper = self._last_bounds or (min(walls), max(walls))
+        return TimeOfDay(
+            at=at,
+            unix_ms=int(at * 1000 + lower),
+            uncertainty_ms=int(upper - lower),
+            has_majority=self._last_bounds is not None,
+        )
+
+    def _announce(self, time: TimeOfDay) -> TimeOfDay | None:
+        last = self._announced
+        if (
+            last is not None
+            and time.at - last.at < ANNOUNCE_EVERY_S
+            and time.has_majority == last.has_majority
+            and abs(step_ms(last, time)) < ANNOUNCE_STEP_MS
+            and abs(time.uncertainty_ms - last.uncertainty_ms) < ANNOUNCE_STEP_MS
+        ):
+            return None
+        self._announced = time
+        return time
+
+
+def step_ms(before: TimeOfDay, after: TimeOfDay) -> int:
+    """The distance by which the time was stepped forward between two messages; negative for a step back."""
+    return after.unix_ms - before.unix_ms - round((after.at - before.at) * 1000)
