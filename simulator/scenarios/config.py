@@ -98,6 +98,8 @@ class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
     """Of the clients, those that read late what they are answered."""
     dates_apart_s: float = 0.0
     """The nodes' times of day differ by so much at most, and change now and then."""
+    wrong_clocks_s: float = 0.0
+    """Maximum error of the wall clocks of a minority, which jump; keys must expire by the true time all the same."""
 
 
 class Config(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):

@@ -92,6 +92,7 @@ _REDIS_RANGES: Final[dict[str, tuple[float, float]]] = {
     "breaks": (0, 100),
     "slow": (0, 100),
     "dates_apart_s": (0, 1_000_000_000),
+    "wrong_clocks_s": (0, 1_000_000_000),
 }
 _CAPTION_MAX: Final = 200
 _DESCRIPTIONS: Final = ("leader", "follower", "random")
@@ -174,6 +175,8 @@ def _redis_problems(config: Config) -> Iterator[str]:
         yield from _outside(f"redis.{field}", getattr(config.redis, field), low, high)
     if any(isinstance(event, Hostile) for event in config.all_events):
         yield "`redis` cannot go with hostile events: nodes that serve Redis clients speak over connections."
+    if config.redis.wrong_clocks_s and (config.founders or config.redis.dates_apart_s):
+        yield "`redis.wrong_clocks_s` cannot go with `founders` or `redis.dates_apart_s`: it needs a fixed minority."
 
 
 def _event_problems(place: str, event: AnyEvent, lifetime: float, known: tuple[NodeId, ...]) -> Iterator[str]:

@@ -27,6 +27,7 @@ from simulator.virtual.judging.quiescence import longest_delay_s
 from simulator.virtual.redis.clients import RedisClients
 from simulator.virtual.redis.judging import ONE_COPY, judged
 from simulator.virtual.redis.serving import Serving
+from simulator.virtual.redis.wall_clocks import WallClocks
 from simulator.virtual.world.operator import Operator
 from simulator.virtual.world.played import Checker, Finding, Played
 from simulator.virtual.world.world import World
@@ -60,7 +61,10 @@ def play(
         witness = NetworkTrail(trails, clock=lambda: world.now, wall=lambda: world.now)
     run = Run(_with_time_to_settle(config, settings), seed, redis, witness)
     names = tuple(NodeId(name) for name in run.cluster.replicas)
-    serving = None if config.redis is None or redis is None else Serving(redis, config.redis.dates_apart_s, seed)
+    clocks = _wall_clocks(config, seed)
+    serving = (
+        None if config.redis is None or redis is None else Serving(redis, config.redis.dates_apart_s, seed, clocks)
+    )
     factory = (
         WiredFactory(names, settings, seed, serving)
         if trails is None
@@ -80,7 +84,7 @@ def play(
     factory.close()
     report = make_report(run, scenario, PROGRAM)
     if redis is not None and not world.watch.findings and not world.is_cut_short:
-        report = with_check(report, judged(world, redis))
+        report = with_check(report, judged(world, redis, clocks))
     findings = () if world.is_cut_short else (*world.watch.findings, *_of_the_run(report, world))
     return Played(
         scenario=scenario,
@@ -101,6 +105,12 @@ def check_environment(config: Config, place: str) -> None:
         _settings(config.environment)
     except ConfigError as error:
         raise ConfigError(f"{place}: {error}") from None
+
+
+def _wall_clocks(config: Config, seed: int) -> WallClocks | None:
+    if config.redis is None or not config.redis.wrong_clocks_s:
+        return None
+    return WallClocks(config.replicas, config.redis.wrong_clocks_s, seed)
 
 
 def _with_time_to_settle(config: Config, settings: Settings) -> Config:

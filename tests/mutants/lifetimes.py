@@ -4,6 +4,7 @@ from typing import Final
 
 from tests.mutants.mutant import Mutant
 
+_CLOCK: Final = "serving/cluster_clock.py"
 _LIFETIMES: Final = "commands/lifetimes.py"
 _OPTIONS: Final = "commands/deadline_options.py"
 _SETTING: Final = "commands/setting.py"
@@ -131,5 +132,32 @@ self._overdue() if batch.bytes < BATCH_BYTES else ()
         bug="What a client sets anew is removed with the key of that name whose time was over.",
         shows="A key was set, and is gone at once.",
         situation="latecomers",
+    ),
+    Mutant(
+        name="one-wall-clock-decides",
+        file=_CLOCK,
+        right="        return self._announce(self._time(at, walls or [own]))\n",
+        wrong="        return self._announce(TimeOfDay(at=at, unix_ms=wall_ms))\n",
+        bug="Keys expire by the leader's wall clock, whatever the other voters' clocks show.",
+        shows="The leader's clock jumps, or a node with a wrong one is elected, and a key expires early or late.",
+        situation="wrong_clocks",
+    ),
+    Mutant(
+        name="half-of-the-clocks-decide",
+        file=_CLOCK,
+        right="lower=walls[-majority], upper=walls[majority - 1]",
+        wrong="lower=walls[len(walls) // 2], upper=walls[len(walls) // 2]",
+        bug="Cluster time is the median of the reachable clocks, even if they are only two.",
+        shows="One node is away and one clock is ahead: a key expires early.",
+        situation="wrong_clocks",
+    ),
+    Mutant(
+        name="ttl-ignores-uncertainty",
+        file=_OPTIONS,
+        right="    if from_now and number > 0:\n",
+        wrong="    if False:\n",
+        bug="Before a majority of clocks agrees, TTLs count from the earliest time that it can be.",
+        shows="A bare majority starts with one clock behind, and a key expires early once another voter is there.",
+        situation="wrong_clocks",
     ),
 )

@@ -29,6 +29,7 @@ from simulator.explore.drawing.situations.naps import naps
 from simulator.explore.drawing.situations.small_clusters import is_small_cluster, small_cluster
 from simulator.explore.drawing.situations.strangers import strangers
 from simulator.explore.drawing.situations.usurpers import usurpers
+from simulator.explore.drawing.situations.wrong_clocks import has_wrong_clocks, wrong_clocks
 from simulator.explore.drawing.stage import Stage
 from simulator.explore.drawing.transfers import with_transfers
 from simulator.explore.drawing.unrest import unheard
@@ -98,7 +99,9 @@ def drawn(seed: int, *, amnesia: bool = False) -> Config:
         return with_read_mode(seed, members_scenario(seed, _of_replicas))
     if serves_redis(seed) and not amnesia:
         common = redis_scenario(seed, _of_replicas)
-        return latecomers(seed, common) if has_latecomers(seed) else with_read_mode(seed, common)
+        if has_latecomers(seed):
+            return latecomers(seed, common)
+        return wrong_clocks(seed, common) if has_wrong_clocks(seed) else with_read_mode(seed, common)
     return _of_replicas(str(seed), amnesia=amnesia)
 
 
@@ -119,14 +122,15 @@ def _of_replicas(seed: str, *, amnesia: bool = False) -> Config:
 def situation(seed: int) -> str | None:
     """Which rare situation the scenario of a seed is made of, by the name of what draws it; mostly it is none.
 
-    What is drawn for nodes that serve Redis clients is called `redis`, but for `members` and `latecomers`.
+    What is drawn for nodes that serve Redis clients is called `redis`, but for `members`, `latecomers` and
+    `wrong_clocks`.
     """
     if is_small_cluster(seed):
         return "small_clusters"
     if changes_members(seed):
         return "members"
     if serves_redis(seed):
-        return "latecomers" if has_latecomers(seed) else "redis"
+        return "latecomers" if has_latecomers(seed) else "wrong_clocks" if has_wrong_clocks(seed) else "redis"
     rare = _rare(Random(f"{seed}/scenario").random())
     return next((name for name, (_, draw) in _RARE.items() if draw is rare), None)
 
@@ -151,7 +155,7 @@ _RARE: Final[Mapping[str, tuple[float, Rare]]] = {
 }
 """In which share of scenarios what is rarest is all there is."""
 
-SITUATIONS: Final = frozenset({*_RARE, "small_clusters", "latecomers"})
+SITUATIONS: Final = frozenset({*_RARE, "small_clusters", "latecomers", "wrong_clocks"})
 
 
 def _repeats(rng: Random) -> float:

@@ -7,6 +7,7 @@ from collections.abc import Hashable, Iterator
 from typing import Final
 
 from linearizability import Lifetimes, Request, Unexplained, judge, with_draws, with_ends
+from serving.cluster_clock import AGREEMENT_MS
 from simulator.report.verdict import Check
 from simulator.scenarios.events import LateTimers, Pause, Slow, Unseat
 from simulator.virtual.redis.clients import RedisClients
@@ -16,6 +17,7 @@ from simulator.virtual.redis.random_commands import COUNTERS, MORTALS
 from simulator.virtual.redis.random_holdings import HOLDING
 from simulator.virtual.redis.random_ranked import RANKED
 from simulator.virtual.redis.serving import CLOCK_S
+from simulator.virtual.redis.wall_clocks import WallClocks
 from simulator.virtual.world.records import Held
 from simulator.virtual.world.world import World
 
@@ -29,7 +31,7 @@ _UNSTEADY: Final = (Pause, Unseat, Slow, LateTimers)
 """What keeps a node from noticing what time it is."""
 
 
-def judged(world: World, clients: RedisClients) -> Check:
+def judged(world: World, clients: RedisClients, clocks: WallClocks | None = None) -> Check:
     """Whether the history holds, when nothing else was wrong before; the last that was committed is read, too."""
     clients.conclude()
     for rule, hearing in ((HEAR_ALL, clients.followers), (HEARD_IN_ORDER, clients.listeners)):
@@ -41,7 +43,7 @@ def judged(world: World, clients: RedisClients) -> Check:
     history = with_ends(
         with_draws([*clients.history, *_last_reads(world, clients)]),
         early_s=math.inf if wrong_s is None else wrong_s,
-        late_s=wrong_s,
+        late_s=None if clocks is not None and clocks.was_uncertain else wrong_s,
     )
     try:
         found = judge(history, model=Lifetimes(history), steps_max=STEPS_MAX, zero_s=world.run.config.start_wait)
@@ -61,7 +63,12 @@ def _wrong_s(world: World) -> float | None:
     is_steady = not config.virtual.haste and not any(isinstance(event, _UNSTEADY) for event in config.all_events)
     if config.redis.dates_apart_s or config.virtual.date_back_s or not is_steady:
         return None
-    return _SLACK_S + 2 * CLOCK_S * world.settings.clock_error_percent / 100
+    drift = 2 * world.settings.clock_error_percent / 100
+    if not (wrong_s := config.redis.wrong_clocks_s):
+        return _SLACK_S + CLOCK_S * drift
+    # With a bare majority, cluster time may run on monotonic clocks throughout; and a small error passes for agreement.
+    drift_s = 0.0 if config.virtual.clocks == "exact" else (config.start_wait + config.lifetime) * drift
+    return _SLACK_S + drift_s + (wrong_s if wrong_s / 2 <= AGREEMENT_MS / 1000 + _SLACK_S else 0.0)
 
 
 def _last_reads(world: World, clients: RedisClients) -> Iterator[Request]:

@@ -15,11 +15,10 @@ from serving.wiring import ServingActors
 from sessions.node import QuietNode
 from simulator.virtual.redis.clients import RedisClients
 from simulator.virtual.redis.connections import NodeConnections
+from simulator.virtual.redis.wall_clocks import UNIX_MS, WallClocks
 from simulator.virtual.world.node import Node
 
 FRAMING: Final = Framing(frame_bytes_max=64 * 2**20)
-UNIX_MS: Final = 1_767_225_600_000
-"""The time of day when a run begins."""
 CLOCK_S: Final = 1.0
 """A store is told the time of day so often."""
 _SET: Final = 0.2
@@ -32,9 +31,14 @@ def process_of(node: Node) -> str:
 
 
 class Serving:
-    """Furnishes nodes for `clients`; times of day differ by `apart_s` at most."""
+    """Furnishes nodes for `clients`; times of day differ by `apart_s` at most.
 
-    def __init__(self, clients: RedisClients, apart_s: float, seed: int) -> None:
+    With `wall_clocks`, stores get cluster time. Without, each gets its own machine's time of day: that is the same
+    while all clocks are correct, and tests that the stores agree whatever time they get.
+    """
+
+    def __init__(self, clients: RedisClients, apart_s: float, seed: int, wall_clocks: WallClocks | None = None) -> None:
+        self._wall_clocks: Final = wall_clocks
         self._clients: Final = clients
         self._apart_s: Final = apart_s
         self._rng: Final = Random(f"{seed}/dates")
@@ -49,7 +53,10 @@ class Serving:
         ServingActors(process=process_of(node), connections=door, node=QuietNode())(runtime, replica, to)
         door.gateway = to.gateway
         self._clients.opened(door)
-        self._tell_time((node, to))
+        if self._wall_clocks is None:
+            self._tell_time((node, to))
+        else:
+            self._wall_clocks.start(node, to.store)
 
     def _tell_time(self, told: tuple[Node, Addresses]) -> None:
         """As a thread of a real node does; what stands still is told nothing."""
