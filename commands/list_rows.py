@@ -17,8 +17,8 @@ _MOVE: Final = (*_TAKE, Keys("RW insert", first=2))
 
 _TAKE_FROM_ALL: Final = (Keys("RW access delete", last=-2),)
 _TAKE_COUNTED_SECOND: Final = (Keys("RW access delete", first=2, are_counted=True),)
-_BLOCKING: Final = "write noscript blocking"
-_MOVING: Final = "write denyoom noscript blocking"
+_BLOCKING: Final = "write blocking"
+_MOVING: Final = "write denyoom blocking"
 
 LISTS: Final = (
     Command("blmove", 6, _MOVING, "6.2.0", "LMOVE, which waits for an element", blocking.move, _MOVE, _WAITS),

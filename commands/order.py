@@ -28,6 +28,15 @@ class Order:
         self._own: set[int] | None = None
         """For a view, which pieces are its own, by identity."""
 
+    @classmethod
+    def of(cls, texts: list[str]) -> Order:
+        """An order of texts that are already sorted and distinct."""
+        made = cls()
+        made.count = len(texts)
+        made._pieces = [texts[at : at + _PIECE_MAX] for at in range(0, len(texts), _PIECE_MAX)]
+        made._lasts = [piece[-1] for piece in made._pieces]
+        return made
+
     def view(self) -> Order:
         """The same for whoever tries changes out."""
         made = Order()

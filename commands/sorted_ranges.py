@@ -6,6 +6,7 @@ from typing import Final, NamedTuple
 from commands import filling, long_answers, scores, spans
 from commands.collection import Collection
 from commands.command import UNCHANGED, Outcome
+from commands.order import Order
 from commands.ranks import SCORE_LENGTH
 from commands.records import SORTED_SET
 from commands.refusals import SYNTAX, Refusal, whole
@@ -43,7 +44,11 @@ class _Wish(NamedTuple):
 
 def names(there: Collection, start: int, end: int) -> list[str]:
     """The members with these numbers."""
-    return [rank[SCORE_LENGTH:] for rank in there.order.between(start, end)]
+    return _names(there.order, start, end)
+
+
+def _names(order: Order, start: int, end: int) -> list[str]:
+    return [rank[SCORE_LENGTH:] for rank in order.between(start, end)]
 
 
 def zrange(state: State, arguments: tuple[str, ...]) -> Outcome:
@@ -77,15 +82,15 @@ def zrangestore(state: State, arguments: tuple[str, ...]) -> Outcome:
 
 
 def _found(there: Collection, span: Span, wish: _Wish) -> Iterator[str] | list[str]:
-    start, end = span(there.order)
+    order, start, end = span(there.order)
     size = max(end - start, 0)
     if wish.is_backwards and not wish.by:
         start, end = there.count - end, there.count - start
     skipped = size if wish.offset < 0 else min(wish.offset, size)
     taken = size - skipped if wish.limit < 0 else min(wish.limit, size - skipped)
     if wish.is_backwards:
-        return reversed(names(there, end - skipped - taken, end - skipped))
-    return names(there, start + skipped, start + skipped + taken)
+        return reversed(_names(order, end - skipped - taken, end - skipped))
+    return _names(order, start + skipped, start + skipped + taken)
 
 
 def _span(wish: _Wish, first: str, last: str) -> Span:
@@ -126,7 +131,7 @@ def zcount(state: State, arguments: tuple[str, ...]) -> Outcome:
     """ZCOUNT key min max, and ZLEXCOUNT."""
     name, key, least, greatest = arguments
     span = (spans.by_score if folded(name) == "zcount" else spans.by_name)(least, greatest)
-    start, end = span(filling.under(state, key, SORTED_SET).order)
+    _, start, end = span(filling.under(state, key, SORTED_SET).order)
     return answers.integer(max(end - start, 0)), UNCHANGED
 
 
@@ -142,5 +147,5 @@ def zremrange(state: State, arguments: tuple[str, ...]) -> Outcome:
     name, key, first, last = arguments
     span = _REMOVED[folded(name)](first, last)
     there = filling.look(state, key, SORTED_SET)
-    gone = names(there.members, *span(there.members.order))
+    gone = _names(*span(there.members.order))
     return answers.integer(len(gone)), there.less(gone)

@@ -23,7 +23,7 @@ _of, _in, _out, _combined = sorted_sets, sorted_ranges, sorted_popping, sorted_c
 
 _TAKE_FROM_ALL: Final = (Keys("RW access delete", last=-2),)
 _TAKE_COUNTED_SECOND: Final = (Keys("RW access delete", first=2, are_counted=True),)
-_BLOCKING: Final = "write noscript blocking fast"
+_BLOCKING: Final = "write blocking fast"
 
 SORTED_SETS: Final = (
     Command(
@@ -61,7 +61,7 @@ SORTED_SETS: Final = (
     Command("zrangebylex", -4, "readonly", "2.8.9", "ZRANGE with BYLEX", _in.zrange, _READ),
     Command("zrangebyscore", -4, "readonly", "1.0.5", "ZRANGE with BYSCORE", _in.zrange, _READ),
     Command("zrangestore", -5, "write denyoom", "6.2.0", "Keep a range under a key", _in.zrangestore, _STORE),
-    Command("zrank", 3, "readonly fast", "2.0.0", "How many have a lesser score", _of.zrank, _READ),
+    Command("zrank", -3, "readonly fast", "2.0.0", "How many have a lesser score", _of.zrank, _READ),
     Command("zrem", -3, "write fast", "1.2.0", "Remove members", _of.zrem, _DELETE),
     Command("zremrangebylex", 4, "write", "2.8.9", "Remove a range of names", _in.zremrange, _DELETE),
     Command("zremrangebyrank", 4, "write", "2.0.0", "Remove a range of numbers", _in.zremrange, _DELETE),
@@ -69,7 +69,7 @@ SORTED_SETS: Final = (
     Command("zrevrange", -4, "readonly", "1.2.0", "ZRANGE with REV", _in.zrange, _READ),
     Command("zrevrangebylex", -4, "readonly", "2.8.9", "ZRANGE with BYLEX and REV", _in.zrange, _READ),
     Command("zrevrangebyscore", -4, "readonly", "2.2.0", "ZRANGE with BYSCORE and REV", _in.zrange, _READ),
-    Command("zrevrank", 3, "readonly fast", "2.0.0", "How many have a greater score", _of.zrank, _READ),
+    Command("zrevrank", -3, "readonly fast", "2.0.0", "How many have a greater score", _of.zrank, _READ),
     Command("zscan", -3, "readonly", "2.8.0", "Go through the members, some at a time", scanning.zscan, _READ),
     Command("zscore", 3, "readonly fast", "1.2.0", "The score of a member", _of.zscore, _READ),
     Command("zunion", -3, _COUNTED, "6.2.0", "What is in any of these sets", _combined.combine, _READ_COUNTED),

@@ -7,7 +7,7 @@ from commands import filling, scores
 from commands.command import UNCHANGED, Outcome
 from commands.ranks import score_rank
 from commands.records import SORTED_SET
-from commands.refusals import SYNTAX, Refusal
+from commands.refusals import SYNTAX, Refusal, wrong_number
 from commands.state import State
 from resp import answers
 from resp.text import folded
@@ -94,11 +94,16 @@ def zmscore(state: State, arguments: tuple[str, ...]) -> Outcome:
 
 
 def zrank(state: State, arguments: tuple[str, ...]) -> Outcome:
-    """ZRANK key member, and ZREVRANK, which counts from the greatest score."""
-    name, key, member = arguments
+    """ZRANK key member [WITHSCORE], and ZREVRANK, which counts from the greatest score."""
+    name, key, member, *options = arguments
+    if len(options) > 1:
+        raise wrong_number(folded(name))
+    if options and folded(options[0]) != "withscore":
+        raise Refusal(SYNTAX)
     there = filling.under(state, key, SORTED_SET)
     score = there.get(member)
     if score is None:
-        return answers.null(state.protocol), UNCHANGED
+        return (answers.null_array if options else answers.null)(state.protocol), UNCHANGED
     before = there.order.before(score_rank(float(score)) + member)
-    return answers.integer(there.count - 1 - before if folded(name) == "zrevrank" else before), UNCHANGED
+    rank = answers.integer(there.count - 1 - before if folded(name) == "zrevrank" else before)
+    return answers.array([rank, scores.answer(score, state.protocol)]) if options else rank, UNCHANGED

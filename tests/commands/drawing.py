@@ -133,5 +133,5 @@ WAITING = {name for name, command in COMMANDS.items() if "blocking" in command.f
 ANYHOW = st.tuples(
     st.sampled_from(sorted({*COMMANDS, "nothing"} - NOT_ANYHOW - WAITING)),
     st.lists(HANDED, max_size=4),
-).map(lambda parts: (parts[0], *parts[1]))
-"""Mostly refused."""
+).map(lambda parts: (parts[0], *parts[1][: 2 if parts[0] in {"zrank", "zrevrank"} else None]))
+"""Mostly refused. ZRANK has no third argument in Redis 7.0, which is the reference."""

@@ -8,6 +8,8 @@ from tests.commands.reference import Ours, Real, Reply, replies, request
 SINCE_7_2 = {"client|setinfo"}
 OURS = {"changes", "raft"}
 """Commands that Redis does not have."""
+WITH_SCORE_SINCE_7_2 = {"zrank", "zrevrank"}
+IN_SCRIPTS_SINCE_7_2 = {"blmove", "blpop", "brpop", "brpoplpush", "bzpopmax", "bzpopmin"}
 WITH_NOTES = {"eval", "eval_ro", "getex", "set"}
 """Commands whose keys Redis explains in a sentence."""
 
@@ -27,6 +29,11 @@ def in_any_order(reply: Reply) -> object:
 def test_a_command_is_described_as_in_redis(real: Real, name: str) -> None:
     """But for its tips, which are for proxies, and its subcommands, of which there are fewer."""
     mine, theirs = (described(server, "INFO", name)[1][0][1] for server in (Ours(), real))
+    if name in WITH_SCORE_SINCE_7_2:
+        theirs = (theirs[0], (":", b"-3"), *theirs[2:])
+    if name in IN_SCRIPTS_SINCE_7_2:
+        flags = tuple(flag for flag in theirs[2][1] if flag != ("+", b"noscript"))
+        theirs = (*theirs[:2], ("*", flags), *theirs[3:])
     assert [in_any_order(part) for part in mine[:7]] == [in_any_order(part) for part in theirs[:7]]
     if name not in WITH_NOTES:
         assert in_any_order(mine[8]) == in_any_order(theirs[8])

@@ -152,3 +152,20 @@ def test_beyond_the_limit_scripts_that_were_run_make_room_and_those_that_were_lo
     assert store.ask("EVAL", texts[8], "0") == ":8\r\n"
     known = store.ask("SCRIPT", "EXISTS", *map(sha1hex, texts[3:]))
     assert known == "*6\r\n:0\r\n:0\r\n:1\r\n:1\r\n:0\r\n:0\r\n"
+
+
+@pytest.mark.parametrize(
+    "words",
+    [
+        *("BLPOP list 0", "BRPOP list 0", "BLMOVE list to LEFT LEFT 0", "BRPOPLPUSH list to 0", "BLMPOP 0 1 list LEFT"),
+        *("BZPOPMIN sorted 0", "BZPOPMAX sorted 0", "BZMPOP 0 1 sorted MIN"),
+    ],
+)
+def test_a_blocking_command_in_a_script_pops_or_replies_nil_at_once(store, words) -> None:
+    call = ("EVAL", "return redis.call(unpack(ARGV))", "0", *words.split())
+    batch = Batch(store.keyspace, index=1, now_ms=NOW_MS)
+    assert batch.execute(Call(db=0, protocol=2, arguments=call)) == "$-1\r\n"
+    assert batch.waits is None
+    store(("RPUSH", "list", "element"), ("ZADD", "sorted", "1", "element"))
+    assert "$7\r\nelement\r\n" in store.ask(*call)
+    assert store.ask("EXISTS", "list", "sorted") == ":1\r\n"
