@@ -26,6 +26,11 @@ DIFFERENCES: Final = (
     ),
     ("`COPY`", "of anything but a string is refused when that has more than one request may change"),
     ("`ZADD`, `ZINCRBY`", "take a score of -0 for 0"),
+    ("`ZRANK`, `ZREVRANK`", "take `WITHSCORE`, as in Redis 7.2"),
+    (
+        "`ZRANGEBYLEX`, `ZLEXCOUNT`, ...",
+        "select exactly the names in the range also if scores differ (unspecified in Redis); they scan the set then",
+    ),
     ("`ZSCAN`", "writes scores as `ZSCORE` does, `1e+17`; of small sets, Redis writes such whole numbers out"),
     ("`BLPOP`, ...", "pass clients over whose node was not heard for 3 seconds, until it is"),
     ("`PUBLISH`", "answers how many clients of the node that is asked listen, and 0 in transactions and scripts"),
@@ -46,6 +51,8 @@ DIFFERENCES: Final = (
     ("`EVAL`, `EVALSHA`", "end a script that takes too long or too much memory; there is no `SCRIPT KILL`, or `DEBUG`"),
     ("`SCRIPT LOAD`", "is refused beyond a limit; scripts that came with `EVAL` make room, the oldest first"),
     ("in scripts", "the refusal of a command that there is not names it"),
+    ("in scripts", "`BLPOP` and the other blocking commands are allowed and never block, as in Redis 7.2"),
+    ("in scripts", "a function that uses `...` has at most 3 named parameters, including `self` (`SECURITY.md`)"),
     ("in scripts", "`redis.log` writes nothing, and the flag `allow-oom` has no effect"),
     (
         "in scripts",

@@ -9,7 +9,7 @@ from messages.attachments import LONG
 from messages.call import OLD_MAX_S
 from messages.sizes import PART_BYTES_MAX
 from resp.requests import Limits
-from scripting.engine import MEMORY_BYTES_MAX, STEPS_MAX, TEXT_BYTES_MAX
+from scripting.engine import MEMORY_BYTES_MAX, SECONDS_MAX, STEPS_MAX, TEXT_BYTES_MAX
 
 _TEXT = """\
 # Clients
@@ -194,6 +194,7 @@ def text() -> str:
         "bytes that a request or a transaction asks, changes, or is answered": PART_BYTES_MAX,
         "bytes of a script": TEXT_BYTES_MAX,
         "steps of a script: instructions of Lua, and 1,000 for each command": STEPS_MAX,
+        "seconds of CPU time of a script": SECONDS_MAX,
         "bytes of memory that a script may use": MEMORY_BYTES_MAX,
         "scripts that are known": KNOWN_MAX,
         "bytes of all of them": KNOWN_BYTES_MAX,

@@ -10,12 +10,13 @@ from commands.state import State
 from resp import answers
 from resp.answers import OK
 from resp.text import folded
-from scripting.engine import MEMORY_BYTES_MAX, STEPS_MAX, TEXT_BYTES_MAX, Ended, engine, sha1hex
+from scripting.engine import MEMORY_BYTES_MAX, SECONDS_MAX, STEPS_MAX, TEXT_BYTES_MAX, Ended, engine, sha1hex
 
 _NOT_KNOWN: Final = "NOSCRIPT No matching script. Please use EVAL."
 _DIGEST_LENGTH: Final = 40
 _ENDED: Final = {
-    "steps": f"ERR this script takes too long, so it was ended and nothing was changed (at most {STEPS_MAX:,} steps)",
+    "steps": "ERR this script takes too long, so it was ended and nothing was changed "
+    f"(at most {STEPS_MAX:,} steps and {SECONDS_MAX} s of CPU time)",
     "memory": "ERR this script needs too much memory, so it was ended and nothing was changed "
     f"(at most {MEMORY_BYTES_MAX:,} bytes)",
 }

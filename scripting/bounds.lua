@@ -47,8 +47,8 @@ function house.go_on(answer) -- behind a function of Python, which has lifted th
   end
 end
 
-function house.begin(is_roomy) -- with much memory, a single instruction may copy much, too
-  left, ends, stopped = house.steps_max, clock() + house.seconds_max, nil
+function house.begin(is_roomy, seconds_max) -- with much memory, a single instruction may copy much, too
+  left, ends, stopped = house.steps_max, clock() + seconds_max, nil
   every = is_roomy and OFTEN or SELDOM
   sethook(look, "", every)
 end

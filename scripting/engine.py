@@ -1,7 +1,9 @@
 """Runs scripts in Lua 5.1, which is what Redis has: one after the other, each within its bounds."""
 
 import hashlib
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
 from functools import cache
 from pathlib import Path
 from threading import get_ident
@@ -16,7 +18,9 @@ STEPS_MAX: Final = 5_000_000
 """A script may take so many instructions of Lua; a command counts as 1,000."""
 
 SECONDS_MAX: Final = 0.2
-"""... and so much time of the process, for single instructions may copy much."""
+"""Maximum CPU time of a script, in seconds: a single instruction may copy much memory."""
+
+_seconds_max: Final = ContextVar("seconds_max", default=SECONDS_MAX)
 
 MEMORY_BYTES_MAX: Final = 64 * 2**20
 FIRST_BYTES_MAX: Final = 2 * 2**20
@@ -26,7 +30,7 @@ TEXT_BYTES_MAX: Final = 1_000_000
 """Nothing ends a compiler that is at work."""
 
 _UNBOUND: Final = 2**40
-_PARTS: Final = ("bounds", "replies", "redis", "patterns", "json", "sandbox")
+_PARTS: Final = ("bounds", "guards", "replies", "redis", "patterns", "json", "sandbox")
 """Files of Lua beside this one; each adds to the table `house`, which no script sees."""
 
 
@@ -68,9 +72,12 @@ class Engine:
         self._work_out: WorkOut = _nobody
         self._raised: BaseException | None = None
         self._memory_max = 0
+        self._arguments: tuple[str, ...] = ()
+        """The first arguments of a command that has too many for one call from Lua."""
         house = self._runtime.table_from(
             {
-                "work_out": self._safe(lambda protocol, *arguments: self._work_out(protocol, arguments)),
+                "work_out": self._safe(self._execute),
+                "add_arguments": self._safe(self._add_arguments),
                 "bound": lambda: self._runtime.set_max_memory(self._memory_max),
                 "unbound": self._unbind,
                 "sha1hex": self._safe(sha1hex),
@@ -78,7 +85,6 @@ class Engine:
                 "version": version,
                 "source": "<python>",
                 "steps_max": STEPS_MAX,
-                "seconds_max": SECONDS_MAX,
                 "text_max": TEXT_BYTES_MAX,
             }
         )
@@ -87,6 +93,15 @@ class Engine:
         self._compile: Final[Callable[[str, str], str | None]] = house["compile"]
         self._run: Final = house["run"]
         self._finish: Final = house["finish"]
+        self._reset: Final = house["reset"]
+
+    def _add_arguments(self, *arguments: str) -> int:
+        self._arguments += arguments
+        return len(self._arguments)
+
+    def _execute(self, protocol: Version, *last: str) -> str:
+        arguments, self._arguments = self._arguments + last, ()
+        return self._work_out(protocol, arguments)
 
     def _unbind(self) -> None:
         self._runtime.set_max_memory(_UNBOUND)
@@ -129,17 +144,32 @@ class Engine:
         table = self._runtime.table_from
         try:
             answer, stopped, steps = self._run(
-                digest, table(tuple(keys)), table(tuple(arguments)), protocol, seed, is_roomy
+                digest, table(tuple(keys)), table(tuple(arguments)), protocol, seed, is_roomy, _seconds_max.get()
             )
         except BaseException:
+            self._unbind()
             self._finish()
+            self._reset()
             raise
         finally:
-            self._work_out = _nobody
+            self._work_out, self._arguments = _nobody, ()
             self._unbind()
         if self._raised is not None:
             raise self._raised
         return Ended(answer=None if stopped else answer, stopped=stopped, steps=int(steps))
+
+
+@contextmanager
+def cpu_time_limit(seconds: float) -> Iterator[None]:
+    """Replace `SECONDS_MAX` for the scripts that this thread runs inside the block.
+
+    With `math.inf`, only steps and memory end a script, so its result does not depend on the speed of the machine.
+    """
+    token = _seconds_max.set(seconds)
+    try:
+        yield
+    finally:
+        _seconds_max.reset(token)
 
 
 def _refuse(_: object, name: object, __: bool) -> str:

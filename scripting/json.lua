@@ -4,7 +4,7 @@ local house = ...
 local error, next, pcall, select, tonumber, tostring, type = error, next, pcall, select, tonumber, tostring, type
 local byte, char, find, floor, format, gsub, match, sub =
   string.byte, string.char, string.find, math.floor, string.format, string.gsub, string.match, string.sub
-local concat, huge, named = table.concat, math.huge, house.named
+local concat, huge, named, rawget = table.concat, math.huge, house.named, rawget
 
 local NESTED_MAX = 1000
 local SPARSE_RATIO, SPARSE_SAFE = 2, 10 -- an array may lack more than half of its items only while it is short
@@ -52,7 +52,7 @@ local write
 local function write_array(pieces, given, length, depth)
   for at = 1, length do
     pieces[#pieces + 1] = at == 1 and "[" or ","
-    write(pieces, given[at], depth)
+    write(pieces, rawget(given, at), depth)
   end
   pieces[#pieces + 1] = "]"
 end
@@ -87,6 +87,7 @@ function write(pieces, given, depth)
     if depth == NESTED_MAX then
       error("Cannot serialise, excessive nesting (" .. NESTED_MAX + 1 .. ")", 0)
     end
+    given = house.behind[given] or given
     local length = array_length(given)
     if length then
       write_array(pieces, given, length, depth + 1)

@@ -6,6 +6,7 @@ local floor, format, sub = math.floor, string.format, string.sub
 local failure, value = house.failure, house.value
 
 local CALL_STEPS = 1000 -- about as long as a command takes, in instructions
+local WORDS_MAX = 4000 -- arguments passed to Python at a time: `unpack` returns fewer than 8,000 values
 
 local redis = {
   LOG_DEBUG = 0,
@@ -47,7 +48,12 @@ local function call(...) -- what a command answers, and whether that is an error
   if not words then
     return failure(number), true
   end
-  local answer = house.work_out(house.resp, unpack(words, 1, number))
+  local first = 1
+  while number - first >= WORDS_MAX do
+    house.go_on(house.add_arguments(unpack(words, first, first + WORDS_MAX - 1)))
+    first = first + WORDS_MAX
+  end
+  local answer = house.work_out(house.resp, unpack(words, first, number))
   house.go_on(answer)
   house.spend(CALL_STEPS + #answer / 4)
   return (value(answer, 1)), sub(answer, 1, 1) == "-"

@@ -1,11 +1,14 @@
 -- Answers in RESP to values of Lua, and what a script returns to an answer (as Redis' manual has it).
 local house = ...
 
-local next, select, tonumber, type = next, select, tonumber, type
+local next, rawget, tonumber, type = next, rawget, tonumber, type
 local ceil, concat, find, floor, format, gsub, match, sub =
   math.ceil, table.concat, string.find, math.floor, string.format, string.gsub, string.match, string.sub
 
 local DEPTH_MAX = 1000
+
+local behind = {} -- the contents of each read-only table, by the empty proxy that scripts see
+house.behind = behind
 
 -- Errors --------------------------------------------------------------------------------------------------------------
 
@@ -102,12 +105,13 @@ local function bulk(text)
 end
 
 -- Pieces of an answer are added to a list: `protocol` is the client's, `resp` what the script has chosen.
+-- Tables are read raw, as in Redis: the script has ended, so none of its metamethods may run.
 local add
 
 local function add_all(pieces, entries, head, with_values, protocol, resp, depth)
   local at, length = #pieces + 1, 0
   pieces[at] = ""
-  for key, each in next, entries do
+  for key, each in next, behind[entries] or entries do
     length = length + 1
     add(pieces, key, protocol, resp, depth)
     if with_values then
@@ -123,9 +127,9 @@ end
 local function add_array(pieces, entries, protocol, resp, depth)
   local at, length = #pieces + 1, 0
   pieces[at] = ""
-  while entries[length + 1] ~= nil do
+  while rawget(entries, length + 1) ~= nil do
     length = length + 1
-    add(pieces, entries[length], protocol, resp, depth)
+    add(pieces, rawget(entries, length), protocol, resp, depth)
   end
   pieces[at] = "*" .. length .. "\r\n"
 end
@@ -134,7 +138,8 @@ local function add_table(pieces, given, protocol, resp, depth)
   if depth > DEPTH_MAX then
     error({err = "ERR reached lua stack limit"})
   end
-  local err, ok, double, big, verbatim = given.err, given.ok, given.double, given.big_number, given.verbatim_string
+  local err, ok, double = rawget(given, "err"), rawget(given, "ok"), rawget(given, "double")
+  local big, verbatim = rawget(given, "big_number"), rawget(given, "verbatim_string")
   if type(err) == "string" then
     pieces[#pieces + 1] = "-" .. line(err) .. "\r\n"
   elseif type(ok) == "string" then
@@ -145,13 +150,14 @@ local function add_table(pieces, given, protocol, resp, depth)
   elseif type(big) == "string" then
     big = gsub(big, "[\r\n]", " ")
     pieces[#pieces + 1] = protocol == 2 and bulk(big) or "(" .. big .. "\r\n"
-  elseif type(verbatim) == "table" and type(verbatim.format) == "string" and type(verbatim.string) == "string" then
+  elseif type(verbatim) == "table" and type(rawget(verbatim, "format")) == "string"
+    and type(rawget(verbatim, "string")) == "string" then
     local text = verbatim.string
     local told = sub(verbatim.format .. "   ", 1, 3) .. ":" .. text
     pieces[#pieces + 1] = protocol == 2 and bulk(text) or "=" .. #told .. "\r\n" .. told .. "\r\n"
-  elseif type(given.map) == "table" then
+  elseif type(rawget(given, "map")) == "table" then
     add_all(pieces, given.map, "%", true, protocol, resp, depth)
-  elseif type(given.set) == "table" then
+  elseif type(rawget(given, "set")) == "table" then
     add_all(pieces, given.set, "~", false, protocol, resp, depth)
   else
     add_array(pieces, given, protocol, resp, depth)

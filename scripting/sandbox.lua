@@ -3,8 +3,8 @@ local house = ...
 
 local error, next, pairs, pcall, rawget, rawset, select, type, xpcall =
   error, next, pairs, pcall, rawget, rawset, select, type, xpcall
-local getmetatable, loadstring, setfenv, setmetatable, tonumber, tostring, unpack =
-  getmetatable, loadstring, setfenv, setmetatable, tonumber, tostring, unpack
+local getmetatable, setfenv, setmetatable, tonumber, tostring = getmetatable, setfenv, setmetatable, tonumber, tostring
+local loadstring, unpack = house.loadstring, house.unpack
 local floor, getinfo, named = math.floor, debug.getinfo, house.named
 
 local READ_ONLY = "Attempt to modify a readonly table"
@@ -13,7 +13,7 @@ local KNOWN_MAX, KNOWN_BYTES_MAX = 1000, 4e6 -- scripts that are kept compiled, 
 
 -- Tables that are only read -------------------------------------------------------------------------------------------
 
-local behind = {} -- by what scripts see of it
+local behind = house.behind
 
 local function refuse()
   error(READ_ONLY, 2)
@@ -27,8 +27,8 @@ end
 
 local function clean() -- functions of C write past a metatable
   for shown in next, behind do
-    while next(shown) ~= nil do
-      rawset(shown, next(shown), nil)
+    for key in next, shown do
+      rawset(shown, key, nil)
     end
   end
 end
@@ -69,15 +69,12 @@ local function message(fine, problem, ...) -- errors of commands are tables, whi
 end
 
 local function load_text(text, name)
-  if type(text) == "string" and text:byte() == 27 then
-    return nil, "bytecode is not loaded"
-  elseif type(text) == "string" and #text > house.text_max then
-    return nil, "a chunk has at most " .. house.text_max .. " bytes"
-  end
   local chunk, problem = loadstring(text, name)
+  house.spend(#tostring(text))
   if chunk then
-    house.spend(#text)
     return setfenv(chunk, environment)
+  elseif problem == "not enough memory" then
+    house.stop("memory")
   end
   return nil, problem
 end
@@ -85,6 +82,7 @@ end
 local functions = {
   next = next_,
   pairs = pairs_,
+  unpack = unpack,
   pcall = function(...)
     return message(house.caught(pcall(...)))
   end,
@@ -175,7 +173,7 @@ local function copy(table, changes)
 end
 
 for _, name in next, {"assert", "error", "gcinfo", "getmetatable", "ipairs", "rawequal", "select", "tonumber",
-                      "tostring", "type", "unpack", "_VERSION"} do
+                      "tostring", "type", "_VERSION"} do
   globals[name] = _G[name]
 end
 for name, each in next, functions do
@@ -220,9 +218,9 @@ texts.__metatable = protected({__index = globals.string})
 
 -- What is not there is refused by its name.
 for _, name in next, {"cmsgpack", "struct"} do
-  globals[name] = setmetatable({}, {__index = function()
+  globals[name] = protected(setmetatable({}, {__index = function()
     error("'" .. name .. "' is not there", 2)
-  end, __newindex = refuse, __metatable = false})
+  end}))
 end
 
 for _, name in next, {"debug", "dofile", "io", "loadfile", "module", "newproxy", "os", "package", "print", "python",
@@ -237,8 +235,6 @@ local known, number_known, bytes_known = {}, 0, 0
 function house.compile(digest, text) -- what is wrong with a script, if anything is
   if known[digest] then
     return nil
-  elseif text:byte() == 27 then
-    return "bytecode is not loaded"
   end
   local chunk, problem = loadstring(text, NAME)
   if not chunk then
@@ -269,18 +265,22 @@ local function explained(problem) -- an error as text, with the place where the 
 end
 
 local function refusal(problem) -- an answer, where something is wrong with what a script returns
-  local text = type(problem) == "table" and rawget(problem, "err") or problem
-  return "-" .. (type(text) == "string" and house.line(text) or "ERR an error without a text") .. "\r\n"
+  return "-" .. house.line(type(problem) == "table" and problem.err or "ERR " .. problem) .. "\r\n"
+end
+
+function house.reset() -- removes all that a script has left in the shared environment
+  globals.KEYS, globals.ARGV = nil, nil
+  clean()
 end
 
 -- What a script answers, if it was not ended; why it was; and how many steps it took. Nothing of the script's own is
 -- called here but within `xpcall` and `pcall`.
-function house.run(digest, keys, arguments, protocol, chance, is_roomy)
+function house.run(digest, keys, arguments, protocol, chance, is_roomy, seconds_max)
   globals.KEYS, globals.ARGV = keys, arguments
   house.resp, running = 2, digest
   seed(chance)
   house.bound()
-  house.begin(is_roomy)
+  house.begin(is_roomy, seconds_max)
   local fine, given = xpcall(known[digest], explained)
   if not fine then
     house.unbound()
@@ -296,7 +296,6 @@ function house.run(digest, keys, arguments, protocol, chance, is_roomy)
   if not whole then
     answer = refusal(answer)
   end
-  globals.KEYS, globals.ARGV = nil, nil
-  clean()
+  house.reset()
   return answer, stopped, steps
 end

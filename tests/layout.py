@@ -65,6 +65,7 @@ MAY_IMPORT: Mapping[str, frozenset[str]] = {
             "linearizability",
             "capture",
             "audit",
+            "scripting",
             "messages",
             "actors",
             "trail",

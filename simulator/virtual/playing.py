@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
@@ -13,6 +14,7 @@ import msgspec
 
 from actors.settings import PREFIX, Settings, SettingsError, settings_from
 from messages.ids import NodeId
+from scripting.engine import cpu_time_limit
 from simulator.network.witness import NOBODY_WATCHES
 from simulator.recording.network_trail import NetworkTrail
 from simulator.report.report import Report, make_report, with_check
@@ -79,7 +81,8 @@ def play(
         redis.enter(world)
     judges = Judges(world, redis)
     witness.begin(config, scenario=scenario, program=PROGRAM, seed=seed)
-    world.play()
+    with cpu_time_limit(math.inf):  # the result of a seed must not depend on the speed of the machine
+        world.play()
     witness.close()
     factory.close()
     report = make_report(run, scenario, PROGRAM)

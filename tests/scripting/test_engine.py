@@ -1,12 +1,10 @@
 """A script sees nothing but its sandbox, leaves nothing behind, and is ended when it takes too much."""
 
-import time
-
 import pytest
 
 from resp.answers import Protocol
 from scripting.bits import FUNCTIONS
-from scripting.engine import STEPS_MAX, Ended, Engine, sha1hex
+from scripting.engine import STEPS_MAX, Ended, Engine, cpu_time_limit, sha1hex
 
 ENGINE = Engine("7.2.4")
 
@@ -39,6 +37,7 @@ def run(script: str, *arguments: str, is_roomy: bool = False, work_out=answered,
         "print",
         "python",
         "require",
+        "setfenv",
     ],
 )
 def test_what_leads_out_of_the_sandbox_is_not_there(name: str) -> None:
@@ -74,10 +73,12 @@ def test_no_function_that_a_script_sees_belongs_to_python() -> None:
         *("left = 1", "string.left = 1", "rawset(string, 'left', 1)", "table.insert(string, 1)", "KEYS = {}"),
         *("getmetatable('').__index = nil", "setmetatable(_G, {})", "getmetatable('').__index.left = 1"),
         *("ARGV[5] = 1", "table.insert(_G, 1)", "redis.call = nil", "math.randomseed(7)", "redis.setresp(3)"),
+        *("rawset(cmsgpack, 'left', 1)", "table.insert(struct, 1)", "for at = 1, 1000 do table.insert(string, at) end"),
     ],
 )
 def test_a_script_leaves_nothing_to_the_next(change: str) -> None:
-    look = "return {#string, #_G, #ARGV, ('x'):rep(2), type(redis.call), tostring(math.random()), string.left == nil}"
+    look = "return {#string, #_G, #ARGV, ('x'):rep(2), type(redis.call), tostring(math.random()), string.left == nil, "
+    look += "#struct, rawget(cmsgpack, 'left') == nil}"
     before = run(look)
     run(f"pcall(function() {change} end)")
     run(change)
@@ -103,11 +104,16 @@ def test_a_script_leaves_nothing_to_the_next(change: str) -> None:
     ],
 )
 def test_a_script_without_end_is_ended_soon(script: str) -> None:
-    begun_at = time.process_time()
     ended = run(script)
     assert (ended.answer, ended.stopped) == (None, "steps")
-    assert ended.steps < 2 * STEPS_MAX
-    assert time.process_time() - begun_at < 2
+    assert STEPS_MAX <= ended.steps < 2 * STEPS_MAX
+
+
+@pytest.mark.parametrize("script", ["for _ = 1, 10000 do end return 1", "redis.pcall('nothing') return 1"])
+def test_a_script_is_ended_when_its_cpu_time_is_used_up(script: str) -> None:
+    with cpu_time_limit(-1):
+        assert run(script).stopped == "steps"
+    assert run(script).answer == ":1\r\n"
 
 
 @pytest.mark.parametrize(
@@ -115,10 +121,9 @@ def test_a_script_without_end_is_ended_soon(script: str) -> None:
     [
         "local text = 'x' while true do text = text .. text end",
         "local text = 'x' while true do pcall(function() text = text .. text end) end",
-        "local found = {} for at = 1, 1e9 do found[at] = {at} end",
-        "local found = {} for at = 1, 1e9 do found[at] = redis.call('long', at) end",
+        "local text, found = ('x'):rep(1000), {} for at = 1, 1e9 do found[at] = {text:byte(1, -1)} end",
         "return ('x'):rep(1e9)",
-        "return setmetatable({}, {__index = function(_, at) return tonumber(at) end})",
+        "local text, found = ('x'):rep(1e5), {} for at = 1, 1000 do found[at] = text end return found",
         "return (('x'):rep(1000):gsub('x', ('y'):rep(1e6)))",
         "coroutine.wrap(function() local text = 'x' while true do text = text .. text end end)()",
     ],
@@ -127,8 +132,14 @@ def test_a_script_without_end_is_ended_soon(script: str) -> None:
 def test_a_script_that_needs_too_much_memory_is_ended(script: str, is_roomy: bool) -> None:
     ended = run(script, is_roomy=is_roomy)
     assert ended.answer is None
-    assert ended.stopped == "memory" or is_roomy
+    assert ended.stopped == "memory"
     assert run("return 1").answer == ":1\r\n"
+
+
+def test_long_replies_count_as_memory_and_as_steps() -> None:
+    script = "local found = {} for at = 1, 1e9 do found[at] = redis.call('long', at) end"
+    assert run(script).stopped == "memory"
+    assert run(script, is_roomy=True).stopped == "steps"
 
 
 def test_a_script_with_much_memory_may_hold_long_texts() -> None:
@@ -221,3 +232,37 @@ def test_whatever_a_script_raises_or_returns_is_answered(script: str) -> None:
 def test_bits_of_what_is_too_large_for_them_are_those_that_redis_finds() -> None:
     """The answer was looked up in Redis 7.0.15."""
     assert FUNCTIONS["band"](1e300, 255) == 156
+
+
+@pytest.mark.parametrize(
+    ("returned", "reply"),
+    [
+        ("_G", "*0\r\n"),
+        ("{cmsgpack}", "*1\r\n*0\r\n"),
+        ("setmetatable({}, calls)", "*0\r\n"),
+        ("{setmetatable({7}, calls)}", "*1\r\n*1\r\n:7\r\n"),
+        ("{verbatim_string = setmetatable({}, calls)}", "*0\r\n"),
+        ("setmetatable({}, {__index = {1, err = 'X no'}})", "*0\r\n"),
+        ("{set = getmetatable('')}", "*1\r\n$7\r\n__index\r\n"),
+        ("cjson.encode(setmetatable({1, nil, 3}, calls))", "$10\r\n[1,null,3]\r\n"),
+    ],
+)
+def test_tables_are_converted_without_their_metamethods(returned: str, reply: str) -> None:
+    called = []
+    script = f"local calls = {{__index = function() redis.call('incr', 'x') end}} return {returned}"
+    assert run(script, work_out=lambda _, arguments: called.append(arguments) or ":1\r\n").answer == reply
+    assert called == []
+
+
+@pytest.mark.parametrize("count", [3998, 3999, 7998, 7999])
+def test_a_command_takes_all_that_unpack_returns(count: int) -> None:
+    called = []
+    script = f"local t = {{}} for at = 1, {count} do t[at] = at end redis.call('lpush', 'l', unpack(t)) redis.call('x')"
+    run(script, work_out=lambda _, arguments: called.append(arguments) or ":1\r\n")
+    assert called == [("lpush", "l", *map(str, range(1, count + 1))), ("x",)]
+
+
+def test_a_chunk_that_needs_much_memory_to_compile_is_not_taken_for_a_wrong_one() -> None:
+    script, chunk = "return loadstring(ARGV[1])()", "local a " + "a={} " * 190_000 + "return 1"
+    assert run(script, chunk).stopped == "memory"
+    assert run(script, chunk, is_roomy=True).answer == ":1\r\n"
