@@ -35,6 +35,7 @@ from messages.address import Address
 from messages.consensus import ConsensusMessage, HandOver
 from messages.leadership import ForSuperior, HandedOver, Leadership
 from messages.members import Configured, Founded, Known, Ruled, Survey, Surveyed
+from messages.store import Identified
 from messages.versions import NEWEST
 from monitoring.figures import Watched
 from monitoring.looking import Looking
@@ -168,6 +169,7 @@ class NodeProcess:
         runtime = SeenRuntime(bound=intake.listener, clock=self._clock, fail_stop=self.fail, intake=intake)
         self._wire(runtime, intake)
         self.audit.info("node.started", version=VERSION, port=self._options.address.port)
+        self._facts.serving.to_store.tell(Identified(cluster=self._who.cluster))
         intake.timekeeper.update()  # before anybody can ask for anything
         collecting.begin()
         sys.setswitchinterval(SWITCH_S)

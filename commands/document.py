@@ -1,7 +1,7 @@
 """Writes docs/clients.md: `python -m commands.document > docs/clients.md`."""
 
 from commands.differences import DIFFERENCES
-from commands.following import CHANGED_CHARACTERS_MAX, CHANGED_ENTRIES_MAX
+from commands.following import CHANGED_CHARACTERS_MAX, CHANGED_ENTRIES_MAX, CURSOR_BLOCK_MS_MAX, RENAMED_MEMBERS_MAX
 from commands.known_scripts import KNOWN_BYTES_MAX, KNOWN_MAX
 from commands.records import DATABASES, KEY_BYTES_MAX, VALUE_BYTES_MAX
 from commands.table import GROUPS
@@ -97,36 +97,92 @@ what was acknowledged {old:.0f} seconds before the question, and never less than
 node that cannot be sure of that asks the leader, and refuses with `UNAVAILABLE` when there is none. Writes,
 transactions and `WATCH` are done as ever; `READWRITE` ends it.
 
+The 5 seconds are measured by the node's monotonic clock. If that clock stops while a VM is paused, replies in the first
+5 seconds after the pause can be older by the length of the pause. Reads without `READONLY` are not affected, unless the
+leader runs with [`--reads lease`](settings.md#read-modes).
+
 ## Following the changes
 
-Every change has the index of its entry in the log. `typed-raft watch` prints them, and `CHANGES` tells them to
-programs: those of the selected database, in order, none missing and none twice. It answers the index up to which all is
-told, and one goes on from there, at any node:
+`CHANGES` is a change feed: it reports the changes of the selected database in log order, none missing and none twice.
+`typed-raft watch` prints it.
 
-```python
-since, _ = store.execute_command("CHANGES", "$")  # from now on
-store.set("user:1", "Ann")
-
-# and then again and again:
-since, changes = store.execute_command("CHANGES", since, "PREFIX", "user:", "BLOCK", 2000)
-for index, key, type, ends, what in changes:
-    print(index, key, type, what)
+```
+CHANGES <INITIAL | cursor | $ | index> [PREFIX prefix] [BLOCK milliseconds] [WITHCURSOR]
 ```
 
-- `type` is as `TYPE` has it, or `none` when there is no such key any more; `ends` is in milliseconds since 1970, or -1.
-- `what` is a text, or the fields, members or elements that have changed, each with what it holds now, or nothing. Of a
-  key that has got its name from `RENAME`, nothing is said but that it is there.
-- Where a hash, set or list takes the place of another one, the key is told twice at one index: first as `none`.
-- Elements of a list are named by places, such as `8000000000000006`: in their order, and the same as long as an element
-  is there.
-- Without a key, all keys of the database are gone.
-- A user with rights on `user:*` alone has to name a `PREFIX` that begins so.
-- What clients change at the same moment becomes one entry. It says what each key is like then, and not what else it was
-  in between.
-- `BLOCK` waits for so many milliseconds until there is something to tell, and 0 for ever.
+| Position | Starts | Reply |
+|---|---|---|
+| `INITIAL` | with the current state, in pages | `[cursor, changes, complete]` |
+| a cursor | after the reply that returned it, at any node | `[cursor, changes, complete]` |
+| `$` or an index, and `WITHCURSOR` | now, or after that log entry | `[cursor, changes, complete]` |
+| `$` or an index | the same | `[index, changes]` |
 
-Since it was started or has got a snapshot, a node keeps the last {entries:,} entries, or {megabytes} MB of them. Of
-what is older, an error says which index is the first: ask another node, or read all keys and go on from now.
+This keeps a copy of all keys under a prefix, of every type, with their expiry times:
+
+```python
+def mirror(store, prefix):
+    cursor, keys = "INITIAL", {{}}
+    while True:
+        try:
+            cursor, changes, complete = store.execute_command("CHANGES", cursor, "PREFIX", prefix, "BLOCK", 2000)
+        except redis.ResponseError as error:
+            if not str(error).startswith("RESYNC"):
+                raise  # after UNAVAILABLE or a lost connection, the same cursor works at any node
+            cursor, keys = "INITIAL", {{}}
+            continue
+        for index, key, type, expires, what in changes:
+            if key is None:
+                keys.clear()
+            elif type == "none":
+                keys.pop(key, None)
+            elif type == "string":
+                keys[key] = type, expires, what
+            else:
+                members = keys[key][2] if key in keys and keys[key][0] == type else {{}}
+                for name, value in zip(what[::2], what[1::2]):
+                    if value is None:
+                        members.pop(name, None)
+                    else:
+                        members[name] = value
+                keys[key] = type, expires, members
+        if complete:
+            yield keys  # exactly the state at the index with which the cursor begins
+
+
+store.set("user:1", "Ann")
+users = mirror(store, "user:")
+print(next(users))  # {{'user:1': ('string', -1, 'Ann')}}
+```
+
+Pages hold about 1,000 keys or members each, and are mixed with the changes made meanwhile. Whenever `complete` is 1,
+the copy equals the state at one index, which includes all that was acknowledged before `INITIAL` was sent. Paging goes
+through all keys of the database, so a page can be empty. Use a cursor only with the prefix and database it came from.
+
+- `type` is as `TYPE` has it, or `none` for a key that was deleted or has expired. `expires` is in milliseconds since
+  1970, or -1. A key is reported until the leader removes it, shortly after that time.
+- `what` is the string, or a flat list of the changed fields, members or elements, each followed by its value or score,
+  by an empty string in a set, or by nil if it was removed.
+- List elements are named by positions, such as `8000000000000006`, which sort in list order and do not change.
+- A collection that replaces another one is reported twice at one index, first as `none`.
+- A renamed collection is reported with its members, up to {renamed:,} members or about 1 MB per entry. A larger one is
+  reported without them: with a cursor they follow in pages, and `complete` is 0 until then.
+- A change without a key means that the database was flushed.
+- Concurrent writes share one entry, which reports only the last state of each key.
+- A user that may read only `user:*` has to name a `PREFIX` that begins with `user:`.
+- `BLOCK` waits for a change; 0 means no limit. With a cursor, the wait ends after {block_ms:,} ms at most, and an empty
+  reply is confirmed with the leader, so a node that is cut off cannot pass for a quiet one.
+
+| Error | Cause | Remedy |
+|---|---|---|
+| `RESYNC changes up to ... are not kept` | A node keeps the last {entries:,} entries or {megabytes} MB, \
+and none from before its last start or installed snapshot | another node, or `INITIAL` |
+| `RESYNC the cursor belongs to cluster ...` | `restore`, `recover`, or another cluster at the address | `INITIAL` |
+| `RESYNC entry ... has term ...` | The data directories were replaced by older copies | `INITIAL` |
+| `RESYNC index ... is beyond the end ...` | The leader has no such entry; a node that only lags waits | `INITIAL` |
+| `UNAVAILABLE` | The node is cut off, or lags for seconds | the same position, later or at another node |
+
+Without a cursor, these errors begin with `ERR` instead of `RESYNC`. **Store cursors, not indexes.** A plain index does
+not identify its cluster: once a restored cluster's log has grown past it, it is accepted.
 
 ## Listening to channels
 
@@ -203,6 +259,8 @@ def text() -> str:
         old=OLD_MAX_S,
         long=LONG,
         entries=CHANGED_ENTRIES_MAX,
+        renamed=RENAMED_MEMBERS_MAX,
+        block_ms=CURSOR_BLOCK_MS_MAX,
         megabytes=CHANGED_CHARACTERS_MAX // 1_000_000,
         commands=_commands(),
         differences="\n".join(f"| {what} | {difference} |" for what, difference in DIFFERENCES),

@@ -83,6 +83,13 @@ class Followed(Message, frozen=True, kw_only=True):
     answer: str
 
 
+class CommitIndexNeeded(Message, frozen=True, kw_only=True):
+    """The store holds a `Follow` until the gateway has got the leader's commit index."""
+
+    connection: int
+    number: int
+
+
 class Published(Message, frozen=True, kw_only=True):
     """Channels, and what was said in each, in the order of the log."""
 
@@ -102,5 +109,16 @@ class UsersChanged(Message, frozen=True, kw_only=True):
 
 
 GatewayMessage: TypeAlias = (
-    Traffic | Serving | LeaderHeard | Settled | Answers | Seen | Followed | Published | Skipped | UsersChanged | Rang
+    Traffic
+    | Serving
+    | LeaderHeard
+    | Settled
+    | Answers
+    | Seen
+    | Followed
+    | CommitIndexNeeded
+    | Published
+    | Skipped
+    | UsersChanged
+    | Rang
 )

@@ -3,7 +3,7 @@
 from typing import Literal, TypeAlias
 
 from messages.call import Call
-from messages.ids import Instant, LogIndex
+from messages.ids import Instant, LogIndex, Term
 from messages.leadership import Confirmed, Leadership, Usable
 from messages.message import Message
 from messages.state_machine import StateMachineMessage
@@ -42,11 +42,30 @@ class Look(Message, frozen=True, kw_only=True):
     at: Instant
 
 
-class Follow(Message, frozen=True, kw_only=True):
-    """Say what has changed behind the entry `since`, of keys that begin with `prefix`; None: from now on.
+class Identified(Message, frozen=True, kw_only=True):
+    """The ID of this node's cluster; sent once, before any client is served."""
 
-    Where there is nothing to say, and the client `waits`, say it when there is. The same request again, which waits no
-    longer, is answered at once.
+    cluster: str
+
+
+class Cursor(Message, frozen=True, kw_only=True):
+    """The part of a position in the change feed that the index does not say. An empty field is not checked."""
+
+    cluster: str = ""
+    term: Term = Term(0)
+    """The term of the entry at the index."""
+    pending: tuple[tuple[int, int], ...] = ()
+    """Half-open ranges of the `SCAN` order whose keys the client still lacks, in the order in which they are read."""
+    member: int = 0
+    """The place of the first unread member of the key at the start of the first range."""
+
+
+class Follow(Message, frozen=True, kw_only=True):
+    """Report the changes after the entry `since` to keys that begin with `prefix`; None: from now on.
+
+    If there are none and the client `waits`, the request is held. The gateway sends it again with `is_update` when the
+    wait is over, when the leader has reported its commit index (`committed`), and when the time for getting and
+    reaching that index is over (`is_overdue`).
     """
 
     connection: int
@@ -56,8 +75,12 @@ class Follow(Message, frozen=True, kw_only=True):
     since: LogIndex | None
     prefix: str
     waits: bool
+    cursor: Cursor | None = None
+    committed: LogIndex | None = None
+    is_overdue: bool = False
+    is_update: bool = False
 
 
 StoreMessage: TypeAlias = (
-    StateMachineMessage | Forwarded | Look | Follow | Leadership | Confirmed | Usable | TimeOfDay | Rang
+    StateMachineMessage | Forwarded | Look | Follow | Identified | Leadership | Confirmed | Usable | TimeOfDay | Rang
 )

@@ -11,6 +11,7 @@ from actors.alarm import Alarm
 from actors.ports import Datagrams, Timer
 from messages.address import Address
 from messages.gateway import (
+    CommitIndexNeeded,
     Connected,
     Disconnected,
     Followed,
@@ -119,8 +120,8 @@ class Gateway(Actor):
                 self._settled(message)
             case Seen():
                 self._seen(message)
-            case Followed() | Published() | Skipped():
-                self._go_on(self._following.told(message))
+            case Followed() | CommitIndexNeeded() | Published() | Skipped():
+                self._feed(message)
             case UsersChanged():
                 self.users.records = dict(message.users)
                 self._go_on([connection for connection, each in self._sessions.items() if each.has_to_leave()])
@@ -257,6 +258,14 @@ class Gateway(Actor):
             self._open.unsent.extend(requests)
         self._go_on(touched)
 
+    def _feed(self, message: Followed | CommitIndexNeeded | Published | Skipped) -> None:
+        """Deliver changes or messages, or request the commit index that the change feed needs."""
+        if isinstance(message, CommitIndexNeeded):
+            self._open.unsent.extend(self._following.need_commit_index(message, self._now))
+            self._go_on(())
+        else:
+            self._go_on(self._following.told(message))
+
     def _send(self, connection: int, session: Session) -> None:
         data = session.outgoing()
         if data:
@@ -332,8 +341,10 @@ class Gateway(Actor):
             if request is not None:
                 if request.connection == OURSELVES:
                     self._old_reads.learn(request, text, message.applied)
+                    self._following.learn(request, text, message.applied)
                 self._answer(request, text, touched)
         self._old_reads.heard(touched, message.applied)
+        self._open.unsent.extend(self._following.probes(now))
         self._go_on(touched)
 
     def _settled(self, message: Settled) -> None:
@@ -395,6 +406,7 @@ class Gateway(Actor):
         for request in self._open.drop_unsent(self._now):
             self._answer_error(request, NOT_DONE, touched)
         self._see_to_waiting()
+        self._open.unsent.extend(self._following.probes(self._now))
         self._inquire()
         self._go_on(touched)
 

@@ -1,22 +1,53 @@
-"""The changes of the latest entries, for clients that want to hear of each of them, in the order of the log."""
+"""The change feed buffer: the changes of the latest entries, and their encoding as items of a `CHANGES` reply."""
 
 from collections import deque
 from collections.abc import Iterable, Iterator
 from itertools import islice
-from typing import Final
+from typing import Final, NamedTuple
 
 from commands import records
-from commands.following import CHANGED_CHARACTERS_MAX, CHANGED_ENTRIES_MAX
+from commands.following import CHANGED_CHARACTERS_MAX, CHANGED_ENTRIES_MAX, RENAMED_MEMBERS_MAX
 from commands.keyspace import Keyspace
+from commands.members import MEMBER_BYTES, MEMBERS_BYTES
 from commands.records import GENERATION, KEY, MEMBER, STRING, TYPES
-from messages.ids import LogIndex
+from messages.ids import LogIndex, Term
 from messages.snapshot import Change
 from messages.store import Follow
 from resp import answers
 from resp.answers import Protocol
 
 TOLD_CHARACTERS: Final = 1_000_000
-"""An answer tells of no more entries once it is so long."""
+"""Size of a reply at which no further entry is added."""
+
+SCANNED_CHANGES_MAX: Final = 20_000
+"""Number of records read for a request with a cursor at which no further entry is read."""
+
+_RENAMED_BYTES_MAX: Final = MEMBERS_BYTES + RENAMED_MEMBERS_MAX * MEMBER_BYTES + TOLD_CHARACTERS
+
+
+class Expanded(NamedTuple):
+    """The changes of an entry, completed with what only the state before it can say."""
+
+    changes: tuple[Change, ...]
+    added_characters: int = 0
+    unlisted: tuple[str, ...] = ()
+    """Record names of renamed collections that are too large to be listed in `changes`."""
+
+
+class _Entry(NamedTuple):
+    changes: tuple[Change, ...]
+    characters: int
+    term: Term
+    unlisted: tuple[str, ...]
+
+
+class Found(NamedTuple):
+    """The encoded changes up to the entry `last`."""
+
+    last: LogIndex
+    items: list[str]
+    unlisted: list[str]
+    """Record names of the collections among them whose members are missing."""
 
 
 class History:
@@ -24,97 +55,145 @@ class History:
 
     def __init__(self) -> None:
         self.last = LogIndex(0)
-        self._entries: Final[deque[tuple[tuple[Change, ...], int]]] = deque()
+        self._entries: Final[deque[_Entry]] = deque()
         self._characters = 0
+        self._term_before = Term(0)
+        """The term of the entry before `first`."""
 
     @property
     def first(self) -> LogIndex:
         """The index of the first entry that is kept, or will be."""
         return LogIndex(self.last - len(self._entries) + 1)
 
-    def add(self, changes: tuple[Change, ...], characters: int) -> None:
-        """The entry behind the last one, which is committed."""
+    def add(
+        self,
+        changes: tuple[Change, ...],
+        characters: int,
+        term: Term = Term(0),  # noqa: B008 - an integer
+        unlisted: tuple[str, ...] = (),
+    ) -> None:
+        """Append the next committed entry, and drop the oldest ones that exceed the limits."""
         self.last = LogIndex(self.last + 1)
-        self._entries.append((changes, characters))
+        self._entries.append(_Entry(changes, characters, term, unlisted))
         self._characters += characters
         while len(self._entries) > CHANGED_ENTRIES_MAX or (
             self._characters > CHANGED_CHARACTERS_MAX and len(self._entries) > 1
         ):
-            self._characters -= self._entries.popleft()[1]
+            dropped = self._entries.popleft()
+            self._characters -= dropped.characters
+            self._term_before = dropped.term
 
-    def skip(self, last: LogIndex) -> None:
-        """A snapshot has taken the place of all entries up to that one."""
+    def skip(self, last: LogIndex, term: Term = Term(0)) -> None:  # noqa: B008 - an integer
+        """Drop all entries: a snapshot has replaced those up to `last`, whose term is `term`."""
         self._entries.clear()
         self._characters = 0
+        self._term_before = term
         self.last = last
 
-    def _behind(self, index: int) -> Iterator[tuple[int, tuple[Change, ...]]]:
+    def term_of(self, index: int) -> Term:
+        """The term of an entry from `first - 1` to `last`."""
+        return self._term_before if index < self.first else self._entries[index - self.first].term
+
+    def _after(self, index: int) -> Iterator[tuple[int, _Entry]]:
         start = max(index - self.first + 1, 0)
-        return ((self.first + start + at, each[0]) for at, each in enumerate(islice(self._entries, start, None)))
+        kept = len(self._entries) - start
+        if kept <= 0:
+            return iter(())
+        return enumerate(reversed([*islice(reversed(self._entries), kept)]), self.first + start)
 
-    def told(self, follow: Follow) -> tuple[LogIndex, str | None]:
-        """The last entry that was looked at, and the answer; None when there is nothing to tell."""
-        since = self.last if follow.since is None else follow.since
-        if since < self.first - 1:
-            return since, answers.error(f"ERR changes up to {self.first - 1} are not kept: the first is {self.first}")
+    def read(self, since: LogIndex, follow: Follow) -> Found:
+        """The changes after `since`, which is at least `first - 1`, in whole entries up to the limits of a reply."""
         items: list[str] = []
-        looked_at, characters = since, 0
-        for index, changes in self._behind(since):
-            found = [*_told(index, changes, follow)]
+        unlisted: list[str] = []
+        last, characters, scanned = since, 0, 0
+        for index, entry in self._after(since):
+            found = [*_items(index, entry.changes, follow)]
             items += found
-            looked_at, characters = LogIndex(index), characters + sum(map(len, found))
-            if characters > TOLD_CHARACTERS:
+            if entry.unlisted:
+                unlisted += (name for name in entry.unlisted if _is_followed(name, follow))
+            last, characters = LogIndex(index), characters + sum(map(len, found))
+            scanned += len(entry.changes)
+            if characters > TOLD_CHARACTERS or (scanned > SCANNED_CHANGES_MAX and follow.cursor is not None):
                 break
-        if not items and follow.waits:
-            return looked_at, None
-        return looked_at, answers.array([answers.integer(looked_at), answers.array(items)])
+        return Found(last, items, unlisted)
 
 
-def with_removals(changes: tuple[Change, ...], before: Keyspace) -> tuple[Change, ...]:
-    """The changes of an entry, behind a removal of each key whose members all give way to those of another owner."""
-    replaced = [
-        (name, None)
-        for name, content in changes
-        if content and content[0] != STRING and name.startswith(KEY) and _has_another(before.content(name), content)
-    ]
-    return (*replaced, *changes) if replaced else changes
+def expand(changes: tuple[Change, ...], before: Keyspace) -> Expanded:
+    """Complete the changes of an entry, so that they can be applied to a copy that knows keys but no collection IDs.
+
+    A collection that replaces another one is preceded by a removal of its key. A renamed collection, for which the
+    log holds only the key, gets its members.
+    """
+    removals: list[Change] = []
+    members: list[Change] = []
+    unlisted: list[str] = []
+    room, room_bytes = RENAMED_MEMBERS_MAX, _RENAMED_BYTES_MAX
+    for name, content in changes:
+        if not content or content[0] == STRING or not name.startswith(KEY):
+            continue
+        owner, old = records.owner_of(content), before.content(name)
+        if old is not None and old[0] != STRING:
+            if records.owner_of(old) == owner:
+                continue
+            removals.append((name, None))
+        owners = before.database(records.database_of(name)).owners
+        renamed = owners.of(owner)
+        if renamed is None:
+            continue
+        if renamed.count > room or renamed.bytes > room_bytes:
+            unlisted.append(name)
+        else:
+            room, room_bytes = room - renamed.count, room_bytes - renamed.bytes
+            members += sorted((f"{owners.prefix}{owner}/{member}", value) for member, value in renamed.items())
+    if members:
+        changed = {name for name, _ in changes}
+        members = [member for member in members if member[0] not in changed]
+    added = sum(len(name) + len(content or "") + MEMBER_BYTES for name, content in members) if members else 0
+    return Expanded((*removals, *members, *changes) if removals or members else changes, added, tuple(unlisted))
 
 
-def _has_another(old: str | None, new: str) -> bool:
-    return old is not None and old[0] != STRING and records.owner_of(old) != records.owner_of(new)
+def _is_followed(name: str, follow: Follow) -> bool:
+    return records.database_of(name) == follow.db and name.split("/", 2)[2].startswith(follow.prefix)
 
 
-def _told(index: int, changes: Iterable[Change], follow: Follow) -> Iterator[str]:
-    """What one entry says of the keys of a database: what each holds from then on."""
-    members: dict[str, list[str]] = {}
+def _items(index: int, changes: tuple[Change, ...], follow: Follow) -> Iterator[str]:
+    """One item for each followed key that an entry changes."""
     keys: list[Change] = []
     for name, content in changes:
-        if name.startswith(GENERATION) and name == records.generation_name(follow.db):
-            yield _change(index, None, "none", "", answers.null(follow.protocol), follow.protocol)
-        elif name.startswith((KEY, MEMBER)) and records.database_of(name) == follow.db:
-            if name.startswith(MEMBER):
-                owner, member = records.member_of(name)
-                members.setdefault(owner, []).extend(
-                    (answers.bulk(member), answers.bulk_or_null(content, follow.protocol))
-                )
-            elif name.split("/", 2)[2].startswith(follow.prefix):
+        if name.startswith(KEY):
+            if _is_followed(name, follow):
                 keys.append((name.split("/", 2)[2], content))
+        elif name.startswith(GENERATION) and name == records.generation_name(follow.db):
+            yield item(index, None, None, (), follow.protocol)
+    members: dict[str, list[Change]] = {
+        records.owner_of(content): [] for _, content in keys if content and content[0] != STRING
+    }
+    for name, content in changes if members else ():
+        if name.startswith(MEMBER):
+            owner, member = records.member_of(name)
+            if owner in members:
+                members[owner].append((member, content))
     for key, content in keys:
-        if content is None:
-            yield _change(index, key, "none", "", answers.null(follow.protocol), follow.protocol)
-            continue
-        head, ends, data = content.split(":", 2)
-        what = answers.bulk(data) if head[0] == STRING else answers.array(members.get(data, []))
-        yield _change(index, key, TYPES[head[0]], ends, what, follow.protocol)
+        changed = members[records.owner_of(content)] if content and content[0] != STRING else ()
+        yield item(index, key, content, changed, follow.protocol)
 
 
-def _change(index: int, key: str | None, type_: str, ends: str, what: str, protocol: Protocol) -> str:
+def item(index: int, key: str | None, content: str | None, members: Iterable[Change], protocol: Protocol) -> str:
+    """Encode `[index, key, type, expiry, value or members]` from a key's record; None stands for a removal."""
+    type_, expiry, what = "none", "", answers.null(protocol)
+    if content is not None:
+        head, expiry, data = content.split(":", 2)
+        type_ = TYPES[head[0]]
+        if head[0] == STRING:
+            what = answers.bulk(data)
+        else:
+            what = answers.array([answers.bulk_or_null(word, protocol) for member in members for word in member])
     return answers.array(
         [
             answers.integer(index),
             answers.bulk_or_null(key, protocol),
             answers.bulk(type_),
-            answers.integer(int(ends or -1)),
+            answers.integer(int(expiry or -1)),
             what,
         ]
     )

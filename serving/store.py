@@ -1,7 +1,6 @@
 """The store: applies what is committed, and, while its node leads, works out what clients of any node ask."""
 
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import replace
 from typing import Final, assert_never
 
 from msgspec import UNSET
@@ -16,16 +15,27 @@ from commands.records import MESSAGE
 from messages.address import Address
 from messages.batch import Answered
 from messages.call import Call
-from messages.gateway import Followed, LeaderHeard, Published, Seen, Serving, Settled, Skipped, UsersChanged
+from messages.gateway import (
+    CommitIndexNeeded,
+    Followed,
+    LeaderHeard,
+    Published,
+    Seen,
+    Serving,
+    Settled,
+    Skipped,
+    UsersChanged,
+)
 from messages.ids import Instant, LogIndex, NodeId, Term
 from messages.leadership import Confirm, Confirmed, Leadership, Propose, Usable
 from messages.log_store import SaveSnapshot
 from messages.snapshot import Change
 from messages.state_machine import Apply, ForgetChunks, Read, TakeChunk
-from messages.store import Follow, Forwarded, Look, StoreMessage, TimeOfDay
+from messages.store import Follow, Forwarded, Identified, Look, StoreMessage, TimeOfDay
 from messages.timer import Rang
 from messages.wire import Answers
-from serving.history import History, with_removals
+from serving.feed import Feed
+from serving.history import expand
 from serving.records import Records
 from serving.saving import Saving
 from serving.taken import SAID_AT_ONCE_MAX
@@ -61,7 +71,16 @@ class Store(Actor):
         consensus: Address[Propose | Confirm],
         log_store: Address[SaveSnapshot],
         gateway: Address[
-            Serving | LeaderHeard | Settled | Answers | Seen | Followed | Published | Skipped | UsersChanged
+            Serving
+            | LeaderHeard
+            | Settled
+            | Answers
+            | Seen
+            | Followed
+            | CommitIndexNeeded
+            | Published
+            | Skipped
+            | UsersChanged
         ],
         timer: Timer,
         memory_max: int | None = None,
@@ -85,9 +104,7 @@ class Store(Actor):
         self._records = Records()
         self._staged = Records()
         """What came so far of a snapshot that is to take the place of all this."""
-        self._history: Final = History()
-        self._following: Final[dict[int, Follow]] = {}
-        """By connection, what its client waits to hear."""
+        self._feed: Final = Feed(gateway)
         self._term = Term(0)
         self._leader: NodeId | None = None
         self._is_certain = True
@@ -106,7 +123,7 @@ class Store(Actor):
     def on_receive(self, message: StoreMessage) -> None:
         """Apply, or work out."""
         match message:
-            case Forwarded() | Look() | Follow():
+            case Forwarded() | Look() | Follow() | Identified():
                 self._asked(message)
             case Apply():
                 self._apply(message)
@@ -138,9 +155,10 @@ class Store(Actor):
             self._led = None  # another leader has decided about the entry under way, so the log says what was done
         for entry in message.entries:
             before = records.changed_bytes
-            changes = () if entry.batch is UNSET else with_removals(entry.batch.changes, records.keyspace)
+            changes = () if entry.batch is UNSET else entry.batch.changes
+            expanded = expand(changes, records.keyspace)
             records.apply(entry)
-            self._history.add(changes, records.changed_bytes - before)
+            self._feed.add(entry, expanded, records.changed_bytes - before)
             if changes and changes[-1][0].startswith(MESSAGE):
                 self._gateway.tell(Published(messages=tuple(_messages(changes))))
             if entry.configuration is not UNSET and self._led is not None:
@@ -159,8 +177,7 @@ class Store(Actor):
             self._led.applied(records.last_applied)
         self._tell_users()
         self._serve()
-        for follow in tuple(self._following.values()):
-            self._tell_changes(follow)
+        self._feed.wake(records.keyspace)
 
     def _settle(self, term: Term, answers: tuple[Answered, ...]) -> None:
         """Let the gateway know what was done of what its clients asked; a leader answers by itself."""
@@ -181,11 +198,12 @@ class Store(Actor):
             self._records, self._staged = self._staged, Records()
             self._saving.forget()
             self._is_certain = False
-            self._history.skip(chunk.last_included_index)
+            self._feed.skip(chunk.last_included_index, chunk.last_included_term)
             self._gateway.tell(Skipped(last=chunk.last_included_index))
             self._audit.info("state.replaced", last=chunk.last_included_index)
             self._tell_users()
             self._serve()
+            self._feed.wake(self._records.keyspace)
 
     def _tell_users(self) -> None:
         """Let the gateway know who may come, and for what, when that is news."""
@@ -209,19 +227,6 @@ class Store(Actor):
             )
             answers = _work_out(message.calls, batch)
         self._gateway.tell(Seen(connection=message.connection, answers=answers))
-
-    def _follow(self, message: Follow) -> None:
-        """Tell a client what has changed; if it has waited, from where nothing was to be told."""
-        before = self._following.pop(message.connection, message)
-        self._tell_changes(replace(message, since=before.since) if before.number == message.number else message)
-
-    def _tell_changes(self, follow: Follow) -> None:
-        looked_at, answer = self._history.told(follow)
-        if answer is None:
-            self._following[follow.connection] = replace(follow, since=looked_at)
-        else:
-            self._following.pop(follow.connection, None)
-            self._gateway.tell(Followed(connection=follow.connection, number=follow.number, answer=answer))
 
     # --- who leads ---------------------------------------------------------------------------------------------
 
@@ -267,12 +272,14 @@ class Store(Actor):
 
     # --- requests -----------------------------------------------------------------------------------------------
 
-    def _asked(self, message: Forwarded | Look | Follow) -> None:
+    def _asked(self, message: Forwarded | Look | Follow | Identified) -> None:
         """Take what is for this term; who asks in another one will hear who leads."""
         if isinstance(message, Look):
             self._look(message)
         elif isinstance(message, Follow):
-            self._follow(message)
+            self._feed.request(message, self._records.keyspace)
+        elif isinstance(message, Identified):
+            self._feed.identify(message.cluster)
         elif self._led is not None:
             at = self._asked_at = max(self._asked_at, message.at)
             self._led.take(message.forwards, at, self._unix_ms(at), self._time.uncertainty_ms)

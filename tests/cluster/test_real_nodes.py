@@ -1,9 +1,11 @@
 """Real nodes on loopback, and clients of redis-py that ask nothing twice: what happens to a node loses them nothing."""
 
+import json
 import re
 import shutil
 import signal
 import subprocess
+import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -135,4 +137,23 @@ def test_the_examples_for_python_work_as_they_are_printed(nodes, tmp_path, monke
     with pytest.raises(TimeoutError, match="holder 0 was followed by 1"):
         exec('guarded("report.txt", 0, "too late")', names)  # likewise
     exec(following, names)  # likewise
-    assert capsys.readouterr().out.endswith(" user:1 string Ann\n")
+    assert capsys.readouterr().out.endswith("{'user:1': ('string', -1, 'Ann')}\n")
+
+
+def test_watch_prints_the_state_and_a_cursor_that_any_node_of_this_cluster_accepts(nodes) -> None:
+    first, second = (node.place for node in nodes.all[:2])
+    with first.connect() as client:
+        client.hset("state:1", "name", "Ann")
+        cluster = client.execute_command("INFO", "raft")["cluster"]
+    command = (sys.executable, "-m", "typed_raft", "watch", f"127.0.0.1:{second.port}", "state:", "--initial", "--json")
+    with subprocess.Popen(command, stdout=subprocess.PIPE) as watch:
+        try:
+            change, checkpoint = (json.loads(watch.stdout.readline()) for _ in range(2))
+        finally:
+            watch.kill()
+    assert (change["key"], change["what"], checkpoint["complete"]) == ("state:1", ["name", "Ann"], True)
+    assert checkpoint["cursor"].endswith(f"-{cluster[:8]}")
+    with first.connect() as client:
+        client.delete("state:1")
+        _, changes, _ = client.execute_command("CHANGES", checkpoint["cursor"], "PREFIX", "state:", "BLOCK", 0)
+    assert [change[1:3] for change in changes] == [["state:1", "none"]]

@@ -37,9 +37,9 @@ WAITING: Final = (
     ),
     Mutant(
         name="next-change-is-missed",
-        file=_STORE,
-        right="            self._following[follow.connection] = replace(follow, since=looked_at)\n",
-        wrong="            self._following[follow.connection] = replace(follow, since=LogIndex(looked_at + 1))\n",
+        file="serving/feed.py",
+        right="            return replace(follow, since=last)\n",
+        wrong="            return replace(follow, since=LogIndex(last + 1))\n",
         bug="Who waits for a change is told of the one behind it.",
         shows="A client has heard of all changes, waits, and misses the next one.",
     ),

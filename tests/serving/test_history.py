@@ -6,10 +6,12 @@ import pytest
 from messages.batch import Batch
 from messages.entry import Entry
 from messages.gateway import Followed
-from messages.state_machine import Apply
+from messages.snapshot import Chunk
+from messages.state_machine import Apply, TakeChunk
 from messages.store import Follow
 from serving import history
-from serving.history import History
+from serving.store import Store
+from tests.actors.probes import Probe
 from tests.serving.alone import store_of
 
 
@@ -24,11 +26,17 @@ def read(answer: str) -> object:
     return reader.gets()
 
 
-def of(*entries: dict[str, str | None]) -> History:
-    made = History()
-    for changes in entries:
-        made.add(tuple(changes.items()), 100)
-    return made
+def of(*entries: dict[str, str | None]) -> tuple[Store, Probe]:
+    store, gateway = store_of()
+    batches = (Batch(changes=tuple(changes.items()), answers=()) for changes in entries)
+    store.on_receive(Apply(first=1, entries=tuple(Entry(term=1, batch=batch) for batch in batches)))
+    return store, gateway
+
+
+def told(made: tuple[Store, Probe], **more) -> object:
+    store, gateway = made
+    store.on_receive(wish(**more))
+    return read(gateway.take()[-1].answer)
 
 
 def test_each_type_is_told_with_what_has_changed() -> None:
@@ -39,7 +47,7 @@ def test_each_type_is_told_with_what_has_changed() -> None:
         {"k/0.0/scores": "z4::z4.0", "m/0.0/z4.0/m": "1.5", "k/0.0/text": None},
         {"g/0": "1", "k/0.1/new": "s5::x"},
     )
-    assert read(made.told(wish())[1]) == [
+    assert told(made) == [
         5,
         [
             [1, "text", "string", -1, "hello"],
@@ -50,7 +58,7 @@ def test_each_type_is_told_with_what_has_changed() -> None:
             [5, "new", "string", -1, "x"],
         ],
     ]
-    assert read(made.told(wish(since=3, prefix="te"))[1]) == [
+    assert told(made, since=3, prefix="te") == [
         5,
         [[4, "text", "none", -1, None], [5, None, "none", -1, None]],
     ]
@@ -59,11 +67,12 @@ def test_each_type_is_told_with_what_has_changed() -> None:
 def test_what_is_not_kept_any_more_is_said_with_the_first_that_is(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(history, "CHANGED_ENTRIES_MAX", 3)
     made = of(*({"k/0.0/a": f"s{number}::x"} for number in range(1, 6)))
-    assert str(read(made.told(wish(since=1))[1])) == "ERR changes up to 2 are not kept: the first is 3"
-    assert [each[0] for each in read(made.told(wish(since=2))[1])[1]] == [3, 4, 5]
-    made.skip(9)
-    assert str(read(made.told(wish(since=8))[1])) == "ERR changes up to 9 are not kept: the first is 10"
-    assert read(made.told(wish(since=9))[1]) == [9, []]
+    assert str(told(made, since=1)) == "ERR changes up to 2 are not kept: the first is 3"
+    assert [each[0] for each in told(made, since=2)[1]] == [3, 4, 5]
+    chunk = Chunk(last_included_index=9, last_included_term=1, offset=0, records=(), done=True)
+    made[0].on_receive(TakeChunk(chunk=chunk))
+    assert str(told(made, since=8)) == "ERR changes up to 9 are not kept: the first is 10"
+    assert told(made, since=9) == [9, []]
 
 
 def test_long_answers_end_with_a_whole_entry_from_which_one_can_go_on(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -71,7 +80,7 @@ def test_long_answers_end_with_a_whole_entry_from_which_one_can_go_on(monkeypatc
     made = of(*({f"k/0.0/{key}{number}": "s1::x" for key in "ab"} for number in range(1, 6)))
     since, heard = 0, []
     while since < 5:
-        since, found = read(made.told(wish(since=since))[1])
+        since, found = told(made, since=since)
         heard += [(index, key) for index, key, *_ in found]
     assert heard == [(number, f"{key}{number}") for number in range(1, 6) for key in "ab"]
 
@@ -96,3 +105,11 @@ def test_who_waits_is_told_of_the_next_change_that_concerns_him_or_how_far_nothi
     apply(4, "c")
     store.on_receive(wish(since=3, prefix="b", waits=False))
     assert told() == [[4, []]]
+
+
+def test_a_renamed_collection_is_told_with_its_members() -> None:
+    made = of(
+        {"k/0.0/old": "h1::1.0", "m/0.0/1.0/a": "1", "m/0.0/1.0/b": "2"},
+        {"k/0.0/old": None, "k/0.0/new": "h2::1.0", "m/0.0/1.0/b": "3"},
+    )
+    assert told(made, since=1, prefix="new") == [2, [[2, "new", "hash", -1, ["a", "1", "b", "3"]]]]
