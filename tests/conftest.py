@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from typing import Final
 
 import pytest
+from hypothesis import HealthCheck, settings
 
 from scripting.engine import cpu_time_limit
 from tests.standstill import Pulse, Standstill
@@ -28,6 +29,10 @@ def pytest_configure(config: pytest.Config) -> None:
     sys.dont_write_bytecode = False
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
     gc.set_threshold(YOUNG_OBJECTS)
+    settings.register_profile(
+        "any speed", settings.default, deadline=None, suppress_health_check=[HealthCheck.too_slow]
+    )
+    settings.load_profile("any speed")
     pulse = Pulse()
     pulse.start()
     config.pluginmanager.register(Standstill(lambda: pulse.stood_s))

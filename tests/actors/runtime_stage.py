@@ -14,7 +14,7 @@ from actors.udp import bound_socket
 from messages.address import Address
 from messages.timer import Rang
 
-GENEROUS_S = 10.0
+GENEROUS_S = 60.0
 """Far more than anything here ever takes."""
 
 

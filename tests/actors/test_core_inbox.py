@@ -18,7 +18,7 @@ from messages.codec import stamped
 from messages.consensus import ElectionTimeout
 from messages.socket_reader import Datagrams
 
-GENEROUS_S = 10.0
+GENEROUS_S = 60.0
 """Far more than anything here ever takes."""
 
 

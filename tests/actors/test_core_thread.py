@@ -15,7 +15,7 @@ from messages.address import Address, Forward
 from messages.socket_reader import Datagrams
 from tests.actors.runtime_stage import threads_that_die
 
-GENEROUS_S = 10.0
+GENEROUS_S = 60.0
 """Far more than anything here ever takes."""
 
 

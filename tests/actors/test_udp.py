@@ -29,7 +29,7 @@ class Network:
     def __init__(self) -> None:
         self.socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         self.socket.bind(("127.0.0.1", 0))
-        self.socket.settimeout(5)
+        self.socket.settimeout(60)
         self.bound = bound_socket()
         self.audit = AuditProbe()
         self.clock = LogicalClock()

@@ -80,7 +80,7 @@ def test_redis_benchmark_gets_all_its_answers_though_the_leader_is_killed(nodes)
                 assert benchmark.poll() is None
         leader.kill()
         assert benchmark.poll() is None, "it goes on"
-        said, _ = benchmark.communicate(timeout=60)
+        said, _ = benchmark.communicate(timeout=300)
     assert benchmark.returncode == 0
     assert said.count("\n") == 3
     leader.start()

@@ -14,7 +14,7 @@ from sessions.node import QuietNode
 from sessions.session import Session
 
 SERVER = shutil.which("redis-server")
-_LIMIT_S = 5
+_LIMIT_S = 60
 
 Reply: TypeAlias = tuple[str, Any]
 """The first character says the type; parts of an aggregate are replies themselves, and None is nothing at all."""

@@ -1,10 +1,11 @@
 """Bytes that no client library would send are taken, or refused, as Redis does it."""
 
-from hypothesis import HealthCheck, example, given, settings
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from resp.requests import Limits
 from tests.commands.reference import Ours, Real, request
+from tests.speed import WITH_FIXTURES
 
 LINES = st.sampled_from(
     [
@@ -34,7 +35,7 @@ _LONGEST = b" (an argument has at most %d bytes)" % Limits().argument_bytes_max
 """Redis does not say so."""
 
 
-@settings(max_examples=400, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
+@settings(max_examples=400, deadline=None, suppress_health_check=WITH_FIXTURES)
 @given(pieces=st.lists(PIECES, max_size=6))
 @example(pieces=[request("ECHO", "\r\n*1\r\n$4\r\nPING\r\n"), b"~1\r\n+PING\r\n"])
 @example(pieces=[request("ECHO", "\r\n$4\r\n"), b"*1\r\n+PING\r\n"])

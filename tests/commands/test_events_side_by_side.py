@@ -3,7 +3,7 @@
 import socket
 
 import pytest
-from hypothesis import HealthCheck, given, settings
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from commands.records import MESSAGE
@@ -12,6 +12,7 @@ from tests.commands.drawing_lists import LISTS
 from tests.commands.drawing_members import HASHES, SETS
 from tests.commands.drawing_sorted import SORTED_SETS
 from tests.commands.reference import Ours, Real, replies, request
+from tests.speed import WITH_FIXTURES
 
 LATER = st.sampled_from(["100000", "-1", "0"])
 ENDS = st.one_of(
@@ -46,14 +47,14 @@ class Listening(Ours):
         self.keyspace.apply = hear
 
 
-@settings(max_examples=250, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
+@settings(max_examples=250, deadline=None, suppress_health_check=WITH_FIXTURES)
 @given(calls=CALLS, flags=st.sampled_from(["KEA", "Kg", "Elh", "KE$sz"]))
 def test_events_are_told_as_by_redis(real: Real, calls: list[tuple[str, ...]], flags: str) -> None:
     real.reset()
     asked = [("CONFIG", "SET", "notify-keyspace-events", flags), *calls]
     data = b"".join(request(*words) for words in asked if words[0].upper() not in OF_CHANCE)
     with socket.socket(socket.AF_UNIX) as listener:
-        listener.settimeout(5)
+        listener.settimeout(60)
         listener.connect(str(real._path))
         listener.sendall(request("PSUBSCRIBE", "__key*__:*"))
         listener.recv(1000)

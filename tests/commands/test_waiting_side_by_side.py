@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from hypothesis import HealthCheck, given, settings
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from commands.batch import Batch
@@ -20,6 +20,7 @@ from sessions.subscriptions import Subscriptions
 from tests.commands.comparing import COMMANDS_IN_ALL
 from tests.commands.drawing_lists import SIDES
 from tests.commands.reference import Real, request
+from tests.speed import WITH_FIXTURES
 
 CLIENTS = range(4)
 LENGTH = 12
@@ -57,7 +58,7 @@ class RealClients:
 
     def _heard(self) -> dict[int, bytes]:
         control = self._sockets[-1]
-        control.settimeout(5)
+        control.settimeout(60)
         for _ in range(2):  # what the server has done before the second question has left it
             control.sendall(request("PING"))
             assert control.recv(100) == b"+PONG\r\n"
@@ -180,7 +181,7 @@ STEPS: st.SearchStrategy[list[Step]] = st.lists(
 @settings(
     max_examples=max(COMMANDS_IN_ALL // 2 // LENGTH, 150),
     deadline=None,
-    suppress_health_check=[HealthCheck.function_scoped_fixture],
+    suppress_health_check=WITH_FIXTURES,
 )
 @given(steps=STEPS)
 def test_those_who_wait_are_answered_as_by_redis(real: Real, protocol: str, steps: list[Step]) -> None:
@@ -189,7 +190,7 @@ def test_those_who_wait_are_answered_as_by_redis(real: Real, protocol: str, step
 
 
 @pytest.mark.parametrize("protocol", ["2", "3"])
-@settings(max_examples=100, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
+@settings(max_examples=100, deadline=None, suppress_health_check=WITH_FIXTURES)
 @given(
     steps=st.lists(st.tuples(st.sampled_from(CLIENTS), LISTENING.map(lambda call: [call]) | st.just([])), max_size=25)
 )

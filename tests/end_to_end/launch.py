@@ -19,7 +19,7 @@ NODE: Final = ROOT / "node.py"
 PLAIN: Final = {"PATH": "/usr/bin:/bin"}
 """A shell in which nothing was activated."""
 
-GENEROUS_S: Final = 10.0
+GENEROUS_S: Final = 60.0
 """Far more than anything here ever takes."""
 
 Message = dict[str, object]

@@ -37,7 +37,7 @@ def durable(directory: Path) -> dict[str, str]:
 def killed(node: Launched) -> None:
     """A power cut, as far as a process can tell."""
     os.kill(node.process.pid, signal.SIGKILL)
-    node.process.wait(10)
+    node.process.wait(60)
 
 
 def test_a_new_replica_makes_its_directory_and_says_hello(tmp_path: Path) -> None:

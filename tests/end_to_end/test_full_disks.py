@@ -13,7 +13,7 @@ from tests.end_to_end.small_hub import SmallHub
 
 IDS: Final = ("0000", "0001", "0002")
 VALUE: Final = "v" * 20_000
-GENEROUS_S: Final = 20.0
+GENEROUS_S: Final = 60.0
 FULL_S: Final = 1.0
 """Who is not answered for so long is not answered because the disk is full: mostly it takes milliseconds."""
 

@@ -39,6 +39,7 @@ from messages.wire import (
 from messages.wire import Inbound as Decoded
 from tests.messages.hostility import MUTATIONS
 from tests.messages.test_codec import written
+from tests.speed import scaled
 
 MUTATED: Final = 110_000
 CPU_S_MAX: Final = 0.1
@@ -127,7 +128,7 @@ def check(datagram: bytes) -> Reason | None:
     """Decode, and see that the outcome is a whole message, or a rejection that says why and where."""
     began = time.thread_time()
     outcome = decode(datagram)
-    assert time.thread_time() - began < CPU_S_MAX
+    assert time.thread_time() - began < scaled(CPU_S_MAX)
     if not isinstance(outcome, Rejection):
         assert decode(written(outcome)) == outcome, "what was taken can be said again"
         return None

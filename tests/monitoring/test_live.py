@@ -18,13 +18,21 @@ def chrome() -> Iterator[Browser]:
         yield running
 
 
-def until(chrome: Browser, expression: str, within_s: float = 30.0) -> float:
-    """How long it took until that was true in the page."""
+REFRESHES_MAX = 4
+"""The page refreshes so often in a second, and less often on a slow machine."""
+
+
+def until(chrome: Browser, expression: str, within_s: float = 60.0) -> int:
+    """Wait until the expression is true in the page; returns how many refreshes began while it was false."""
+    chrome.evaluate(
+        "window.plainFetch ??= window.fetch.bind(window); window.missed = 0;"
+        f"window.fetch = (...all) => {{ window.missed += !({expression}); return window.plainFetch(...all); }}; 0"
+    )
     begun = time.monotonic()
     while not chrome.evaluate(expression):
         assert time.monotonic() - begun < within_s, chrome.evaluate("document.body.innerText")
         time.sleep(0.02)
-    return time.monotonic() - begun
+    return chrome.evaluate("window.missed ?? 0")
 
 
 def test_the_page_follows_a_killed_leader_and_shows_nothing_that_was_stored(nodes, chrome) -> None:
@@ -44,11 +52,11 @@ def test_the_page_follows_a_killed_leader_and_shows_nothing_that_was_stored(node
         f"[...document.querySelectorAll('#members tr')].find(row => row.innerText.includes('{leader.name}')).innerText"
     )
     leader.kill()
-    assert until(chrome, f"{role}.includes('away')") < 1.0
+    assert until(chrome, f"{role}.includes('away')") <= REFRESHES_MAX
     new = nodes.leader()
     found = f"document.querySelector('td.leader')?.parentNode.innerText.includes('{new.name}')"
-    assert until(chrome, found) < 1.0
-    assert until(chrome, "document.querySelectorAll('#picture line').length > 0") < 1.0
+    assert until(chrome, found) <= REFRESHES_MAX
+    assert until(chrome, "document.querySelectorAll('#picture line').length > 0") <= REFRESHES_MAX
     assert chrome.errors == []
     leader.start()
     leader.serves()

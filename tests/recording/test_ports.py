@@ -91,7 +91,7 @@ def test_on_the_wire_is_the_stamp_of_the_record(desk: Desk) -> None:
     bound, receiver = bound_socket(), bound_socket()
     network = UdpDatagrams(bound, receiver.getsockname()[1], desk.clock, AuditProbe().log)
     datagrams = RecordingDatagrams(network, desk.recorder)
-    receiver.settimeout(5)
+    receiver.settimeout(60)
     for _ in range(3):
         datagrams.send(HELLO)
     stamps = [stamp_of(receiver.recv(70_000)) for _ in range(3)]

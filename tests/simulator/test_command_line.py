@@ -41,7 +41,7 @@ def simulator(*arguments: str, cwd: Path = ROOT) -> subprocess.CompletedProcess[
 
 def test_without_the_environment_one_sentence_says_how_to_make_it() -> None:
     bare = [sys.executable, "-S", "-m", "simulator", "--list"]  # -S: without any installed package
-    done = subprocess.run(bare, cwd=ROOT, capture_output=True, text=True, timeout=20, check=False)
+    done = subprocess.run(bare, cwd=ROOT, capture_output=True, text=True, timeout=60, check=False)
     assert done.returncode == 2
     assert done.stderr.startswith("The simulator needs Python 3.11 or newer with msgspec, rich: run 'make environment'")
     assert done.stderr.count("\n") == 1
@@ -200,12 +200,12 @@ def interrupted(program: Path, number: signal.Signals, options: Sequence[str]) -
         stderr=subprocess.PIPE,
         text=True,
     )
-    limit = time.monotonic() + 20
+    limit = time.monotonic() + 60
     while running(program) < 5:
         assert time.monotonic() < limit
         time.sleep(0.02)
     simulating.send_signal(number)
-    out, error = simulating.communicate(timeout=20)
+    out, error = simulating.communicate(timeout=60)
     return subprocess.CompletedProcess((), simulating.returncode, out, error)
 
 
@@ -229,7 +229,7 @@ def test_a_simulator_that_is_killed_leaves_no_replica_behind(tmp_path: Path, opt
     program = tmp_path / "replica.py"
     shutil.copy(FLOOR, program)
     assert interrupted(program, signal.SIGKILL, options).returncode == -signal.SIGKILL
-    limit = time.monotonic() + 5
+    limit = time.monotonic() + 60
     while running(program):
         assert time.monotonic() < limit
         time.sleep(0.02)

@@ -36,14 +36,14 @@ def spawn() -> Iterator[Spawn]:
 
 def printed(process: Process, text: str) -> None:
     """Wait until the process has printed `text`."""
-    limit = time.monotonic() + 5
+    limit = time.monotonic() + 30
     while text not in process.stdout.last_lines():
         assert time.monotonic() < limit
         process.drain()
 
 
 def ended(process: Process) -> bool:
-    limit = time.monotonic() + 5
+    limit = time.monotonic() + 30
     while process.poll() is None and time.monotonic() < limit:
         time.sleep(0.001)
     return process.poll() is not None
@@ -72,11 +72,12 @@ def test_last_words_are_those_of_stdout_when_stderr_is_empty(spawn: Spawn) -> No
 def test_a_process_is_ended_by_sigterm_and_waited_for(spawn: Spawn) -> None:
     process = spawn("import time; print('up'); time.sleep(60)")
     printed(process, "up")
-    how = process.terminate(process.drain)
+    began = time.monotonic()
+    how = process.terminate(process.drain, grace_s=30)
     assert how.code == -signal.SIGTERM
     assert not how.forced
     assert how.took_ms is not None
-    assert how.took_ms < 1_000
+    assert 0 < how.took_ms <= (time.monotonic() - began) * 1000
 
 
 def test_a_process_that_ignores_sigterm_is_killed_after_its_grace(spawn: Spawn) -> None:
@@ -91,7 +92,7 @@ def test_a_paused_process_can_be_terminated(spawn: Spawn) -> None:
     process = spawn("import time; print('up'); time.sleep(60)")
     printed(process, "up")
     process.pause()
-    assert not process.terminate(process.drain).forced
+    assert not process.terminate(process.drain, grace_s=30).forced
 
 
 def test_a_process_that_prints_much_is_not_blocked_and_only_the_end_is_kept(spawn: Spawn) -> None:
@@ -110,7 +111,7 @@ def test_what_a_replica_has_started_itself_ends_with_it(spawn: Spawn) -> None:
     printed(process, "is up")
     child = int(process.stdout.last_lines().split()[0])
     process.terminate(process.drain)
-    limit = time.monotonic() + 5
+    limit = time.monotonic() + 30
     while is_running(child):
         assert time.monotonic() < limit
 

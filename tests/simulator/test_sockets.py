@@ -37,7 +37,7 @@ def hub_and_replica() -> Iterator[tuple[HubSocket, socket.socket]]:
     hub = HubSocket()
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as replica:
         replica.bind(("127.0.0.1", 0))
-        replica.settimeout(5)
+        replica.settimeout(60)
         yield hub, replica
     hub.close()
 

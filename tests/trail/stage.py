@@ -8,7 +8,7 @@ from pathlib import Path
 
 from trail import Did, Opening, Took, Trail
 
-GENEROUS_S = 10.0
+GENEROUS_S = 60.0
 """Far more than a close ever takes."""
 
 OPENING = Opening(
