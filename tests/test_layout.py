@@ -97,8 +97,8 @@ def test_no_file_of_the_product_is_too_long_to_be_read_at_once() -> None:
 
 
 def test_a_file_that_is_too_long_is_noticed() -> None:
-    assert layout.files_too_long(actor("x = 1\n" * 400)) == []
-    assert layout.files_too_long(actor("x = 1\n" * 401)) == ["actors/bad.py: 401 lines, more than 400"]
+    assert layout.files_too_long(actor("x = 1\n" * 700)) == []
+    assert layout.files_too_long(actor("x = 1\n" * 701)) == ["actors/bad.py: 701 lines, more than 700"]
 
 
 def test_actors_depend_on_nothing_but_their_messages_and_ports() -> None:
