@@ -82,7 +82,7 @@ from storage import ClockBound, SqliteStorage, StorageError
 from trail import LEVELS, Level, Opening, Trail, TrailError, audit_log, level_from, rotation_from, run_directory
 from trail.format import DISK, MEMORY
 from util.log_stream import DRAIN_S, LogStream, open_standard_streams
-from util.program_name import as_typed, command
+from util.program_name import command
 from util.terminal import show_any_character
 from util.threads import stop_on_thread_failure
 from util.version import VERSION
@@ -273,7 +273,7 @@ def port_number(text: str) -> int:
 def arguments(argv: list[str]) -> argparse.Namespace:
     """What the command line says; exits with one sentence when it cannot be."""
     parser = argparse.ArgumentParser(
-        prog="node.py" if (one := command()) is None else f"{one} node",
+        prog="node.py" if __name__ == "__main__" else f"{command()} node",
         description="One replica of a key-value store replicated by Raft, for a network simulator on this machine.",
         epilog=EPILOG,
         formatter_class=argparse.RawDescriptionHelpFormatter,
@@ -300,7 +300,7 @@ def main(argv: list[str]) -> Never:
         try:
             process = Process(parsed.me, tuple(parsed.peers), settings_from(os.environ), os.environ)
         except (SettingsError, StorageError, TrailError) as error:
-            sys.stderr.write(f"{as_typed(str(error))}\n")
+            sys.stderr.write(f"{error}\n")
             drain_stderr(DRAIN_S)
             sys.exit(2)
         try:

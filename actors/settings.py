@@ -160,7 +160,7 @@ def settings_from(environment: Mapping[str, str]) -> Settings:
     """The settings that `environment` asks for, defaults for the rest; raises SettingsError."""
     unknown = sorted(name for name in environment if name.startswith(PREFIX) and name not in known_variables())
     if unknown:
-        raise SettingsError(f"{unknown[0]!a} is no setting; 'node.py --help' lists them.")
+        raise SettingsError(f"{unknown[0]!a} is no setting; 'typed-raft node --help' lists them.")
     given = {
         name: _number(name, environment[variable(name)]) for name in _RANGES if environment.get(variable(name), "")
     }

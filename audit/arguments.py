@@ -1,27 +1,27 @@
-"""The command line of `python -m audit`: which commands there are."""
+"""The command line of `typed-raft audit`: which commands there are."""
 
 import argparse
-import importlib
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final, Protocol
 
-from util.program_name import as_typed
+from util.installation import document, load_module
+from util.program_name import command
 
 _DESCRIPTION: Final = "Look into the audit trail of a run: what happened, in which order, and why."
-_EXAMPLES: Final = """\
+_EXAMPLES: Final = f"""\
 A trail is a directory of files like 0001.jsonl, one for each replica. Without a directory, the newest under ./runs is
 read. To begin with:
 
-  python -m audit summary                          what happened, anomalies first
-  python -m audit timeline --event-only            the named events, in the order of cause and effect
-  python -m audit timeline --mid M17               the whole life of one request, through all replicas
-  python -m audit timeline --term 3 --node 0002    what replica 0002 did in term 3
-  python -m audit COMMAND --help                   what a command takes, with examples
+  typed-raft audit summary                          what happened, anomalies first
+  typed-raft audit timeline --event-only            the named events, in the order of cause and effect
+  typed-raft audit timeline --mid M17               the whole life of one request, through all replicas
+  typed-raft audit timeline --term 3 --node 0002    what replica 0002 did in term 3
+  typed-raft audit COMMAND --help                   what a command takes, with examples
 
 Exit code: 0 when all is well; 1 when something is wrong in the run, or the trail is damaged; 2 when nothing can be
 read, or for a bad command line; verify also gives 3, when nothing wrong was found but records are missing.
-docs/debugging.md walks through it all."""
+{document("debugging.md")} walks through it all."""
 
 
 class CommandModule(Protocol):
@@ -68,26 +68,24 @@ COMMANDS: Final = (
 def parse(arguments: Sequence[str]) -> tuple[CommandModule, argparse.Namespace]:
     """Understand the command line; ends the program with exit code 2 and a sentence when it makes no sense."""
     parser = argparse.ArgumentParser(
-        prog=as_typed("python -m audit"),
+        prog=f"{command()} audit",
         description=_DESCRIPTION,
-        epilog=as_typed(_EXAMPLES),
+        epilog=_EXAMPLES,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     commands = parser.add_subparsers(metavar="COMMAND", dest="command", required=True)
     modules: dict[str, CommandModule] = {}
-    for command in COMMANDS:
+    for each in COMMANDS:
         of_command = commands.add_parser(
-            command.name, help=command.line, formatter_class=argparse.RawDescriptionHelpFormatter
+            each.name, help=each.line, formatter_class=argparse.RawDescriptionHelpFormatter
         )
-        if command.name in arguments:
-            modules[command.name] = _loaded(command)
-            modules[command.name].add_arguments(of_command)
-            of_command.description = as_typed(of_command.description or "")
-            of_command.epilog = as_typed(of_command.epilog or "")
+        if each.name in arguments:
+            modules[each.name] = _loaded(each)
+            modules[each.name].add_arguments(of_command)
     parsed = parser.parse_args(arguments)
     return modules[parsed.command], parsed
 
 
-def _loaded(command: Command) -> CommandModule:
-    module: CommandModule = importlib.import_module(command.module)
+def _loaded(subcommand: Command) -> CommandModule:
+    module: CommandModule = load_module(subcommand.module)
     return module

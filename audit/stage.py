@@ -1,4 +1,4 @@
-"""One actor on a stage, for the tests that `python -m audit extract` makes: they import it from here."""
+"""The import path used by older generated tests. New ones import the same names from `typed_raft.replay`."""
 
 from audit.replaying.stage import ActorStage, Doings
 

@@ -14,6 +14,7 @@ from typing import Final
 
 from backup.image import Place, backup_of
 from messages.ids import LogIndex, Term
+from util.installation import python_command
 
 NICENESS: Final = 10
 """Not more: while it reads, the node's write-ahead log grows, so it has to get on with it on a busy machine, too."""
@@ -23,9 +24,8 @@ BYTES_A_SECOND: Final = 45_000_000
 
 
 def command(directory: Path, release: str, cluster: str, until: Place) -> list[str]:
-    """What to start, with the same modules as here."""
-    run = f"import sys; sys.path[:] = {sys.path!r}; from backup.reading import main; main()"
-    return [sys.executable, "-c", run, str(directory), release, cluster, str(until.index), str(until.term)]
+    """The command line of the child process; start it with `child_environment()`."""
+    return [*python_command(__name__), str(directory), release, cluster, str(until.index), str(until.term)]
 
 
 def main() -> None:
@@ -54,3 +54,7 @@ def evenly(pieces: Iterable[bytes]) -> Iterator[bytes]:
             time.sleep(due - now)
         due = max(due, now) + len(piece) / BYTES_A_SECOND
         yield piece
+
+
+if __name__ == "__main__":
+    main()

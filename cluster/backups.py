@@ -22,6 +22,7 @@ from cluster.visitors import SILENT_S, Visitors
 from messages.ids import LogIndex
 from monitoring.looking import Looking
 from serving.wiring import ServingActors
+from util.installation import child_environment
 from util.version import VERSION
 
 GUESS_S: Final = 1.0
@@ -93,12 +94,16 @@ class Backups:
             return
         stream.settimeout(None)
         stream.setsockopt(socket.SOL_SOCKET, socket.SO_SNDTIMEO, struct.pack("ll", int(SILENT_S), 0))
-        subprocess.run(reads, stdin=subprocess.DEVNULL, stdout=stream.fileno(), check=False)  # noqa: S603  # our own program
+        subprocess.run(  # noqa: S603  # our own program
+            reads, stdin=subprocess.DEVNULL, stdout=stream.fileno(), env=child_environment(), check=False
+        )
 
 
 def _encrypt(reads: list[str], stream: ssl.SSLSocket) -> None:
     """Pass on what a process reads."""
-    with subprocess.Popen(reads, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE) as reading:  # noqa: S603  # our own
+    with subprocess.Popen(  # noqa: S603  # our own program
+        reads, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, env=child_environment()
+    ) as reading:
         assert reading.stdout is not None
         if sys.platform == "linux":
             with contextlib.suppress(OSError):

@@ -21,9 +21,9 @@ from cluster.asking import Access, Asking
 from cluster.errors import ClusterError
 from cluster.members import changed, members_of
 from cluster.status import status_of
-from typed_raft import HOUSE
+from util.installation import child_environment, python_command
 
-START: Final = (sys.executable, "-m", "typed_raft", "start")
+START: Final = (*python_command("typed_raft"), "start")
 NODES: Final = 3
 GROWN: Final = 6
 """Five, and one that takes the place of another."""
@@ -51,7 +51,7 @@ class Nodes:
         with (self.directory / f"{place.name}.log").open("ab") as log:
             self._processes[address] = subprocess.Popen(  # noqa: S603  # our own program
                 [*START, str(place), *how, "--address", str(address)],
-                cwd=HOUSE if (HOUSE / "typed_raft").is_dir() else None,
+                env=child_environment(),
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,

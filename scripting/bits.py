@@ -21,8 +21,7 @@ def _unsigned(number: float) -> int:
 
     A number from 2^51 on has other bits at that place, and Redis takes what is there.
     """
-    bits: int
-    (bits,) = struct.unpack("<Q", struct.pack("<d", number + _SHIFTED))
+    bits: int = struct.unpack("<Q", struct.pack("<d", number + _SHIFTED))[0]
     return bits & _ALL
 
 

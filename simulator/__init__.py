@@ -1,1 +1,1 @@
-"""The network and the clients that a replica is run and judged under; `python -m simulator --help` says how."""
+"""The network and the clients that a replica is run and judged under; `typed-raft simulate --help` says how."""

@@ -91,8 +91,7 @@ def connected(path: Path, options: str, factory: type[sqlite3.Connection] = sqli
 
 def version_of(connection: sqlite3.Connection) -> int:
     """Which version the tables are of."""
-    version: int
-    (version,) = connection.execute("PRAGMA user_version").fetchone()
+    version: int = connection.execute("PRAGMA user_version").fetchone()[0]
     return version
 
 

@@ -16,8 +16,7 @@ INCREMENTAL: Final = 2
 
 def free_pages(connection: sqlite3.Connection) -> int:
     """How many pages of the file hold nothing; raises sqlite3.Error."""
-    count: int
-    (count,) = connection.execute("PRAGMA freelist_count").fetchone()
+    count: int = connection.execute("PRAGMA freelist_count").fetchone()[0]
     return count
 
 
@@ -28,8 +27,7 @@ def pages_in_use(connection: sqlite3.Connection) -> int:
 
 def pages_of(connection: sqlite3.Connection) -> int:
     """How long the file is, in pages; raises sqlite3.Error."""
-    count: int
-    (count,) = connection.execute("PRAGMA page_count").fetchone()
+    count: int = connection.execute("PRAGMA page_count").fetchone()[0]
     return count
 
 

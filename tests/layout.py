@@ -22,7 +22,7 @@ MAY_IMPORT: Mapping[str, frozenset[str]] = {
     "commands": frozenset({"messages", "resp", "scripting"}),
     "sessions": frozenset({"messages", "resp", "commands"}),
     "util": frozenset(),
-    "typed_raft": frozenset(),
+    "typed_raft": frozenset({"audit"}),
     "actors": frozenset({"messages"}),
     "serving": frozenset({"messages", "actors", "resp", "commands", "sessions"}),
     "backup": frozenset({"messages", "actors", "storage", "commands"}),
@@ -40,12 +40,11 @@ MAY_IMPORT: Mapping[str, frozenset[str]] = {
             "serving",
             "monitoring",
             "backup",
-            "typed_raft",
         }
     ),
     "storage": frozenset({"messages", "actors"}),
     "recording": frozenset({"messages", "actors", "trail"}),
-    "node": frozenset({"messages", "actors", "trail", "recording", "storage", "typed_raft"}),
+    "node": frozenset({"messages", "actors", "trail", "recording", "storage"}),
     "audit": frozenset(
         {
             "messages",
@@ -57,7 +56,6 @@ MAY_IMPORT: Mapping[str, frozenset[str]] = {
             "storage",
             "serving",
             "sessions",
-            "typed_raft",
         }
     ),
     "simulator": frozenset(
@@ -73,7 +71,6 @@ MAY_IMPORT: Mapping[str, frozenset[str]] = {
             "storage",
             "serving",
             "sessions",
-            "typed_raft",
         }
     ),
     "benchmarks": frozenset(

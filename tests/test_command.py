@@ -1,16 +1,13 @@
-"""`typed-raft`: its subcommands, what it refuses, and what commands are called in its texts."""
+"""The `typed-raft` command: dispatch, errors and the program name."""
 
 import sys
 from pathlib import Path
 
 import pytest
 
-from typed_raft import HOUSE
 from typed_raft.command import SUBCOMMANDS, main
 from util.exit_codes import INTERRUPTED
-from util.program_name import as_typed
-
-TEXT = "python -m simulator --list, python -m simulator explore, python -m audit verify (docs/trail.md), my/docs/x.md"
+from util.program_name import command
 
 
 def test_without_a_subcommand_all_are_listed(capsys: pytest.CaptureFixture[str]) -> None:
@@ -20,16 +17,15 @@ def test_without_a_subcommand_all_are_listed(capsys: pytest.CaptureFixture[str])
 
 
 @pytest.mark.parametrize("wrong", ["simulat", "--verbose", "", "\n"])
-def test_what_is_no_subcommand_is_refused_in_a_sentence(capsys: pytest.CaptureFixture[str], wrong: str) -> None:
+def test_an_unknown_subcommand_is_rejected(capsys: pytest.CaptureFixture[str], wrong: str) -> None:
     assert main([wrong]) == 2
-    assert capsys.readouterr().err == f"{wrong!a} is no subcommand of typed-raft; 'typed-raft --help' lists them.\n"
+    assert capsys.readouterr().err == f"Unknown subcommand {wrong!a}; 'typed-raft --help' lists them.\n"
 
 
 def test_a_package_that_is_missing_is_named(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("typed_raft.command.SUBCOMMANDS", (SUBCOMMANDS[0]._replace(name="x", module="nowhere"),))
-    monkeypatch.setattr(sys, "path", sys.path[:])
     assert main(["x"]) == 2
     assert capsys.readouterr().err.startswith("typed-raft needs the package nowhere, which ")
 
@@ -45,16 +41,17 @@ def test_ctrl_c_while_a_subcommand_is_loaded_shows_no_traceback(
 
 
 @pytest.mark.parametrize(
-    ("started", "one"),
-    [("/somewhere/bin/typed-raft", "typed-raft"), ("/somewhere/typed_raft/__main__.py", "python -m typed_raft")],
+    ("started", "expected"),
+    [
+        ("/somewhere/bin/typed-raft", "typed-raft"),
+        ("/somewhere/pytest/__main__.py", "typed-raft"),
+        ("/somewhere/typed_raft/__main__.py", "python -m typed_raft"),
+        ("/somewhere/simulator/__main__.py", "python -m typed_raft"),
+        ("/somewhere/audit/__main__.py", "python -m typed_raft"),
+    ],
 )
-def test_commands_are_named_as_they_were_typed(monkeypatch: pytest.MonkeyPatch, started: str, one: str) -> None:
+def test_the_program_name_follows_how_it_was_started(
+    monkeypatch: pytest.MonkeyPatch, started: str, expected: str
+) -> None:
     monkeypatch.setattr(sys, "argv", [started])
-    assert as_typed(TEXT) == (
-        f"{one} simulate --list, {one} explore, {one} audit verify ({HOUSE}/docs/trail.md), my/docs/x.md"
-    )
-
-
-def test_in_a_checkout_texts_stay_as_they_are(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(sys, "argv", ["/somewhere/simulator/__main__.py"])
-    assert as_typed(TEXT) == TEXT
+    assert command() == expected

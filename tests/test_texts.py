@@ -1,4 +1,4 @@
-"""Texts as people write and save them, on their way in and out."""
+"""Decoding of text files, terminal output and JSON output."""
 
 import io
 import json
@@ -12,7 +12,7 @@ from util.terminal import as_text, show_any_character
 from util.text_files import text_of, unmarked
 
 NAME = os.fsdecode(b"caf\xe9.json")
-"""That of a file of which the system does not know in which encoding it is."""
+"""A file name that is not valid UTF-8."""
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-32"])

@@ -1,16 +1,25 @@
-"""Typed Raft as one command, `typed-raft`, and one importable name.
+"""Typed Raft: a replicated key-value store on the Raft consensus protocol.
 
-Its packages are called `actors`, `messages`, `simulator` and so on. A wheel carries them in the folder `house` in here,
-where they meet no other program's module of such a name; in a checkout they lie beside this package.
+This package is the public API and the `typed-raft` command. It is the only top-level name that the wheel installs.
 """
 
+import warnings
 from pathlib import Path
+from typing import TYPE_CHECKING
 
+from util.installation import ROOT as _ROOT
 from util.version import VERSION
 
-__all__ = ["HOUSE", "VERSION"]
+__all__ = ["VERSION"]
 
-_HERE = Path(__file__).resolve().parent
+HOUSE: Path
+"""Deprecated: the directory that contains the implementation packages, `node.py` and `docs`."""
 
-HOUSE = _HERE / "house" if (_HERE / "house").is_dir() else _HERE.parent
-"""The folder of the packages, of `node.py` and of `docs`."""
+if not TYPE_CHECKING:  # a type checker that sees `__getattr__` accepts every misspelled name
+
+    def __getattr__(name: str) -> object:
+        if name != "HOUSE":
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        message = "typed_raft.HOUSE is deprecated: import from typed_raft, and start a replica with 'typed-raft node'"
+        warnings.warn(message, DeprecationWarning, stacklevel=2)
+        return _ROOT

@@ -1,21 +1,21 @@
-"""The command `typed-raft`: which subcommands there are, and where each begins."""
+"""The `typed-raft` command: the table of subcommands, and their dispatch."""
 
 from __future__ import annotations
 
-import importlib
 import sys
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
-from typed_raft import HOUSE, VERSION
 from util.exit_codes import exit_code_of
+from util.installation import load_module
 from util.lazy_imports import import_structlog
 from util.program_name import COMMAND, command
 from util.terminal import show_any_character
+from util.version import VERSION
 
 
 class Subcommand(NamedTuple):
-    """One subcommand; its function is given the arguments behind its name, and returns the exit code."""
+    """A subcommand. `function` takes the arguments after the name and returns the exit code; `line` is its help."""
 
     name: str
     module: str
@@ -24,34 +24,38 @@ class Subcommand(NamedTuple):
 
 
 SUBCOMMANDS = (
-    Subcommand("start", "cluster.start", "main", "one node of a store for Redis clients, for the first time or again"),
+    Subcommand("start", "cluster.start", "main", "start or restart a node"),
+    Subcommand("demo", "cluster.demo", "main", "run a local three-node cluster and show a failover"),
+    Subcommand("status", "cluster.status", "main", "show the leader, each node's progress and cluster health"),
+    Subcommand("watch", "cluster.watching", "main", "stream key changes in log order"),
+    Subcommand("backup", "cluster.backup", "main", "write a backup of a running cluster to a file"),
+    Subcommand("restore", "cluster.restore", "main", "create a new cluster from a backup"),
+    Subcommand("members", "cluster.members", "members", "list voters and learners with their replication lag"),
+    Subcommand("invite", "cluster.inviting", "main", "print the command that lets a new machine join"),
+    Subcommand("remove", "cluster.members", "remove", "remove a node from the cluster"),
+    Subcommand("promote", "cluster.members", "promote", "promote a learner to a voter"),
+    Subcommand("transfer", "cluster.members", "transfer", "transfer leadership to another node"),
+    Subcommand("upgrade", "cluster.members", "upgrade", "enable new features once all nodes run the new release"),
     Subcommand(
-        "demo", "cluster.demo", "main", "three nodes on this machine, a leader that is killed, and nothing lost"
+        "recover", "cluster.recovering", "main", "create a new cluster from a surviving node after losing the majority"
     ),
-    Subcommand("status", "cluster.status", "main", "who leads, how far each node is, whether the cluster serves"),
-    Subcommand("watch", "cluster.watching", "main", "every change of keys, once, in the order of the log"),
-    Subcommand("backup", "cluster.backup", "main", "all that a running cluster holds, in one file"),
-    Subcommand("restore", "cluster.restore", "main", "a new cluster with what is in a backup"),
-    Subcommand("members", "cluster.members", "members", "who votes, who learns, how far behind, silent since when"),
-    Subcommand("invite", "cluster.inviting", "main", "one line that lets a new machine join"),
-    Subcommand("remove", "cluster.members", "remove", "take a node out of its cluster"),
-    Subcommand("promote", "cluster.members", "promote", "let a learner vote"),
-    Subcommand("transfer", "cluster.members", "transfer", "let another node lead"),
-    Subcommand("upgrade", "cluster.members", "upgrade", "use what a new release brings, when all nodes run it"),
-    Subcommand("recover", "cluster.recovering", "main", "a majority is lost: begin a new cluster with what is left"),
-    Subcommand("simulate", "simulator.console.program", "main", "run replicas through faults, and judge what they do"),
-    Subcommand("explore", "simulator.explore.campaign.command", "main", "random scenarios: which break a rule?"),
-    Subcommand("shrink", "simulator.explore.shrinking.command", "main", "what broke, made small"),
-    Subcommand("audit", "audit.__main__", "main", "look into the trail of a run: what happened, and why"),
-    Subcommand("node", "node", "main", "one replica, as a simulator starts it"),
+    Subcommand(
+        "simulate", "simulator.console.program", "main", "run replicas through a fault scenario and check the results"
+    ),
+    Subcommand(
+        "explore", "simulator.explore.campaign.command", "main", "search random scenarios for invariant violations"
+    ),
+    Subcommand("shrink", "simulator.explore.shrinking.command", "main", "reduce a failing scenario to a small one"),
+    Subcommand("audit", "audit.__main__", "main", "inspect, replay and verify audit trails"),
+    Subcommand("node", "node", "main", "run one replica under a network simulator"),
 )
-"""A subcommand is added by a line here; its module is imported only when it is asked for."""
+"""Modules are named as in a checkout, and imported only when their subcommand runs."""
 
 _NODES = frozenset({"start", "node"})
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Do what the command line asks, and return the exit code."""
+    """Run the subcommand that the command line names, and return the exit code."""
     show_any_character()
     name, *rest = (sys.argv[1:] if arguments is None else arguments) or ["--help"]
     if name in {"-h", "--help"}:
@@ -64,36 +68,36 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
 
 def _run(name: str, arguments: list[str]) -> int:
-    asked = next((each for each in SUBCOMMANDS if each.name == name), None)
-    if asked is None:
-        return _refuse(f"{name!a} is no subcommand of {COMMAND}; '{_called()} --help' lists them.")
-    sys.path.insert(0, str(HOUSE))
+    subcommand = next((each for each in SUBCOMMANDS if each.name == name), None)
+    if subcommand is None:
+        return _refuse(f"Unknown subcommand {name!a}; '{command()} --help' lists them.")
     try:
         if name in _NODES:
             import_structlog()
-        module = importlib.import_module(asked.module)
+        module = load_module(subcommand.module)
     except ModuleNotFoundError as error:
         return _refuse(f"{COMMAND} needs the package {error.name}, which {sys.executable} does not have: install it.")
-    run: Callable[[list[str]], int] = getattr(module, asked.function)
+    run: Callable[[list[str]], int] = getattr(module, subcommand.function)
     return run(arguments)
 
 
-def _refuse(sentence: str) -> int:
-    sys.stderr.write(f"{sentence}\n")
+def _refuse(message: str) -> int:
+    sys.stderr.write(f"{message}\n")
     return 2
 
 
 def _help() -> str:
-    lines = "".join(f"  {each.name:<10}{each.line}\n" for each in SUBCOMMANDS)
+    lines = "".join(f"  {each.name:<12}{each.line}\n" for each in SUBCOMMANDS)
     return f"""\
-usage: {_called()} SUBCOMMAND ...
+usage: {command()} SUBCOMMAND ...
 
-A replicated key-value store on Raft, and what it is run, judged and looked into with.
+A replicated key-value store that speaks the Redis protocol and runs on Raft.
 
+subcommands:
 {lines}
-'{_called()} SUBCOMMAND --help' says what each takes. '{_called()} --version' names the version.
+options:
+  -h, --help  show this help
+  --version   show the version
+
+Run '{command()} SUBCOMMAND --help' for the options of a subcommand.
 """
-
-
-def _called() -> str:
-    return command() or COMMAND

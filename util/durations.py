@@ -1,4 +1,4 @@
-"""Lengths of time as people write them: a number, and perhaps its unit."""
+"""Parser for durations on the command line: a number with an optional unit."""
 
 import re
 
@@ -7,6 +7,6 @@ _SECONDS = {"": 1, "s": 1, "m": 60, "h": 3600, "d": 86_400}
 
 
 def seconds_of(text: str) -> int | None:
-    """The seconds of `90`, `90s`, `10m`, `2h` or `30d`; None when it is no such thing."""
+    """Parse `90`, `90s`, `10m`, `2h` or `30d` to seconds; None for anything else."""
     found = _FORM.fullmatch(text)
     return int(found["number"]) * _SECONDS[found["unit"]] if found else None

@@ -1,4 +1,4 @@
-"""JSON for programs that read what a command has to say, whatever the files are called."""
+"""JSON output of commands, which may contain file names that are not valid UTF-8."""
 
 import json
 
@@ -6,7 +6,7 @@ import msgspec
 
 
 def to_json(value: object, *, indent: int | None = None) -> bytes:
-    """The value as JSON in UTF-8; a byte of a file name that is no UTF-8 is an escape (`\\udce9`), as in Python."""
+    """Encode as UTF-8 JSON; an undecodable byte of a file name becomes a surrogate escape (`\\udce9`), as in Python."""
     try:
         encoded = msgspec.json.encode(value)
     except UnicodeEncodeError:

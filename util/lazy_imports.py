@@ -1,16 +1,13 @@
-"""What a node does not need: its process starts a third sooner without it."""
+"""Imports that skip optional dependencies, which cuts the start-up time of a node by a third."""
 
 import sys
 
 
 def import_structlog() -> None:
-    """Import it without rich, which it takes along where that is installed, for tracebacks in colour.
-
-    Who wants rich later finds it.
-    """
+    """Import structlog without rich, which it would load for coloured tracebacks. rich stays importable."""
     if "structlog" in sys.modules or "rich" in sys.modules:
         return
-    sys.modules["rich"] = None  # type: ignore[assignment]  # so Python says that it is not there
+    sys.modules["rich"] = None  # type: ignore[assignment]  # makes `import rich` fail
     try:
         import structlog  # noqa: F401, PLC0415  # it stays in sys.modules
     finally:

@@ -1,4 +1,4 @@
-"""Standard output as any text needs it: captions and file names hold what people write."""
+"""Safe terminal output of user-supplied text, such as captions and file names."""
 
 import io
 import re
@@ -6,18 +6,15 @@ import sys
 from typing import Final
 
 _CONTROLS: Final = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069]")
-"""What steers a terminal, or turns its text around; but for tabs and ends of lines."""
+"""Control and bidirectional-override characters, except tab and newline."""
 
 
 def as_text(text: str) -> str:
-    """What people have written, so that it steers no terminal: control characters as their numbers (`\\x1b`)."""
+    """Escape control characters (`\\x1b`), so that the text cannot control the terminal."""
     return _CONTROLS.sub(lambda found: ascii(found[0])[1:-1], text)
 
 
 def show_any_character() -> None:
-    """From now on, what the terminal's encoding does not know is shown as its number (`\\xe9`), and ends no command.
-
-    Standard error does so by itself.
-    """
+    """Make standard output escape characters that its encoding lacks (`\\xe9`), as standard error does."""
     if isinstance(sys.stdout, io.TextIOWrapper):
         sys.stdout.reconfigure(errors="backslashreplace")

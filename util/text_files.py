@@ -1,4 +1,4 @@
-"""Small text files as editors save them."""
+"""Decoding of small text files that may start with a byte-order mark."""
 
 import codecs
 from typing import Final
@@ -13,7 +13,7 @@ _MARKS: Final = (
 
 
 def unmarked(content: bytes) -> bytes:
-    """What a byte-order mark stands before, in UTF-8; anything else as it is. Raises `UnicodeDecodeError`."""
+    """Convert content with a byte-order mark to plain UTF-8; keep other content. Raises `UnicodeDecodeError`."""
     for mark, encoding in _MARKS:
         if content.startswith(mark):
             return content[len(mark) :].decode(encoding).encode()
@@ -21,5 +21,5 @@ def unmarked(content: bytes) -> bytes:
 
 
 def text_of(content: bytes) -> str:
-    """The text of a file in UTF-8, or in what its byte-order mark names; raises `UnicodeDecodeError`."""
+    """Decode as UTF-8, or in the encoding that the byte-order mark names; raises `UnicodeDecodeError`."""
     return unmarked(content).decode()

@@ -1,4 +1,4 @@
-"""`python -m audit check`: whether what lies in a data directory is what was written."""
+"""`typed-raft audit check`: whether what lies in a data directory is what was written."""
 
 import argparse
 import sqlite3
@@ -9,18 +9,20 @@ from audit.data.directory import add_data_directory, of_each, replicas_of, unrea
 from audit.reading.files import ReadError
 from storage.checking import faults, misnaming
 from storage.errors import StorageError
+from util.installation import document
 
-_DESCRIPTION: Final = """\
-Check what replicas keep in a data directory (RAFT_DATA, see docs/storage.md; not a trail): the checksum of every
+_DESCRIPTION: Final = f"""\
+Check what replicas keep in a data directory (RAFT_DATA; not a trail): the checksum of every
 record, that the log has no gaps and terms never fall in it, that the snapshot has the records that were written last
 and fits the log, that nothing that was acknowledged is missing, the pages of the database, and its write-ahead log;
 and that a directory that bears a replica's name is that replica's. Nothing is changed, and a replica may run meanwhile.
+{document("storage.md")} describes the directory.
 
 Exit code: 0 when all is well; 1 when anything is damaged or misnamed, each on a line; 2 when any cannot be read."""
 _EPILOG: Final = """\
 examples:
-  python -m audit check data           all replicas that keep something there
-  python -m audit check data/0001      one of them"""
+  typed-raft audit check data           all replicas that keep something there
+  typed-raft audit check data/0001      one of them"""
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:

@@ -1,4 +1,4 @@
-"""`python -m audit log`: term, vote, snapshot and log, as they lie in a data directory."""
+"""`typed-raft audit log`: term, vote, snapshot and log, as they lie in a data directory."""
 
 import argparse
 import sqlite3
@@ -18,20 +18,22 @@ from storage.layout import DATABASE
 from storage.reading import check_version, entry_rows, identity_of, read_only, record_rows, state_of
 from storage.rows import entry_from, record_from
 from storage.watermark import acknowledged
+from util.installation import document
 
-_DESCRIPTION: Final = """\
-Show what replicas keep in a data directory (RAFT_DATA, see docs/storage.md; not a trail): term, vote, the cluster's
+_DESCRIPTION: Final = f"""\
+Show what replicas keep in a data directory (RAFT_DATA; not a trail): term, vote, the cluster's
 members, the snapshot, and the entries that are kept. Nothing is changed, and a replica may run meanwhile.
+{document("storage.md")} describes the directory.
 
 Exit code: 0 when nothing that was looked at is amiss; 1 when a record is damaged or missing, or the end of what was
 acknowledged: 'check' then says more; 2 when any cannot be read."""
 _EPILOG: Final = """\
 examples:
-  python -m audit log data                                all replicas that keep something there
-  python -m audit log data/0001 --first 100               one of them, from entry 100 on
-  python -m audit log data/0001 --first 100 --last 104    its entries 100 to 104
-  python -m audit log data/0001 --records                 and what is in its snapshot
-  python -m audit log data/0001 --json                    one line of JSON for each replica"""
+  typed-raft audit log data                                all replicas that keep something there
+  typed-raft audit log data/0001 --first 100               one of them, from entry 100 on
+  typed-raft audit log data/0001 --first 100 --last 104    its entries 100 to 104
+  typed-raft audit log data/0001 --records                 and what is in its snapshot
+  typed-raft audit log data/0001 --json                    one line of JSON for each replica"""
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:

@@ -1,4 +1,4 @@
-"""`python -m audit page`: the run as one HTML file."""
+"""`typed-raft audit page`: the run as one HTML file."""
 
 import argparse
 import sys
@@ -31,8 +31,8 @@ arrows, lost ones ending in a cross, commits, requests; to zoom, pan and search,
 from disk and needs no network."""
 _EPILOG: Final = """\
 examples:
-  python -m audit page runs/run-1 -o run.html
-  python -m audit page runs/run-1 --from 12 --to 15      three seconds of a long run
+  typed-raft audit page runs/run-1 -o run.html
+  typed-raft audit page runs/run-1 --from 12 --to 15      three seconds of a long run
 
 exit code: 0; 1 when the trail is damaged, but the page is written; 2 when nothing can be read or written."""
 

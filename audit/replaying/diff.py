@@ -1,4 +1,4 @@
-"""`python -m audit diff`: how two states differ, of one replica at two points, or of two replicas at one."""
+"""`typed-raft audit diff`: how two states differ, of one replica at two points, or of two replicas at one."""
 
 import argparse
 import sys
@@ -22,8 +22,8 @@ from audit.replaying.travel import Moment, check, moment
 _DESCRIPTION: Final = "Show how the actors' states differ: between two points, or between two replicas."
 _EPILOG: Final = """\
 examples:
-  python -m audit diff --at 5 --to 6 --node 0001         what changed in 0001 in that second
-  python -m audit diff --at end --node 0001 --with 0002  how the two ended differently"""
+  typed-raft audit diff --at 5 --to 6 --node 0001         what changed in 0001 in that second
+  typed-raft audit diff --at end --node 0001 --with 0002  how the two ended differently"""
 
 _ABSENT: Final = "(absent)"
 _SHORT_MAX: Final = 60

@@ -1,4 +1,4 @@
-"""`python -m audit extract`: a stretch of one actor's life, as a test that replays it."""
+"""`typed-raft audit extract`: a stretch of one actor's life, as a test that replays it."""
 
 import argparse
 import contextlib
@@ -18,7 +18,6 @@ from audit.reading.trails import NodeTrail
 from audit.replaying.points import named
 from audit.replaying.replay import Replay
 from audit.replaying.stage import Doings, doings
-from util.program_name import as_typed
 
 _DESCRIPTION: Final = """\
 Write a pytest test that tells one actor, alone on a stage, what it took in a run, and compares what it does with what
@@ -26,7 +25,7 @@ the trail says it did. Deliveries before the stretch are told, too, without bein
 numbers of the actor's deliveries (not by seconds); `timeline --places` shows them."""
 _EPILOG: Final = """\
 example:
-  python -m audit extract --node 0001 --actor consensus --from 12 --to 20 -o tests/test_regression.py"""
+  typed-raft audit extract --node 0001 --actor consensus --from 12 --to 20 -o tests/test_regression.py"""
 
 _LOG_STORE: Final = "log_store"
 _PORTS: Final = frozenset({"datagrams", "storage", "timer"})
@@ -80,7 +79,7 @@ def run(parsed: argparse.Namespace) -> int:
             file.write(test_of(stretch))
     except OSError as error:
         raise ReadError(f"{path}: the test cannot be written: {reason_of(error)}.") from error
-    print(as_typed(f"Wrote {path}; it runs with: python -m pytest {path}"))  # it is the product
+    print(f"Wrote {path}; it runs with: python -m pytest {path}")  # it is the product
     return 0
 
 
@@ -205,7 +204,7 @@ def _source(stretch: Stretch) -> Iterator[str]:
     yield "# ruff: noqa: E501  # messages stand as they were recorded"
     yield "# fmt: off"
     yield ""
-    yield "from audit.stage import ActorStage, Doings"
+    yield "from typed_raft.replay import ActorStage, Doings"
     yield ""
     yield f"OPENED = {msgspec.json.encode(opened).decode()!a}"
     yield ""

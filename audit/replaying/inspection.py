@@ -7,9 +7,11 @@ from enum import Enum
 from types import FunctionType, MethodType
 from typing import Final, TypeAlias
 
+from util.installation import module_name
+
 Plain: TypeAlias = bool | int | float | str | list["Plain"] | dict[str, "Plain"] | None
 
-_OURS: Final = ("actors.", "audit.replaying.replay")
+_OURS: Final = (module_name("actors."), module_name("audit.replaying.replay"))
 _NOT_STATE: Final = frozenset(
     {"audit", "datagrams", "settings", "timer", "random", "acted", "me", "own_names", "peer", "peers"}
     | {

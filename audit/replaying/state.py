@@ -1,4 +1,4 @@
-"""`python -m audit state`: what every actor knew at a point of the run."""
+"""`typed-raft audit state`: what every actor knew at a point of the run."""
 
 import argparse
 import sys
@@ -27,9 +27,9 @@ Show the state of every actor at a point of the run, by running it again from th
 (core.now) are what the replica's clock showed; the line of each replica says what that was at second 0."""
 _EPILOG: Final = """\
 examples:
-  python -m audit state --at 12.5                      all replicas, at second 12.5 of the timeline
-  python -m audit state --at 0001.jsonl:420            just after that record, and all that it depends on
-  python -m audit state --at 0001/consensus/42 --node 0001 --actor consensus"""
+  typed-raft audit state --at 12.5                      all replicas, at second 12.5 of the timeline
+  typed-raft audit state --at 0001.jsonl:420            just after that record, and all that it depends on
+  typed-raft audit state --at 0001/consensus/42 --node 0001 --actor consensus"""
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:

@@ -1,4 +1,4 @@
-"""`python -m audit verify`: is the run what the code makes of it, and did the cluster keep Raft's promises?
+"""`typed-raft audit verify`: is the run what the code makes of it, and did the cluster keep Raft's promises?
 
 Four questions, each answered by itself: does every actor of every replica, run again, do what its trail says; did the
 cluster keep every invariant; was what arrived what was sent; and did the clients see one copy of the data?

@@ -1,4 +1,4 @@
-"""`python -m audit summary`: what happened in a run, anomalies first."""
+"""`typed-raft audit summary`: what happened in a run, anomalies first."""
 
 import argparse
 import shutil
@@ -23,9 +23,9 @@ since the first request of a run under the simulator, else since the run began. 
 own, it tells what passed over the simulator's network, and what they printed."""
 _EPILOG = """\
 examples:
-  python -m audit summary                 the newest run under ./runs
-  python -m audit summary runs/run-1
-  python -m audit summary runs/run-1 --json | jq .summary.leaderships
+  typed-raft audit summary                 the newest run under ./runs
+  typed-raft audit summary runs/run-1
+  typed-raft audit summary runs/run-1 --json | jq .summary.leaderships
 
 exit code: 0; 1 when something is wrong (marked WRONG), damage of the trail included; 2 when nothing can be read."""
 

@@ -1,4 +1,4 @@
-"""`python -m audit timeline`: the records of all replicas in the order of cause and effect, filtered, a line each."""
+"""`typed-raft audit timeline`: the records of all replicas in the order of cause and effect, filtered, a line each."""
 
 import argparse
 import math
@@ -38,13 +38,13 @@ entry of term 3). Seconds count from the first request of a run under the simula
 Of replicas that left no trail of their own, it shows what passed over the simulator's network, and what they print."""
 _EPILOG: Final = """\
 examples:
-  python -m audit timeline runs/run-1 --event-only            named events only: a good beginning
-  python -m audit timeline runs/run-1 --mid M17               one request, from the client's datagram to the answer
-  python -m audit timeline runs/run-1 --index 17              one entry of the log, and the request that it is of
-  python -m audit timeline runs/run-1 --term 3 --kind '*vote*'    who was asked for votes in term 3, and gave them
-  python -m audit timeline runs/run-1 --node 0002 --actor log_store --from 5 --to 5.5
-  python -m audit timeline runs/run-1 --mid M17 --places      where each stands, for state, diff and extract
-  python -m audit timeline --follow --event-only              the newest run, while it goes on; ends with Ctrl-C
+  typed-raft audit timeline runs/run-1 --event-only            named events only: a good beginning
+  typed-raft audit timeline runs/run-1 --mid M17               one request, from the client's datagram to the answer
+  typed-raft audit timeline runs/run-1 --index 17              one entry of the log, and the request that it is of
+  typed-raft audit timeline runs/run-1 --term 3 --kind '*vote*'    who was asked for votes in term 3, and gave them
+  typed-raft audit timeline runs/run-1 --node 0002 --actor log_store --from 5 --to 5.5
+  typed-raft audit timeline runs/run-1 --mid M17 --places      where each stands, for state, diff and extract
+  typed-raft audit timeline --follow --event-only              the newest run, while it goes on; ends with Ctrl-C
 
 A kind is what a record is (event, took, did), the name of an event (role.changed), the class of a message (Inbound),
 the type of a message between replicas or with clients (append, put), a port (storage) or what was done there

@@ -1,1 +1,1 @@
-"""The command `python -m simulator`: what it takes, plays and shows."""
+"""The command `typed-raft simulate`: what it takes, plays and shows."""

@@ -21,9 +21,10 @@ from simulator.scenarios.built_in import SCENARIOS
 from simulator.scenarios.config import Config
 from simulator.scenarios.limits import virtual_only
 from simulator.scenarios.loading import ConfigError, Loaded, load
-from util.program_name import as_typed
+from util.installation import ROOT, document
+from util.program_name import command
 
-DEFAULT_PROGRAM: Final = Path(__file__).resolve().parents[2] / "node.py"
+DEFAULT_PROGRAM: Final = ROOT / "node.py"
 _RANDOM: Final = ("random", "random-amnesia")
 """Scenarios that are drawn from the seed."""
 _COMMANDS: Final = ("explore", "shrink")
@@ -31,15 +32,15 @@ _COMMANDS: Final = ("explore", "shrink")
 _SEEDS: Final = 2**31
 _REPEAT_MAX: Final = 10_000
 _JOBS_MAX: Final = 64
-_EPILOG: Final = """\
+_EPILOG: Final = f"""\
 Exit code: 0 when everything held in every run, 1 when something did not, 2 for bad input, 3 when nothing wrong was
 found, but the machine was too busy to judge every run, 129 after SIGHUP (the terminal was closed), 130 after Ctrl-C,
 141 when whoever reads the output leaves, 143 after SIGTERM.
-docs/simulator.md is the reference: configuration files, events, what is checked, the JSON report.
+{document("simulator.md")} is the reference: configuration files, events, what is checked, the JSON report.
 
-Two commands look for failures themselves, in virtual time; each has a --help of its own (docs/exploring.md):
-  python -m simulator explore     random scenarios, seed after seed: which of them break a rule
-  python -m simulator shrink      what broke, made small"""
+Two commands look for failures themselves, in virtual time; each has a --help of its own ({document("exploring.md")}):
+  typed-raft explore     random scenarios, seed after seed: which of them break a rule
+  typed-raft shrink      what broke, made small"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -99,7 +100,7 @@ def _remarks(found: Sequence[_Found], asked: argparse.Namespace) -> Iterator[str
     if not asked.virtual and DATA_VARIABLE in os.environ:
         yield (
             f"{DATA_VARIABLE}: ignored: a run starts from nothing, in a directory of its own when it is `durable`; "
-            "docs/storage.md says how to keep what its replicas write."
+            f"{document('storage.md')} says how to keep what its replicas write."
         )
 
 
@@ -115,9 +116,9 @@ def _check_outputs(json: Path | None, trails: Path | None, page: Path | None) ->
 
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
-        prog=as_typed("python -m simulator"),
+        prog=f"{command()} simulate",
         description="Run replicas of a key-value store as real processes, through faults, and judge what they do.",
-        epilog=as_typed(_EPILOG),
+        epilog=_EPILOG,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     add = parser.add_argument
@@ -183,13 +184,13 @@ class _Found:
 def _jobs(found: Sequence[_Found], asked: argparse.Namespace) -> tuple[Job, ...]:
     program: str = asked.replica or str(DEFAULT_PROGRAM)
     # Ours runs with this Python: another one on PATH may lack what it needs.
-    command = command_of(program) if asked.replica else (sys.executable, program)
+    replica = command_of(program) if asked.replica else (sys.executable, program)
     return tuple(
         Job(
             scenario=each.scenario,
             config=each.loaded.config if each.drawn is None else each.drawn(number),
             seed=number,
-            command=command,
+            command=replica,
             program=program,
             trails=asked.trails,
             verify=asked.verify,
@@ -279,7 +280,7 @@ def _built_in(name: str) -> _Found:
 
 def _unknown(name: str, known: Sequence[str]) -> str:
     if name in _COMMANDS:
-        return f"{name}: this is a command and no scenario: it stands first, as in python -m simulator {name} --help."
+        return f"{name}: this is a command and no scenario: see '{command()} {name} --help'."
     near = difflib.get_close_matches(name, known, n=1)
     hint = f"did you mean {near[0]}?" if near else "--list names the built-in ones."
     return f"{name}: there is no such file and no built-in scenario of that name; {hint}"

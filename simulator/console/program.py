@@ -20,7 +20,6 @@ from simulator.report.text import closing_table, full_text, line_of
 from simulator.scenarios.built_in import SCENARIOS
 from simulator.scenarios.loading import ConfigError
 from util.exit_codes import exit_code_of
-from util.program_name import as_typed
 from util.terminal import as_text, show_any_character
 
 TOO_BUSY: Final = 3
@@ -58,7 +57,7 @@ def _do(options: Options) -> int:
         sys.stdout.buffer.write(SCENARIOS[options.show].as_file())
         return 0
     for remark in options.remarks:
-        print(as_typed(remark), file=sys.stderr)
+        print(remark, file=sys.stderr)
     return _run(options)
 
 

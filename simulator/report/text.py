@@ -9,6 +9,7 @@ from typing import Final
 from simulator.report.explanation import Explanation
 from simulator.report.report import ReplicaFigures, Report
 from simulator.report.stats import Benchmark, Latency
+from util.program_name import command
 
 _INDENT: Final = "  "
 _JOURNAL_SHOWN: Final = 60
@@ -130,7 +131,7 @@ def _trail(report: Report) -> Iterator[str]:
     """Where it is; and, where something is to be found out, what to do with it."""
     yield report.trail
     if not all(check.held for check in report.checks):
-        yield f"python -m audit summary {report.trail}    # sums it up; timeline and page show more"
+        yield f"{command()} audit summary {report.trail}    # sums it up; timeline and page show more"
 
 
 def _section(title: str, lines: Iterable[str]) -> Iterator[str]:

@@ -17,10 +17,10 @@ from recording import Recorder, source_digest
 from simulator.virtual.world.node import Node
 from trail import DirectTrail, Opening, audit_log
 from trail.format import DISK, MEMORY, SYNCED_MEMORY
+from util.installation import PREFIX, ROOT
 
 VERSION: Final = "virtual"
 
-_ROOT: Final = Path(__file__).resolve().parent.parent.parent
 _ELSEWHERE: Final = re.compile(r'(?<=File )"/[^"]*/')
 """Where on this machine a file lies that is not ours; its name is told all the same."""
 
@@ -77,7 +77,8 @@ class ProcessTrail:
 
     def failed(self, error: Exception) -> None:
         """An actor has raised `error`: the node's last words."""
-        text = _ELSEWHERE.sub('"', "".join(traceback.format_exception(error)).replace(f"{_ROOT}/", ""))
+        text = "".join(traceback.format_exception(error))
+        text = _ELSEWHERE.sub('"', text.replace(f"{ROOT}/", "").replace(PREFIX, ""))  # the same in every installation
         handling = self.recorder.here.cause
         self.audit.critical("node.failed", actor="node", handling=handling, error=repr(error), traceback=text)
         self.close()

@@ -115,7 +115,7 @@ def test_people_are_told_of_every_variable_with_its_default_and_range(name: str)
 def test_a_variable_that_is_no_setting_is_refused(name: str) -> None:
     """A typing error would go unnoticed otherwise."""
     sentence = refusal({name: "5"})
-    assert sentence == f"{name!a} is no setting; 'node.py --help' lists them."
+    assert sentence == f"{name!a} is no setting; 'typed-raft node --help' lists them."
 
 
 def test_every_variable_that_a_node_reads_is_known() -> None:

@@ -1,4 +1,4 @@
-"""`python -m audit`: exit codes, sentences instead of tracebacks, and the newest run when none is named."""
+"""`typed-raft audit`: exit codes, sentences instead of tracebacks, and the newest run when none is named."""
 
 import os
 import subprocess
@@ -84,7 +84,7 @@ def test_every_command_has_help(capsys: pytest.CaptureFixture[str]) -> None:
         with pytest.raises(SystemExit) as ended:
             main([command.name, "--help"])
         assert ended.value.code == 0
-        assert f"python -m audit {command.name}" in capsys.readouterr().out
+        assert f"typed-raft audit {command.name}" in capsys.readouterr().out
 
 
 def test_help_names_every_command(capsys: pytest.CaptureFixture[str]) -> None:
@@ -101,7 +101,7 @@ def test_a_command_line_that_makes_no_sense_gives_exit_code_2(
     with pytest.raises(SystemExit) as ended:
         main(arguments)
     assert ended.value.code == 2
-    assert "usage: python -m audit" in capsys.readouterr().err
+    assert "usage: typed-raft audit" in capsys.readouterr().err
 
 
 def test_a_reader_that_has_seen_enough_is_no_error(tmp_path: Path) -> None:

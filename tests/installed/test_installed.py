@@ -1,19 +1,21 @@
-"""Installed from a wheel, `typed-raft` does outside of the checkout what the commands do in it."""
+"""The installed wheel works outside the checkout, next to an application's own modules."""
 
 import json
 import shlex
-import signal
-import socket
 import subprocess
+import sys
+from pathlib import Path
 
 import pytest
 
+from benchmarks.real_nodes import Nodes, Place, free_ports
+from simulator.explore.campaign.lots import code_digest
 from tests import layout
-from tests.installed.environment import GENEROUS_S, Environment, made_in
+from tests.installed.environment import GENEROUS_S, ROOT, Environment, first_datagram
 from typed_raft import VERSION
 from typed_raft.command import SUBCOMMANDS
 
-IN_A_CHECKOUT_ONLY = {"benchmarks", "tests", "typed_raft"}
+IN_A_CHECKOUT_ONLY = {"benchmarks", "tests", "tools", "typed_raft"}
 SMALL = {
     "lifetime": 30,
     "replicas": 3,
@@ -23,10 +25,11 @@ SMALL = {
     "end_wait": 0.1,
     "tests": {"maximum_get_generation_fail_fraction": 1.0},
 }
-"""It ends as soon as all is answered."""
+"""A scenario that ends as soon as every request has its reply."""
 
 HELPS = """
 import contextlib, io, json, sys
+import messages, server, storage
 from typed_raft.command import main
 
 _, command, *names = sys.argv
@@ -42,13 +45,51 @@ for name in names:
 print(json.dumps(shown))
 """
 
+IMPORT_EVERYTHING = """
+import importlib, pathlib, pkgutil, sys
+import messages, server, storage
+
+before = sys.path[:]
+import typed_raft
+for module in pkgutil.walk_packages(typed_raft.__path__, "typed_raft."):
+    importlib.import_module(module.name)
+assert sys.path == before
+assert all(sys.modules[name].OWNER == "application" for name in ("messages", "server", "storage"))
+folder = pathlib.Path(typed_raft.__file__).parent
+files = {name: getattr(module, "__file__", None) or "" for name, module in list(sys.modules.items())}
+print(*{name.partition(".")[0] for name, file in files.items() if pathlib.Path(file).is_relative_to(folder)})
+"""
+
+THROUGH_HOUSE = """
+import actors.wiring
+from messages.wire import Put
+from audit.stage import ActorStage
+import typed_raft.replay
+from typed_raft._internal.messages import wire
+assert Put is wire.Put and ActorStage is typed_raft.replay.ActorStage and actors.wiring.Replica
+"""
+
+TYPED = """
+from typed_raft import VERSION
+from typed_raft.replay import Doings
+done: Doings
+reveal_type((VERSION, done))
+"""
+
 
 @pytest.fixture(scope="module")
-def installed(tmp_path_factory: pytest.TempPathFactory) -> Environment:
-    environment = made_in(tmp_path_factory.mktemp("installed"))
-    for name in ("actors", "messages", "storage", "trail"):  # whoever works there has modules of these names
-        (environment.away / f"{name}.py").write_text("raise SystemExit('this is somebody else')")
-    return environment
+def trails(installed: Environment) -> Path:
+    """The trails of a run in virtual time, written by the installed program."""
+    (installed.away / "virtual.json").write_text(json.dumps(SMALL))
+    run = installed.run("typed-raft", "simulate", "--virtual", "virtual.json", "--seed", "1", "--trails", "runs")
+    assert run.returncode == 0, run.stdout + run.stderr
+    return installed.away / "runs" / "virtual-1"
+
+
+def in_checkout(*arguments: str) -> str:
+    return subprocess.check_output(
+        [sys.executable, "-m", "typed_raft", *arguments], cwd=ROOT, text=True, timeout=GENEROUS_S
+    )
 
 
 def test_there_is_one_new_name_to_import(installed: Environment) -> None:
@@ -58,18 +99,79 @@ def test_there_is_one_new_name_to_import(installed: Environment) -> None:
 
 
 def test_every_package_of_the_program_is_in_the_wheel(installed: Environment) -> None:
-    house = installed.packages / "typed_raft" / "house"
-    there = {path.relative_to(house).as_posix() for path in house.rglob("*.py")}
+    internal = installed.packages / "typed_raft" / "_internal"
+    there = {path.relative_to(internal).as_posix() for path in internal.rglob("*.py")}
     ours = {source.path for source in layout.sources() if source.package not in IN_A_CHECKOUT_ONLY}
-    assert there == ours, "pyproject.toml lists what a wheel holds"
+    assert there == ours | {"__init__.py"}
 
 
-def test_a_run_in_virtual_time_is_verified_from_its_trail(installed: Environment) -> None:
-    run = installed.run("typed-raft", "simulate", "--virtual", "kill-leader", "--seed", "1", "--trails", "runs")
-    assert run.returncode == 0, run.stdout + run.stderr
-    verified = installed.run("typed-raft", "audit", "verify", "runs/kill-leader-1")
+def test_importing_every_module_adds_no_other_top_level_name(installed: Environment) -> None:
+    imported = installed.run("python", "-c", IMPORT_EVERYTHING)
+    assert (imported.stdout, imported.stderr) == ("typed_raft\n", "")
+
+
+def test_mypy_sees_the_types(installed: Environment, tmp_path: Path) -> None:
+    python = str(installed.folder / "bin" / "python")
+    command = [sys.executable, "-m", "mypy", "--strict", "--python-executable", python, "-c", TYPED]
+    checked = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert checked.returncode == 0, checked.stdout + checked.stderr
+    assert '"tuple[str, dict[str, list[tuple[str, str]]]]"' in checked.stdout.replace("builtins.", "")
+
+
+def test_a_run_in_virtual_time_is_verified_from_its_trail(installed: Environment, trails: Path) -> None:
+    verified = installed.run("typed-raft", "audit", "verify", str(trails))
     assert verified.returncode == 0, verified.stdout + verified.stderr
     assert "Verdict: all held" in verified.stdout
+
+
+def test_a_checkout_writes_the_same_trails(installed: Environment, trails: Path, tmp_path: Path) -> None:
+    in_checkout("simulate", "--virtual", str(installed.away / "virtual.json"), "--seed", "1", "--trails", str(tmp_path))
+    for name in ("0000.jsonl", "0001.jsonl", "0002.jsonl"):
+        assert (tmp_path / trails.name / name).read_bytes() == (trails / name).read_bytes()
+
+
+def test_a_checkout_shows_the_same_state_of_the_actors(installed: Environment, trails: Path) -> None:
+    arguments = ("audit", "state", str(trails), "--at", "end")
+    shown = installed.run("typed-raft", *arguments).stdout
+    assert "commit_index" in shown
+    assert shown == in_checkout(*arguments)
+
+
+def test_a_checkout_computes_the_same_code_digest(installed: Environment) -> None:
+    program = "from typed_raft._internal.simulator.explore.campaign.lots import code_digest; print(code_digest())"
+    assert installed.run("python", "-c", program).stdout == f"{code_digest()}\n"
+
+
+def test_an_extracted_test_passes_without_pythonpath(installed: Environment, trails: Path) -> None:
+    extracted = installed.run("typed-raft", "audit", "extract", str(trails), "--node", "0000", "--actor", "consensus")
+    tested = installed.run(
+        *shlex.split(extracted.stdout.partition("it runs with: ")[2]), PYTEST_DISABLE_PLUGIN_AUTOLOAD="1"
+    )
+    assert "1 passed" in tested.stdout, tested.stdout + tested.stderr
+
+
+def test_the_deprecated_house_still_offers_the_packages_and_the_replica(installed: Environment) -> None:
+    found = installed.run("python", "-c", "from typed_raft import HOUSE; print(HOUSE, end='')")
+    assert "DeprecationWarning: typed_raft.HOUSE is deprecated" in found.stderr
+    house = found.stdout
+    assert installed.run("python", "-P", "-c", THROUGH_HOUSE, PYTHONPATH=house).stderr == ""
+    assert "steady-writes" in installed.run("python", "-P", "-m", "simulator", "--list", PYTHONPATH=house).stdout
+    replica = [str(installed.folder / "bin" / "python"), f"{house}/node.py"]
+    assert first_datagram(replica, installed.away, installed.variables)["src"] == "0000"
+
+
+def test_the_demo_runs(installed: Environment) -> None:
+    demo = installed.run("typed-raft", "demo", "--once")
+    assert demo.returncode == 0, demo.stdout + demo.stderr
+
+
+def test_a_node_starts_and_its_child_process_writes_a_backup(installed: Environment, tmp_path: Path) -> None:
+    nodes = Nodes(tmp_path, [Place(port=port) for port in free_ports(1)])
+    (node,) = nodes.all
+    node.program = (str(installed.folder / "bin" / "typed-raft"),)
+    with nodes:
+        backup = installed.run("typed-raft", "backup", node.name, str(tmp_path / "backup"))
+    assert backup.returncode == 0, backup.stdout + backup.stderr
 
 
 def test_real_replicas_run_and_their_run_becomes_a_page(installed: Environment) -> None:
@@ -80,7 +182,7 @@ def test_real_replicas_run_and_their_run_becomes_a_page(installed: Environment) 
 
 
 def test_what_is_printed_to_see_a_failure_again_works_as_printed(installed: Environment) -> None:
-    explored = installed.run("typed-raft", "explore", "--amnesia", "--seed", "1", "--seeds", "1", "--jobs", "1")
+    explored = installed.run("typed-raft", "explore", "--amnesia", "--seed", "1", "--seeds", "1", "--jobs", "2")
     (again,) = (line.partition("again: ")[2] for line in explored.stdout.splitlines() if "again: " in line)
     failed = installed.run(*shlex.split(again, comments=False)[:6])
     assert again.startswith("typed-raft simulate --virtual random-amnesia --seed 1 ")
@@ -89,16 +191,8 @@ def test_what_is_printed_to_see_a_failure_again_works_as_printed(installed: Envi
 
 
 def test_a_replica_serves_until_it_is_ended(installed: Environment) -> None:
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as network:
-        network.bind(("127.0.0.1", 0))
-        network.settimeout(GENEROUS_S)
-        command = [str(installed.folder / "bin" / "typed-raft"), "node", str(network.getsockname()[1]), "0000", "0001"]
-        with subprocess.Popen(command, cwd=installed.away, env=installed.variables) as replica:
-            try:
-                assert json.loads(network.recv(70_000))["src"] == "0000"
-            finally:
-                replica.send_signal(signal.SIGTERM)
-        assert replica.returncode == 0
+    replica = [str(installed.folder / "bin" / "typed-raft"), "node"]
+    assert first_datagram(replica, installed.away, installed.variables)["src"] == "0000"
 
 
 def test_the_module_is_the_command_also_apart_from_the_users_own_modules(installed: Environment) -> None:
@@ -108,9 +202,9 @@ def test_the_module_is_the_command_also_apart_from_the_users_own_modules(install
 
 @pytest.fixture(scope="module")
 def helps(installed: Environment) -> dict[str, tuple[int, str]]:
-    """The exit code of each subcommand that is asked for help, and what it shows; one process tells all."""
+    """The exit code and output of each subcommand's `--help`, collected in one process."""
     command = str(installed.folder / "bin" / "typed-raft")
-    shown = installed.run("python", "-I", "-c", HELPS, command, *(each.name for each in SUBCOMMANDS))
+    shown = installed.run("python", "-c", HELPS, command, *(each.name for each in SUBCOMMANDS))
     assert shown.returncode == 0, shown.stderr
     return json.loads(shown.stdout)
 

@@ -58,8 +58,8 @@ def older(tmp_path_factory: pytest.TempPathFactory) -> Environment:
 
 
 @pytest.fixture(scope="module")
-def newer(tmp_path_factory: pytest.TempPathFactory) -> Environment:
-    return made_in(tmp_path_factory.mktemp("newer"))
+def newer(installed: Environment) -> Environment:
+    return installed
 
 
 @pytest.fixture

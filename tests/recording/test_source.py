@@ -14,7 +14,7 @@ def copy(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """The source elsewhere, from which the digest is taken now."""
     for package in ("actors", "messages", "audit"):
         shutil.copytree(ROOT / package, tmp_path / package, ignore=shutil.ignore_patterns("__pycache__"))
-    monkeypatch.setattr(source, "_HERE", tmp_path)
+    monkeypatch.setattr(source, "ROOT", tmp_path)
     return tmp_path
 
 

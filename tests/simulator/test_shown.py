@@ -116,7 +116,7 @@ def test_of_incorrect_answers_in_a_row_the_first_are_shown_and_where_to_look_fur
     journal = lines[lines.index("What happened (seconds from the first request):") : lines.index("Checks:")]
     assert sum("incorrect: " in line for line in journal) == 5
     assert sum("... and more like these" in line for line in journal) == 1
-    assert any(line.startswith("  python -m audit summary runs/here ") for line in lines)
+    assert any(line.startswith("  typed-raft audit summary runs/here ") for line in lines)
 
 
 def test_the_full_text_tells_who_was_restarted_and_how_often() -> None:

@@ -1,4 +1,4 @@
-"""The command line of `python -m simulator explore`."""
+"""The command line of `typed-raft explore`."""
 
 from __future__ import annotations
 
@@ -14,7 +14,8 @@ from simulator.explore.campaign.campaign import Plan
 from simulator.explore.campaign.lots import LOT_SEEDS
 from simulator.report.outputs import check_directory, check_file
 from util.durations import seconds_of
-from util.program_name import as_typed
+from util.installation import document
+from util.program_name import command
 
 _SEEDS_DEFAULT: Final = 1000
 _SEEDS_MAX: Final = 10**9
@@ -22,11 +23,11 @@ _FIRST_MAX: Final = 2**62
 _FIRST_DRAWN_MAX: Final = 2**31
 _JOBS_MAX: Final = 256
 _DURATION_S_MAX: Final = 7 * 24 * 3600
-_EPILOG: Final = """\
+_EPILOG: Final = f"""\
 Exit code: 0 when everything held for every seed, 1 when something did not, 2 for bad input or workers that cannot be
 had, 129 after SIGHUP (the terminal was closed), 130 after Ctrl-C, 141 when whoever reads the output leaves, 143
 after SIGTERM.
-docs/exploring.md says what is drawn and injected, what is checked, and how to go on from a failure."""
+{document("exploring.md")} says what is drawn and injected, what is checked, and how to go on from a failure."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -77,9 +78,9 @@ def _lot_seeds(count: int | None, jobs: int) -> int:
 
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
-        prog=as_typed("python -m simulator explore"),
+        prog=f"{command()} explore",
         description="Play random scenarios in virtual time, seed after seed, and name those in which a rule breaks.",
-        epilog=as_typed(_EPILOG),
+        epilog=_EPILOG,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     add = parser.add_argument

@@ -14,9 +14,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, TypeAlias, get_args
 
-import actors
-import serving
+from actors.wiring import Replica
 from messages.codec import Reason
+from serving.wiring import ServingActors
+from util.installation import package_directory
 
 _LEVELS: Final = frozenset({"info", "warning", "error", "critical"})
 _LOGS: Final = frozenset({"audit", "_audit"})
@@ -25,7 +26,7 @@ _TELLING: Final = ("reason", "refusal", "answer")
 _OTHERWISE: Final[Mapping[str, tuple[str, ...]]] = {"decoded.reason": get_args(Reason)}
 """Expressions whose values stand elsewhere than in the source of the actors."""
 ANYTHING: Final = "*"
-_PACKAGES: Final = (Path(actors.__file__).parent, Path(serving.__file__).parent)
+_PACKAGES: Final = (package_directory(Replica), package_directory(ServingActors))
 
 _Function: TypeAlias = ast.FunctionDef
 

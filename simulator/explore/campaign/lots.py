@@ -7,11 +7,11 @@ import time
 import traceback
 from collections.abc import Mapping
 from dataclasses import dataclass
-from hashlib import sha256
 from pathlib import Path
 from typing import Final
 
 from recording import source_digest
+from recording.source import digest_of
 from simulator.explore.drawing.drawing import drawn, scenario_name
 from simulator.virtual import Finding, Played, play
 
@@ -21,8 +21,7 @@ LOT_SEEDS: Final = 8
 CRASHED: Final = "the simulator plays every scenario to its end"
 """The rule that is broken when `play` raises an exception."""
 
-_HERE: Final = Path(__file__).resolve().parents[3]
-_JUDGES: Final = ("simulator", "audit", "linearizability", "recording", "trail")
+_JUDGES: Final = ("node.py", "simulator", "audit", "linearizability", "recording", "trail")
 _DIGITS: Final = 8
 
 
@@ -75,12 +74,7 @@ def code_digest() -> str:
 
     It is that of the first lot: what is changed later, a process that runs has not loaded.
     """
-    digest = sha256((_HERE / "node.py").read_bytes())
-    for package in _JUDGES:
-        for path in sorted((_HERE / package).rglob("*.py")):
-            digest.update(path.relative_to(_HERE).as_posix().encode())
-            digest.update(path.read_bytes())
-    return f"{source_digest()}-{digest.hexdigest()[:_DIGITS]}"
+    return f"{source_digest()}-{digest_of(_JUDGES)[:_DIGITS]}"
 
 
 def _result(seed: int, *, amnesia: bool) -> Result:

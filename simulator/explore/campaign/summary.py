@@ -13,7 +13,7 @@ from simulator.explore.campaign.lots import Result
 from simulator.explore.drawing.drawing import scenario_name
 from simulator.virtual import Finding
 from util.json_output import to_json
-from util.program_name import as_typed
+from util.program_name import command
 
 SCHEMA_VERSION: Final = 1
 FAILURES_KEPT: Final = 100
@@ -140,8 +140,8 @@ class Summary:
             at=first.at,
             step=first.step,
             others=tuple(others),
-            reproduce=as_typed(f"python -m simulator --virtual {self._scenario} --seed {result.seed}"),
-            shrink=as_typed(f"python -m simulator shrink {result.seed}{' --amnesia' if self._plan.amnesia else ''}"),
+            reproduce=f"{command()} simulate --virtual {self._scenario} --seed {result.seed}",
+            shrink=f"{command()} shrink {result.seed}{' --amnesia' if self._plan.amnesia else ''}",
         )
 
 

@@ -12,20 +12,23 @@ import time
 from collections.abc import Callable, Mapping
 from concurrent.futures import Future, InvalidStateError
 from contextlib import suppress
-from pathlib import Path
 from typing import Final, Protocol
 
 from simulator.explore.campaign.campaign import other_code
 from simulator.explore.campaign.lots import Lot, LotPlayed, code_digest, play_lot
 from simulator.explore.campaign.workers import Pending, Work, WorkersError
+from util.installation import IS_CHECKOUT, ROOT
 
 _PATIENCE_S: Final = 10
 _IN_RESERVE: Final = 2
 """So many lots for each thread of a worker, that none waits for the next."""
 _LOOK_EVERY_S: Final = 1.0
 _LOGGERS: Final = ("distributed", "distributed.client")
-_HOUSE: Final = Path(__file__).resolve().parents[3]
-_START_IT: Final = f"start it in {_HOUSE}, with the Python of this environment and PYTHONPATH=. set"
+_START_IT: Final = (
+    f"start it in {ROOT}, with the Python of this environment and PYTHONPATH=. set"
+    if IS_CHECKOUT
+    else "start it in an environment that has the same version of typed-raft installed"
+)
 
 
 class Client(Protocol):

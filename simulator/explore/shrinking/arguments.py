@@ -1,4 +1,4 @@
-"""The command line of `python -m simulator shrink`: which scenario fails, with which seed, and what may be spent."""
+"""The command line of `typed-raft shrink`: which scenario fails, with which seed, and what may be spent."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from simulator.scenarios.built_in import SCENARIOS
 from simulator.scenarios.config import Config
 from simulator.scenarios.loading import ConfigError, load
 from simulator.virtual import check_environment
-from util.program_name import as_typed
+from util.program_name import command
 
 _SEED_MAX: Final = 2**63 - 1
 _TRIES_MAX: Final = 1_000_000
@@ -111,7 +111,7 @@ def _new_directory(name: str) -> Path:
 
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
-        prog=as_typed("python -m simulator shrink"),
+        prog=f"{command()} shrink",
         description="Reduce a scenario that fails in virtual time to a small one that breaks the same rule.",
         epilog=_EPILOG,
         formatter_class=argparse.RawDescriptionHelpFormatter,

@@ -1,4 +1,4 @@
-"""`python -m simulator shrink`: what fails, made small enough to be understood, and shown in the debugger."""
+"""`typed-raft shrink`: what fails, made small enough to be understood, and shown in the debugger."""
 
 from __future__ import annotations
 

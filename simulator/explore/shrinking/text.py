@@ -10,12 +10,12 @@ import msgspec
 from simulator.explore.shrinking.shrinking import Shrunk
 from simulator.explore.shrinking.trials import Failure
 from simulator.scenarios.events import AnyEvent, type_of
-from util.program_name import as_typed
+from util.program_name import command
 
 
 def text_of(shrunk: Shrunk, out: Path, trails: Path | None) -> str:
     """The closing report; `out` is the scenario's file, `trails` the directory of its trails, if there is one."""
-    return "\n".join([*_lines(shrunk), "", *map(as_typed, _commands(out, trails))]) + "\n"
+    return "\n".join([*_lines(shrunk), "", *_commands(out, trails)]) + "\n"
 
 
 def told(event: AnyEvent) -> str:
@@ -75,12 +75,12 @@ def _circumstances(failure: Failure) -> Iterator[str]:
 
 
 def _commands(out: Path, trails: Path | None) -> Iterator[str]:
-    yield f"python -m simulator --virtual {out}    # plays it again"
+    yield f"{command()} simulate --virtual {out}    # plays it again"
     if trails is not None:
         page = out.with_suffix(".html")
-        yield f"python -m audit verify {trails}    # which rule is broken, at which lines of the trails"
-        yield f"python -m audit summary {trails}    # sums it up"
-        yield f"python -m audit page {trails} -o {page}    # shows every message of it"
+        yield f"{command()} audit verify {trails}    # which rule is broken, at which lines of the trails"
+        yield f"{command()} audit summary {trails}    # sums it up"
+        yield f"{command()} audit page {trails} -o {page}    # shows every message of it"
 
 
 def _shown(value: object) -> str:

@@ -17,6 +17,7 @@ _NEEDED: Final = (
     "actors",
     "trail",
     "recording",
+    "util",
     "tests/__init__.py",
     "tests/actors/__init__.py",
     "tests/actors/cluster.py",

@@ -111,8 +111,8 @@ def test_the_simulator_names_its_commands_in_its_help(capsys: pytest.CaptureFixt
     with pytest.raises(SystemExit):
         main(["--help"])
     shown = capsys.readouterr().out
-    assert "python -m simulator explore" in shown
-    assert "python -m simulator shrink" in shown
+    assert "typed-raft explore" in shown
+    assert "typed-raft shrink" in shown
 
 
 def test_a_file_of_the_commands_name_can_still_be_run(

@@ -27,7 +27,7 @@ def findings_of(seed: int) -> tuple[Finding, ...]:
 def test_a_random_scenario_breaks_no_rule(seed: int) -> None:
     """Raft Figure 3 holds after every step, clients get what they are owed, and the cluster settles when it can."""
     findings = findings_of(seed)
-    assert not findings, f"{findings[0]}: python -m simulator --virtual random --seed {seed}"
+    assert not findings, f"{findings[0]}: typed-raft simulate --virtual random --seed {seed}"
 
 
 def test_the_scenarios_are_eventful() -> None:

@@ -1,4 +1,4 @@
-"""`python -m simulator shrink`: what it writes, what it says, and what it refuses."""
+"""`typed-raft shrink`: what it writes, what it says, and what it refuses."""
 
 from __future__ import annotations
 
@@ -89,9 +89,9 @@ def test_it_says_what_was_gained_what_breaks_and_how_to_go_on(
         "replicas              7      3",
         f"{SAFE}: 0001 and 0002",
         "0.000 s  kill_leader",
-        "python -m simulator --virtual shrunk-mine-5.json",
-        "python -m audit summary runs/shrunk-mine-5",
-        "python -m audit page runs/shrunk-mine-5 -o shrunk-mine-5.html",
+        "typed-raft simulate --virtual shrunk-mine-5.json",
+        "typed-raft audit summary runs/shrunk-mine-5",
+        "typed-raft audit page runs/shrunk-mine-5 -o shrunk-mine-5.html",
     ):
         assert part in said
 

@@ -74,14 +74,14 @@ def test_a_failure_is_told_with_what_reproduces_it() -> None:
     assert "DID NOT HOLD in 1 of 3 seeds" in text
     assert "  seed 7, 4 replicas, Raft's rules: seven is lucky\n    this one is not\n" in text
     assert "    1.500 s after the first request, at step 70\n" in text
-    assert "    again: python -m simulator --virtual random --seed 7    (--trails runs" in text
-    assert "    small: python -m simulator shrink 7\n" in text
+    assert "    again: typed-raft simulate --virtual random --seed 7    (--trails runs" in text
+    assert "    small: typed-raft shrink 7\n" in text
 
 
 def test_a_failure_of_amnesia_is_reproduced_with_amnesia() -> None:
     (failure,) = explored(result(7, broken=True), amnesia=True).failed
-    assert failure.reproduce == "python -m simulator --virtual random-amnesia --seed 7"
-    assert failure.shrink == "python -m simulator shrink 7 --amnesia"
+    assert failure.reproduce == "typed-raft simulate --virtual random-amnesia --seed 7"
+    assert failure.shrink == "typed-raft shrink 7 --amnesia"
 
 
 def test_what_else_did_not_hold_is_kept_with_the_first_finding() -> None:
@@ -97,7 +97,7 @@ def test_where_everything_fails_the_first_failures_are_kept_and_all_are_counted(
     assert whole.failures == FAILURES_KEPT + 50
     assert [failure.seed for failure in whole.failed] == list(range(FAILURES_KEPT))
     text = closing_text(whole)
-    assert text.count("again: python") == FAILURES_SHOWN
+    assert text.count("again: typed-raft") == FAILURES_SHOWN
     assert f"and {FAILURES_KEPT + 50 - FAILURES_SHOWN} more; --json has the first {FAILURES_KEPT}" in text
 
 

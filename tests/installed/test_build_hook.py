@@ -1,0 +1,52 @@
+"""The build hook rewrites imports of the project's packages, and rejects those that would not work in a wheel."""
+
+import configparser
+
+import pytest
+
+from tests.installed.environment import ROOT
+from tools.build_hook import RewriteError, internal_packages, rewrite_imports
+
+INTERNAL = {"actors", "node"}
+
+
+@pytest.mark.parametrize(
+    "expected",
+    [
+        "from @actors import ports\n",
+        "from @actors.log import (\n    Log,\n)\n",
+        "from @node import main",
+        "import os, @actors.log as log, @node as replica\n",
+        "def late():\n    text = 'é'; from @actors import log  # from actors import log\r\n",
+        "'''\nfrom actors import log\n'''\nfrom actors_of_others import log\nfrom .actors import log\n",
+        "from typed_raft.actors import log\nimport_module('distributed')\n",
+    ],
+)
+def test_only_imports_of_internal_packages_get_the_prefix(expected: str) -> None:
+    rewritten = rewrite_imports(expected.replace("@", "").encode(), "x.py", INTERNAL)
+    assert rewritten.decode() == expected.replace("@", "typed_raft._internal.")
+
+
+@pytest.mark.parametrize(
+    ("source", "error"),
+    [
+        ("import actors", "x.py:1: cannot rewrite 'import actors'"),
+        ("\nimport actors.log", "x.py:2: cannot rewrite 'import actors.log'"),
+        ("from \\\n    actors import log", "x.py:1: put 'from actors' on one line"),
+        ("importlib.import_module('actors.log')", "x.py:1: cannot rewrite a dynamic import"),
+        ("import_module(f'actors.{name}')", "x.py:1: cannot rewrite a dynamic import"),
+        ("__import__('node')", "x.py:1: cannot rewrite a dynamic import"),
+        ("from benchmarks import load", "x.py:1: cannot import benchmarks"),
+        ("from typed_raft._internal.actors import log", "x.py: typed_raft._internal does not exist in a checkout"),
+    ],
+)
+def test_an_import_that_cannot_be_rewritten_fails_the_build(source: str, error: str) -> None:
+    with pytest.raises(RewriteError, match=error):
+        rewrite_imports(source.encode(), "x.py", INTERNAL)
+
+
+def test_mypy_checks_every_package_of_the_wheel() -> None:
+    settings = configparser.ConfigParser()
+    settings.read(ROOT / "mypy.ini")
+    checked = {name.strip() for name in settings["mypy"]["files"].split(",")}
+    assert {*internal_packages(ROOT), "typed_raft", "node.py"} - checked == set()

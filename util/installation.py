@@ -1,0 +1,59 @@
+"""Module names, paths and child processes that work both in a checkout and in an installed wheel.
+
+In a checkout, `actors`, `messages` and the others are top-level packages. The wheel has them in a private subpackage of
+`typed_raft`, with their imports rewritten (`tools/build_hook.py`). Code that names a module in a string, or needs the
+directory of the packages, uses this module.
+"""
+
+import importlib
+import os
+import sys
+from pathlib import Path
+from types import ModuleType
+from typing import Final
+
+ROOT: Final = Path(__file__).resolve().parents[1]
+"""The directory that contains the packages, `node.py` and `docs`."""
+
+PREFIX: Final = __name__.removesuffix("util.installation")
+"""The prefix of the packages' module names: empty in a checkout, the private subpackage and a dot in a wheel."""
+
+IS_CHECKOUT: Final = not PREFIX
+
+_BUILD_MARKER: Final = b"\n# Added by the wheel build"
+
+
+def module_name(name: str) -> str:
+    """The importable name of the project module that a checkout calls `name`."""
+    return name if name.partition(".")[0] == "typed_raft" else PREFIX + name
+
+
+def load_module(name: str) -> ModuleType:
+    """Import the project module that a checkout calls `name`."""
+    return importlib.import_module(module_name(name))
+
+
+def package_directory(cls: type) -> Path:
+    """The directory of the root package that defines `cls`."""
+    return ROOT / cls.__module__.removeprefix(PREFIX).partition(".")[0]
+
+
+def document(name: str) -> str:
+    """The path of a page of the manual, for messages: relative in a checkout, absolute when installed."""
+    return f"docs/{name}" if IS_CHECKOUT else str(ROOT / "docs" / name)
+
+
+def original_source(path: Path) -> bytes:
+    """The content of a source file without the changes of the wheel build, so that digests agree with a checkout."""
+    source = path.read_bytes()
+    return source if IS_CHECKOUT else source.partition(_BUILD_MARKER)[0].replace(PREFIX.encode(), b"")
+
+
+def python_command(module: str) -> list[str]:
+    """The command line that runs `module`, an importable name, in a child process. Pass `child_environment()` too."""
+    return [sys.executable, "-P", "-m", module]
+
+
+def child_environment() -> dict[str, str]:
+    """Environment variables with which a child process imports the same code as this one, in any working directory."""
+    return {**os.environ, "PYTHONPATH": os.pathsep.join(str(Path(entry).absolute()) for entry in sys.path)}
