@@ -39,6 +39,7 @@ _FROM_OUTSIDE: Final = frozenset(
         "Known",
         "Upgrade",
         "TimeOfDay",
+        "Identified",
         "Traffic",
     }
 )
