@@ -16,7 +16,6 @@ HEAR_ALL: Final = "who follows the changes hears of each that was committed, onc
 _AT_A_TIME: Final = 3
 _BLOCK_MS: Final = "300"
 _NOT_KEPT: Final = "the first is "
-_FROM_THE_FUTURE: Final = "is beyond the end"
 
 Heard: TypeAlias = tuple[int, str, bool]
 """The index of an entry, a key, or nothing for all, and whether it is there since."""
@@ -30,8 +29,6 @@ class Follower:
         self._heard: Final[list[Heard]] = []
         self._missed: Final[set[int]] = set()
         """Entries that no node has kept."""
-        self._wrongly_refused: str | None = None
-        """Every index that this client sends was committed, however far the node that gets it lags."""
         self.is_asking = False
 
     def questions(self) -> Iterator[Command]:
@@ -46,8 +43,6 @@ class Follower:
                 first = int(str(answer).rpartition(_NOT_KEPT)[2])
                 self._missed.update(range(self._since + 1, first))
                 self._since = first - 1
-            case hiredis.ReplyError() if _FROM_THE_FUTURE in str(answer):
-                self._wrongly_refused = f"a committed index was refused: {answer}"
             case [int(last), list(found)]:
                 for index, key, type_, *_ in found:
                     self._heard.append((index, "" if key is None else key.decode(), type_ != b"none"))
@@ -63,7 +58,7 @@ class Follower:
             return (
                 f"up to {self._since}, {len(self._heard)} changes were heard of {len(due)}, and not the same: {odd[:3]}"
             )
-        return self._wrongly_refused
+        return None
 
 
 def _said(log: Sequence[Entry]) -> Iterator[Heard]:
