@@ -6,7 +6,11 @@ DIFFERENCES: Final = (
     ("`HELLO`, `INFO`", "say version 7.2.4, role master and mode standalone on every node, for clients choose by it"),
     ("`CLIENT SETINFO`", "is there, as in Redis 7.2; `CLIENT NO-TOUCH` is refused as unknown"),
     ("`READONLY`, `READWRITE`", "are for this node, and need no cluster mode; writes still work after `READONLY`"),
-    ("`CLIENT LIST`, `CLIENT INFO`", "have no ages, buffers and sizes; the list is that of the node that is asked"),
+    (
+        "`CLIENT LIST`, `CLIENT INFO`",
+        "have the fields of Redis 7.2, but `laddr`, `fd` and `events` are fixed, and all sizes except `multi-mem` are "
+        "0; the list covers one node",
+    ),
     ("`CONFIG GET`", "knows the few settings that clients ask for"),
     ("`CONFIG SET`", "changes `notify-keyspace-events`, for all nodes and for good, and nothing else"),
     ("`ACL LIST`", "says nothing of the password that the nodes were given: `default` needs it until it has another"),
@@ -35,6 +39,7 @@ DIFFERENCES: Final = (
     ("`BLPOP`, ...", "pass clients over whose node was not heard for 3 seconds, until it is"),
     ("`PUBLISH`", "answers how many clients of the node that is asked listen, and 0 in transactions and scripts"),
     ("keyspace events", "tell of no keys that are missed, and of none that are new"),
+    ("pub/sub in RESP3", "a message follows the reply to the command that published it, as in Redis 7.2"),
     ("`PUBSUB`", "is about the node that is asked"),
     ("`SUBSCRIBE`, ...", "are not allowed in transactions"),
     ("`DBSIZE`", "does not count a key that was set with an `EXAT` or a `PXAT` that is over already"),

@@ -40,6 +40,7 @@ from serving.old_reads import OURSELVES, OldReads
 from serving.open_requests import OpenRequest, OpenRequests, fitting
 from serving.ports import Connections
 from serving.tally import Tally
+from sessions.activity import SessionClock
 from sessions.node import Node
 from sessions.pipelines import TOGETHER_MAX
 from sessions.session import Session
@@ -102,6 +103,7 @@ class Gateway(Actor):
         """Up to that number, the leader has taken what it was asked: it says so, or the log does."""
         self._now, self._due = Instant(0.0), Instant(ANSWER_WITHIN_S)
         """The time, and when a client that asks now hears something at the latest."""
+        self._session_clock: Final = SessionClock()
         self._inquiries: Final = Inquiries()
         self._late_s = LOOK_EVERY_S
         """It may be so much later than `_now`, unless a client has just said something."""
@@ -137,6 +139,7 @@ class Gateway(Actor):
     def _note_time(self, at: Instant) -> None:
         if at > self._now:
             self._now, self._due = at, Instant(at + ANSWER_WITHIN_S)
+            self._session_clock.now = at
 
     # --- clients -----------------------------------------------------------------------------------------------
 
@@ -167,6 +170,7 @@ class Gateway(Actor):
             users=self.users,
             open_at_first=1,
             together_max=TOGETHER_MAX,
+            clock=self._session_clock,
             subscriptions=self._following.subscriptions,
         )
 

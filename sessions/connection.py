@@ -12,6 +12,7 @@ from commands.users import DEFAULT
 from resp import answers
 from resp.answers import OK, Protocol
 from resp.text import folded, integer
+from sessions.activity import Activity
 from sessions.node import Node
 from sessions.subscriptions import Subscriptions
 from sessions.users import Users
@@ -45,6 +46,7 @@ class Connection:
     name: str = ""
     library: str = ""
     library_version: str = ""
+    activity: Activity = field(default_factory=Activity)
     is_leaving: bool = False
     takes_old: bool = False
     """Whether reads may be old, so that this node answers them by itself."""
@@ -91,13 +93,22 @@ class Connection:
         self.is_leaving = not self.users.has(self.user)
         self.users.check(self.user, command, arguments)
 
-    def describe(self) -> str:
-        """A line of CLIENT LIST."""
+    def describe(self, *, is_blocked: bool = False) -> str:
+        """A line of CLIENT LIST, with all fields of Redis 7.2, which client libraries require.
+
+        Sessions know neither their socket nor its buffers, so those fields have fixed values.
+        """
         channels, patterns = (len(self.subscriptions.names(self.id, kind)) for kind in "sp")
+        states = {"P": self.listens, "x": self.queue is not None, "b": is_blocked, "r": self.takes_old}
+        flags = "".join(flag for flag, is_set in states.items() if is_set) or "N"
+        queued, queued_bytes = (-1, 0) if self.queue is None else (len(self.queue), self.transaction_bytes)
+        activity = self.activity
         return (
-            f"id={self.id} addr={self.address} name={self.name} flags=N db={self.db} sub={channels} psub={patterns} "
-            f"ssub=0 multi=-1 user={self.user} redir=-1 resp={self.protocol} lib-name={self.library} "
-            f"lib-ver={self.library_version}\n"
+            f"id={self.id} addr={self.address} laddr=?:0 fd=-1 name={self.name} age={activity.age_s} "
+            f"idle={activity.idle_s} flags={flags} db={self.db} sub={channels} psub={patterns} ssub=0 multi={queued} "
+            f"qbuf=0 qbuf-free=0 argv-mem=0 multi-mem={queued_bytes} rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=0 events=r "
+            f"cmd={folded(activity.command) or 'NULL'} user={self.user} redir=-1 resp={self.protocol} "
+            f"lib-name={self.library} lib-ver={self.library_version}\n"
         )
 
 

@@ -69,20 +69,15 @@ def client_list(connection: Connection, arguments: tuple[str, ...]) -> str:
         case []:
             pass
         case ["type", type_]:
-            clients = clients if _is_normal(type_) else ()
+            if type_ not in {"normal", "master", "replica", "slave", "pubsub"}:
+                raise Refusal(f"ERR Unknown client type '{type_}'")
+            clients = [client for client in clients if type_ == ("pubsub" if " flags=P" in client else "normal")]
         case ["id", *ids] if ids:
             wanted = tuple(f"id={_client_id(each)} " for each in ids)
             clients = [client for client in clients if client.startswith(wanted)]
         case _:
             raise Refusal(SYNTAX)
     return answers.verbatim("".join(clients), connection.protocol)
-
-
-def _is_normal(type_: str) -> bool:
-    """All connections are of one of the types that Redis has."""
-    if type_ not in {"normal", "master", "replica", "slave", "pubsub"}:
-        raise Refusal(f"ERR Unknown client type '{type_}'")
-    return type_ == "normal"
 
 
 def _client_id(text: str) -> int:

@@ -19,6 +19,7 @@ from resp import answers
 from resp.requests import STRANGERS, Limits, ProtocolError, Request, Requests
 from resp.text import folded
 from sessions import listening, pipelines, transaction
+from sessions.activity import Activity, SessionClock
 from sessions.connection import Connection
 from sessions.node import Node
 from sessions.own import ANSWERS
@@ -73,6 +74,7 @@ class Session:
         unanswered_max: int = UNANSWERED_MAX,
         open_at_first: int = UNANSWERED_MAX,
         together_max: int = 1,
+        clock: SessionClock | None = None,
         subscriptions: Subscriptions | None = None,
     ) -> None:
         """Until the first answer, nobody knows how long they are, so `open_at_first` requests are worked out.
@@ -85,6 +87,7 @@ class Session:
             node=node,
             id=id,
             address=address,
+            activity=Activity(clock or SessionClock()),
             users=users,
             is_known=users.are_let_in,
             subscriptions=Subscriptions() if subscriptions is None else subscriptions,
@@ -103,6 +106,8 @@ class Session:
         self._early: Final[dict[int, str]] = {}
         """Answers that wait for those before them, by number."""
         self._outgoing: list[str] = []
+        self._deferred: Final[dict[int, list[str]]] = {}
+        """Pub/sub messages that are sent once that many requests have their replies."""
         self._awaited: tuple[int, Callable[[str], str]] | None = None
         """A request that must be answered before any other is begun, and what its answer does to the connection."""
         self._is_waiting = False
@@ -125,7 +130,7 @@ class Session:
     @property
     def description(self) -> str:
         """A line of CLIENT LIST."""
-        return self._connection.describe()
+        return self._connection.describe(is_blocked=self._is_waiting)
 
     @property
     def has_guessed(self) -> bool:
@@ -186,7 +191,10 @@ class Session:
 
     def receive(self, data: bytes) -> None:
         """Take what the client has sent, in whatever pieces; nothing, when it has read all that it was sent."""
-        if not data:
+        if data:
+            activity = self._connection.activity
+            activity.received_at = activity.clock.now
+        else:
             self._unread = 0
         if self._connection.is_leaving or self._broken is not None:
             return
@@ -204,6 +212,7 @@ class Session:
         if is_idle and len(requests) == 1 and not self._alone:
             call = pipelines.single(self._connection, requests[0])
             if call is not None:
+                self._connection.activity.command = call.arguments[0]
                 requests.clear()
                 self._begun += 1
                 return [(self._answered, call)]
@@ -254,6 +263,7 @@ class Session:
         if taken is None:
             return None
         requests = [self._requests.popleft() for _ in range(len(taken.calls))]
+        self._connection.activity.command = requests[-1][0]
 
         def apart(answer: str) -> str:
             said = pipelines.apart(answer, len(requests))
@@ -272,6 +282,7 @@ class Session:
         """Answer a request, or say what is to be worked out for it."""
         connection = self._connection
         command = self._find(arguments)
+        connection.activity.command = command.name
         if connection.queue is not None and command.name not in transaction.AT_ONCE:
             self.answer(number, transaction.enqueue(connection, arguments))
         elif command.name == "exec":
@@ -370,8 +381,15 @@ class Session:
             self.answer(number, answers.error(str(refusal)))
 
     def tell(self, message: Message) -> None:
-        """Somebody has published something that this client listens to."""
-        self._outgoing.append(listening.told(self._connection, message))
+        """Send a pub/sub message, after the replies to the requests in flight: one of them may have published it.
+
+        A blocking request delays no message.
+        """
+        text, after = listening.told(self._connection, message), self._begun - self._is_waiting
+        if after > self._answered:
+            self._deferred.setdefault(after, []).append(text)
+        else:
+            self._outgoing.append(text)
 
     def answer(self, number: int, text: str) -> None:
         """Take the answer to a request, a character a byte."""
@@ -388,11 +406,15 @@ class Session:
         if number != self._answered:
             self._early[number] = text
             return
+        self._send_reply(text)
+        while self._early and (next_one := self._early.pop(self._answered, None)) is not None:
+            self._send_reply(next_one)
+
+    def _send_reply(self, text: str) -> None:
         self._outgoing.append(text)
         self._answered += 1
-        while self._early and (next_one := self._early.pop(self._answered, None)) is not None:
-            self._outgoing.append(next_one)
-            self._answered += 1
+        if self._deferred:
+            self._outgoing += self._deferred.pop(self._answered, ())
 
     def outgoing(self) -> bytes:
         """What is to be sent now; each byte once."""

@@ -1,0 +1,33 @@
+"""The age, idle time and last command of a connection, for CLIENT INFO and CLIENT LIST."""
+
+from dataclasses import dataclass, field
+
+
+@dataclass(slots=True)
+class SessionClock:
+    """The time, in seconds, shared by a node's sessions; the gateway sets it from the messages that it receives."""
+
+    now: float = 0.0
+
+
+@dataclass(slots=True)
+class Activity:
+    """When a connection was made, when it last sent data, and the name of its last command."""
+
+    clock: SessionClock = field(default_factory=SessionClock)
+    connected_at: float = field(init=False)
+    received_at: float = field(init=False)
+    command: str = ""
+
+    def __post_init__(self) -> None:
+        self.connected_at = self.received_at = self.clock.now
+
+    @property
+    def age_s(self) -> int:
+        """Whole seconds since the connection was made."""
+        return int(self.clock.now - self.connected_at)
+
+    @property
+    def idle_s(self) -> int:
+        """Whole seconds since the client last sent data."""
+        return int(self.clock.now - self.received_at)
