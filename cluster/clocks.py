@@ -8,6 +8,7 @@ from typing import Final
 from structlog.typing import FilteringBoundLogger
 
 from actors.clock import now
+from cluster.log_message import LogMessage
 from messages.ids import Instant, NodeId
 from messages.members import Configuration
 from messages.store import TimeOfDay
@@ -67,16 +68,18 @@ class Timekeeper:
         if after.uncertainty_ms:
             if not was_uncertain:
                 self._audit.warning("clock.uncertain", uncertainty_ms=after.uncertainty_ms)
-                self._say(
+                text = (
                     f"The clocks of the reachable voters differ by {after.uncertainty_ms / 1000:.1f} s, and no "
                     "majority agrees: keys may expire that much late. Correct the wrong clock, or start more voters."
                 )
+                self._say(LogMessage("warning", "clock.uncertain", text, uncertainty_ms=after.uncertainty_ms))
         elif was_uncertain:
             self._audit.info("clock.agreed")
-            self._say("A majority of the voters' clocks agrees now.")
+            self._say(LogMessage("info", "clock.agreed", "A majority of the voters' clocks agrees now."))
         elif before.has_majority and abs(by_ms := step_ms(before, after)) > APART_MS:
             self._audit.warning("clock.stepped", by_ms=by_ms)
-            self._say(f"Cluster time on this node was stepped by {by_ms / 1000:+.1f} s to follow the voters' clocks.")
+            text = f"Cluster time on this node was stepped by {by_ms / 1000:+.1f} s to follow the voters' clocks."
+            self._say(LogMessage("warning", "clock.stepped", text, by_ms=by_ms))
 
 
 def _voters(configuration: Configuration) -> list[NodeId]:
@@ -111,7 +114,8 @@ class Clocks:
         self.ahead_ms[node] = ahead_ms
         if not is_known:
             self._audit.warning("clock.differs", peer=node, ahead_ms=ahead_ms)
-            self._say(f"{described(node, ahead_ms)} this node's; synchronize the machines' clocks.")
+            text = f"{described(node, ahead_ms)} this node's; synchronize the machines' clocks."
+            self._say(LogMessage("warning", "clock.differs", text, peer=node, ahead_ms=ahead_ms))
 
 
 def described(node: str, ahead_ms: int) -> str:
