@@ -42,6 +42,8 @@ class Cluster:
         self.writes_max = 0
         self.index = 0
         self.replies = []
+        self.before_second_request = []
+        """Entries, each a list of commands."""
 
     def write(self, *commands: tuple[str, ...]) -> None:
         """Commit one entry, and note the state after it as ordinary commands read it."""
@@ -107,6 +109,11 @@ class Cluster:
     def execute_command(self, *words: object) -> object:
         for _ in range(self.random.randint(0, self.writes_max)):
             self.write_randomly()
+        if len(self.replies) == 1 and self.before_second_request:
+            for commands in self.before_second_request:
+                self.write(*commands)
+            for store, _ in self.nodes:
+                self._apply(store, len(self.entries))
         store, gateway = self.random.choice(self.nodes)
         self._apply(store, len(self.entries) - self.random.randrange(3))
         since, prefix, _, cursor = wish_of(tuple(map(str, words)))
@@ -190,3 +197,33 @@ def test_a_page_is_bounded_in_records_and_in_size(commands: list[tuple[str, ...]
     cluster.write(*commands)
     assert next(cluster.mirror()) == cluster.states[1]
     assert len(cluster.replies) == 4
+
+
+def large_set(key: str, first: int = 0) -> tuple[str, ...]:
+    return ("SADD", key, *map(str, range(first, first + 1_100)))
+
+
+@pytest.mark.parametrize(
+    "entries",
+    [
+        [[large_set("out:new", 5_000)], [("RENAME", "out:new", "in:set")]],
+        [[large_set("out:unrelated")], [large_set("in:set", 5_000)]],
+    ],
+    ids=["the key being paged is replaced", "changes need several replies"],
+)
+def test_changes_between_two_pages(entries: list, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(history, "SCANNED_CHANGES_MAX", 1_000)
+    cluster = Cluster(0)
+    cluster.write(large_set("in:set"))
+    cluster.before_second_request = entries
+    copies = cluster.mirror()
+    while cluster.index < 3:
+        assert next(copies) == cluster.states[cluster.index]
+
+
+def test_more_large_renames_than_a_cursor_has_ranges() -> None:
+    cluster = Cluster(0)
+    cluster.write(*(large_set(f"out:{number}") for number in range(10)))
+    cluster.before_second_request = [[("RENAME", f"out:{number}", f"in:{number}") for number in range(10)]]
+    copies = cluster.mirror()
+    assert [next(copies), next(copies)] == cluster.states[1:]
