@@ -174,12 +174,13 @@ through all keys of the database, so a page can be empty. Use a cursor only with
 
 | Error | Cause | Remedy |
 |---|---|---|
-| `RESYNC changes up to ... are not kept` | A node keeps the last {entries:,} entries or {megabytes} MB, \
-and none from before its last start or installed snapshot | another node, or `INITIAL` |
+| `RESYNC changes up to ... are not kept` | The position is too old for this node | another node, or `INITIAL` |
 | `RESYNC the cursor belongs to cluster ...` | `restore`, `recover`, or another cluster at the address | `INITIAL` |
 | `RESYNC entry ... has term ...` | The data directories were replaced by older copies | `INITIAL` |
 | `RESYNC index ... is beyond the end ...` | The leader has no such entry; a node that only lags waits | `INITIAL` |
 | `UNAVAILABLE` | The node is cut off, or lags for seconds | the same position, later or at another node |
+
+A node keeps the last {entries:,} entries or {megabytes} MB, but none from before the snapshot that it loaded last.
 
 Without a cursor, these errors begin with `ERR` instead of `RESYNC`. **Store cursors, not indexes.** A plain index does
 not identify its cluster: once a restored cluster's log has grown past it, it is accepted.
