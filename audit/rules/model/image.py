@@ -6,7 +6,7 @@ from typing import Final, TypeAlias
 
 import msgspec
 
-from audit.rules.model.record_model import GENERATION, KEY, MEMBER, SCRIPT
+from audit.rules.model.record_model import GENERATION, KEY, MEMBER, SCRIPT, SETTING, USER
 from audit.rules.model.rolls import CONFIGURATION, Roll, roll_in
 from audit.rules.model.state_model import name_of
 
@@ -56,7 +56,7 @@ def _read(read: Told, name: str, content: str | None) -> None:
         read.writes[name] = {index: name_of(client, mid) for index, client, mid in _writes(content)}
     elif name.startswith(_TERM) and content is not None:
         read.terms[int(name.removeprefix(_TERM))] = int(content)
-    elif name.startswith((KEY, MEMBER, GENERATION, SCRIPT)):
+    elif name.startswith((KEY, MEMBER, GENERATION, SCRIPT, USER, SETTING)):
         read.records[name] = content
     elif name == CONFIGURATION and content is not None:
         read.records[name], read.roll = content, roll_in(content)

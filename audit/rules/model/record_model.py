@@ -17,6 +17,8 @@ KEY: Final = "k/"
 MEMBER: Final = "m/"
 GENERATION: Final = "g/"
 SCRIPT: Final = "l/"
+USER: Final = "a/"
+SETTING: Final = "o/"
 MESSAGE: Final = "p/"
 """What is said to whoever listens, and not kept."""
 
