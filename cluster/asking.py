@@ -12,11 +12,19 @@ from cluster.address import Address
 from cluster.errors import ClusterError
 from cluster.handshakes import ONLY_TLS
 from cluster.tls import trouble
-from commands.users import DEFAULT
+from commands.users import DEFAULT, UNCONFIRMED
 
 TIMEOUT_S: Final = 5.0
 TOO_EARLY: Final = "LOADING "
 """So begins what a node answers that belongs to no cluster yet."""
+
+
+class UnconfirmedError(ClusterError):
+    """A node admits nobody, because it cannot confirm the users; `missing` names the unreachable nodes, if it knows."""
+
+    def __init__(self, address: Address, missing: str) -> None:
+        super().__init__(f"{address} cannot confirm the current users{': ' if missing else ' yet'}{missing}.")
+        self.missing: Final = missing
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -71,6 +79,8 @@ class Asking:
             raise ClusterError(f"{self._address} speaks TLS only: give --tls its authority.pem.")
         if isinstance(answer, hiredis.ReplyError) and str(answer).startswith(TOO_EARLY):
             raise ClusterError(f"{self._address} cannot be asked yet: {str(answer).removeprefix(TOO_EARLY)}.")
+        if isinstance(answer, hiredis.ReplyError) and str(answer).startswith(UNCONFIRMED):
+            raise UnconfirmedError(self._address, str(answer).removeprefix(UNCONFIRMED).removeprefix("; "))
         return answer
 
     def _locked_out(self) -> str:

@@ -13,14 +13,17 @@ import time
 from pathlib import Path
 from typing import Final
 
+from actors.clock import now
 from backup.image import Place
 from backup.reading import command
 from cluster.errors import ClusterError
 from cluster.greeting import Backup, Ready, written
 from cluster.streams import SLICE_BYTES
 from cluster.visitors import SILENT_S, Visitors
+from messages.gateway import ConfirmUsers
 from messages.ids import LogIndex
 from monitoring.looking import Looking
+from serving.gateway import ANSWER_WITHIN_S
 from serving.wiring import ServingActors
 from util.installation import child_environment
 from util.version import VERSION
@@ -50,12 +53,18 @@ class Backups:
         self._give(stream)
 
     def _check(self, asked: Backup) -> None:
-        """Raise ClusterError, late, for who does not know the password."""
-        users = self._serving.gateway.users
-        if not users.admits(asked.user, asked.password):
+        """Raise ClusterError, late, unless the current users admit this user and password to all data."""
+        users, asked_at = self._serving.gateway.users, now()
+        self._serving.to_gateway.tell(ConfirmUsers(at=asked_at))
+        while users.confirmed_at < asked_at:
+            if now() > asked_at + ANSWER_WITHIN_S:
+                raise ClusterError("it cannot confirm the current users with a leader")
+            time.sleep(0.01)
+        name, password = (each.encode().decode("latin-1") for each in (asked.user, asked.password))
+        if not users.admits(name, password):
             time.sleep(GUESS_S)
             raise ClusterError(f"it knows no user {asked.user} with that password")
-        if not users.may_all(asked.user):
+        if not users.may_all(name):
             raise ClusterError(f"{asked.user} may not read everything")
 
     def _give(self, stream: socket.socket) -> None:

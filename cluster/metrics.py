@@ -23,7 +23,8 @@ def metrics_on(
         """Made once the node has something to show."""
 
         def admit(user: str, password: str) -> bool:
-            return users.admits(user, password.encode().decode("latin-1")) and users.may(user, "INFO")
+            user, password = (each.encode().decode("latin-1") for each in (user, password))
+            return users.admits(user, password) and users.may(user, "INFO")
 
         return MetricsServer(
             listener,
@@ -31,6 +32,7 @@ def metrics_on(
             context=None if tls is None else tls.accepting,
             guard=Guard(admit),
             is_open=lambda: is_open and users.are_let_in and users.may(DEFAULT, "INFO"),
+            knows_users=lambda: users.are_known,
         )
 
     return serve

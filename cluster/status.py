@@ -12,7 +12,7 @@ import hiredis
 import msgspec
 
 from cluster.address import Address
-from cluster.asking import Access, Asking
+from cluster.asking import Access, Asking, UnconfirmedError
 from cluster.clocks import described
 from cluster.errors import ClusterError
 from cluster.facts import RAFT
@@ -36,6 +36,8 @@ class NodeStatus:
     knows: int | None = None
     """The newest version of the data that it can read; None where it does not say."""
     trouble: str = ""
+    is_unconfirmed: bool = False
+    """Whether it runs, but admits nobody until a leader has confirmed its users."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -101,9 +103,15 @@ def access_from(parsed: argparse.Namespace) -> Access:
 
 def status_of(address: Address, access: Access) -> ClusterStatus:
     """Ask one node for the others, and then all of them; raises ClusterError when that one cannot be asked."""
-    with closing(Asking(address, access)) as asking:
-        serves = not isinstance(asking.ask("DBSIZE"), hiredis.ReplyError)
-        facts = facts_of(asking)  # by now, a leader that was lost has been missed
+    try:
+        with closing(Asking(address, access)) as asking:
+            size = asking.ask("DBSIZE")
+            facts = facts_of(asking)  # by now, a leader that was lost has been missed
+    except UnconfirmedError as error:
+        only = NodeStatus(node="", address=str(address), trouble=str(error), is_unconfirmed=True)
+        return ClusterStatus(cluster="", leader="", serves=False, nodes=(only,), missing=error.missing)
+    # A user that may not read is refused only after its login was confirmed, which takes a majority, too.
+    serves = not isinstance(size, hiredis.ReplyError) or (str(size).startswith("NOPERM") and not facts.get("missing"))
     places = dict(each.split("=", 1) for each in facts["members"].split(","))
     places[facts["node"]] = str(address)
     nodes = tuple(_node(node, place, access) for node, place in sorted(places.items()))
@@ -138,7 +146,9 @@ def _node(node: str, place: str, access: Access) -> NodeStatus:
         with closing(Asking(Address.parse(place), access)) as asking:
             facts: Mapping[str, str] = facts_of(asking)
     except ClusterError as error:
-        return NodeStatus(node=node, address=place, trouble=str(error))
+        return NodeStatus(
+            node=node, address=place, trouble=str(error), is_unconfirmed=isinstance(error, UnconfirmedError)
+        )
     return NodeStatus(
         node=node,
         address=place,
@@ -155,6 +165,8 @@ def _table(status: ClusterStatus) -> str:
     rows = [_TITLES, *(_row(status, node, last) for node in status.nodes)]
     said = f"{status.leader} leads" if status.leader else "nobody leads"
     serves = "it serves" if status.serves else ": ".join(filter(None, ("it does not serve", status.missing)))
+    if not status.cluster:
+        return f"{serves}\n{status.nodes[0].address} shows more when a leader has confirmed its users.\n"
     clocks = (f"{described(node, ms)} that of the node that was asked." for node, ms in status.clocks_ahead_ms.items())
     return "\n".join((f"cluster {status.cluster[:8]}: {said}, and {serves}", *aligned(rows), *clocks, ""))
 
@@ -168,7 +180,7 @@ def aligned(rows: Sequence[Sequence[str]]) -> Iterator[str]:
 
 def _row(status: ClusterStatus, node: NodeStatus, last: int) -> tuple[str, ...]:
     if node.trouble:
-        return (node.node, node.address, "away", *[""] * (len(_TITLES) - 3))
+        return (node.node, node.address, "waiting" if node.is_unconfirmed else "away", *[""] * (len(_TITLES) - 3))
     role = "leader" if node.node == status.leader else "follower"
     behind = str(last - node.applied_index)
     return (

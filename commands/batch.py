@@ -14,7 +14,7 @@ from commands.rights import Rights, is_rule, rights_of
 from commands.script_calls import ScriptCalls
 from commands.state import CallsOfScripts, State
 from commands.table import find
-from commands.users import DEFAULT
+from commands.users import DEFAULT, DIGEST_CALL, digest_reply
 from commands.waiting import Waits
 from messages.call import Call, Transaction
 from messages.leadership import Usable
@@ -57,7 +57,9 @@ class Batch:
         self._state = State(keyspace, index=index, now_ms=now_ms, seed=seed, uncertainty_ms=uncertainty_ms)
         self._state.calls = _calls_of(ref(self))
         self._state.is_rule = is_rule
-        self._users: Final = keyspace.users
+        self._users = keyspace.users
+        self._are_users_changed = False
+        """Whether the last call may have changed the users."""
         self._rights: Rights | None = None
         """What whoever asks may, unless that is everything; also in transactions and scripts."""
         self._full = memory_max is not None and keyspace.bytes > memory_max
@@ -99,9 +101,12 @@ class Batch:
         """Work out one command on top of those before it; its answer is what the client gets, a character a byte."""
         self._state.begin()
         self.waits = None
+        if self._are_users_changed:
+            self._users, self._are_users_changed = self._state.users(), False
+        if call.arguments == DIGEST_CALL.arguments:
+            return digest_reply(self._users)
         try:
-            if self._users or call.user:
-                self._rights = rights_of(call.user or DEFAULT, self._users)
+            self._rights = rights_of(call.user or DEFAULT, self._users) if self._users or call.user else None
             if call.transaction is not None:
                 return self._execute_all(call, call.transaction)
             answer = self._execute(call)
@@ -132,6 +137,8 @@ class Batch:
         if changes:
             if command.needs > FIRST:
                 self.needs = max(self.needs, command.needs)
+            if command.is_for_log and command.name.startswith("acl|"):
+                self._are_users_changed = True
             state.change(changes)
             if state.events:
                 state.say(messages(events(call.arguments, changes), state.events))
@@ -163,6 +170,7 @@ def _calls_of(batch: "ref[Batch]") -> CallsOfScripts:
     def calls(db: int, /, *, only_reads: bool) -> ScriptCalls:
         there = batch()
         assert there is not None, "it works the script out"
-        return ScriptCalls(there._execute, db, only_reads=only_reads)
+        check = None if there._rights is None else there._rights.check
+        return ScriptCalls(there._execute, db, only_reads=only_reads, check=check)
 
     return calls

@@ -6,6 +6,7 @@ from typing import Final
 
 from commands.command import Command, Keys
 from commands.patterns import matcher
+from commands.redis_names import REDIS_CATEGORIES
 from commands.refusals import SYNTAX, Refusal
 from commands.table import COMMANDS, GROUPS
 from resp import answers
@@ -61,7 +62,7 @@ def category(named: tuple[str, ...]) -> str:
             [answers.bulk(each) for each in sorted({c for one in everything for c in categories(one)})]
         )
     found = [command.name for command in everything if folded(named[0]) in categories(command)]
-    if not found:
+    if not found and folded(named[0]) not in REDIS_CATEGORIES:
         raise Refusal(f"ERR Unknown category '{named[0]}'")
     return answers.array([answers.bulk(name) for name in found])
 

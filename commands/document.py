@@ -95,7 +95,8 @@ Every answer is the latest, so each read needs a leader. A connection that has s
 node; where somebody has read so lately, also for some seconds after the leader was lost. Such an answer has at least
 what was acknowledged {old:.0f} seconds before the question, and never less than this connection has seen or written. A
 node that cannot be sure of that asks the leader, and refuses with `UNAVAILABLE` when there is none. Writes,
-transactions and `WATCH` are done as ever; `READWRITE` ends it.
+transactions and `WATCH` are done as ever; `READWRITE` ends it. A new connection needs a leader once, to
+[confirm its login](operations.md#logins-and-the-leader).
 
 The 5 seconds are measured by the node's monotonic clock. If that clock stops while a VM is paused, replies in the first
 5 seconds after the pause can be older by the length of the pause. Reads without `READONLY` are not affected, unless the

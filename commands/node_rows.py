@@ -88,7 +88,9 @@ _RAFT: Final = (
 
 SERVER: Final = (
     Command("acl", -2, "", "6.0.0", "What concerns users", subcommands=_ACL),
-    Command("changes", -2, "noscript blocking", "7.0.0", "What has changed behind an entry of the log"),
+    Command(
+        "changes", -2, "noscript blocking", "7.0.0", "What has changed behind an entry of the log", categories="read"
+    ),
     Command("config", -2, "", "2.0.0", "What concerns settings", subcommands=_CONFIG),
     Command("info", -1, "loading stale", "1.0.0", "What is known of this node", categories="dangerous"),
     Command("raft", -2, "", "7.0.0", "What concerns the members of this cluster", subcommands=_RAFT),

@@ -27,6 +27,11 @@ def matcher(pattern: str) -> Callable[[str], bool]:
     return lambda text: expression.fullmatch(text) is not None
 
 
+def tokens(pattern: str) -> list[str]:
+    """A pattern in pieces: each is a run of `*`, or matches one character."""
+    return [token[0] for token in _TOKEN.finditer(pattern)]
+
+
 def _joined(parts: list[str]) -> str:
     """The first place where a part fits is as good as any, so no other is tried: hence `(?>`, but for the last part."""
     if len(parts) == 1:

@@ -8,9 +8,11 @@ from commands.command import Command, Keys
 from commands.description import categories, key_places, with_subcommands
 from commands.following import wish_of
 from commands.patterns import matcher
+from commands.redis_names import REDIS_CATEGORIES, REDIS_COMMANDS
 from commands.refusals import Refusal
 from commands.table import COMMANDS
 from commands.users import DEFAULT, user_from
+from resp.text import folded
 
 NOT_KNOWN: Final = "NOAUTH Authentication required."
 _NO_KEY: Final = "NOPERM this user has no permissions to access one of the keys used as arguments"
@@ -26,8 +28,10 @@ CATEGORIES: Final = sorted({category for command in _ALL.values() for category i
 
 
 def is_rule(named: str) -> bool:
-    """Whether there is such a command, subcommand, or category behind an `@`."""
-    return named[1:] in {"all", *CATEGORIES} if named.startswith("@") else named in _ALL
+    """Whether there is such a command, subcommand, or category behind an `@`, here or in Redis."""
+    if named.startswith("@"):
+        return named[1:] in {"all", *CATEGORIES, *REDIS_CATEGORIES}
+    return named in _ALL or named in REDIS_COMMANDS
 
 
 class Rights:
@@ -36,9 +40,10 @@ class Rights:
     def __init__(self, content: str) -> None:
         user = user_from(content)
         self._commands: Final = frozenset(_allowed(user.rules))
+        """Names of commands, and `name|argument` for those that are allowed with that first argument."""
         self._read: Final = tuple(_matchers(user.keys, "R"))
         self._write: Final = tuple(_matchers(user.keys, "W"))
-        self._any_key: Final = "~*" in user.keys
+        self._any_key: Final = "~*" in user.described_keys
         self._read_from: Final = tuple(_starts(user.keys))
         """Whatever begins so may be read."""
         self._channels: Final = {each[1:]: matcher(each[1:]) for each in user.channels}
@@ -46,18 +51,24 @@ class Rights:
     @property
     def are_all(self) -> bool:
         """Whether no command and no key is forbidden."""
-        return self._any_key and len(self._commands) == len(_ALL)
+        return self._any_key and self._commands.issuperset(_ALL)
 
     def check(self, command: Command, arguments: tuple[str, ...]) -> None:
         """Raise `Refusal` for what this user may not."""
-        if command.name not in self._commands and "no_auth" not in command.flags:
+        if (
+            command.name not in self._commands
+            and "no_auth" not in command.flags
+            and (len(arguments) < 2 or f"{command.name}|{folded(arguments[1])}" not in self._commands)
+        ):
             raise Refusal(f"NOPERM this user has no permissions to run the '{command.name}' command")
         if command.name == "changes" and not self._any_key:
             prefix = wish_of(arguments).prefix
             if not any(prefix.startswith(start) for start in self._read_from):
                 raise Refusal(_NO_KEY)
         if not self._any_key and not all(
-            self._allows(arguments[place], keys) for keys in command.keys for place in key_places(keys, arguments)
+            self._allows(arguments[place], _access(command, keys, arguments))
+            for keys in command.keys
+            for place in key_places(keys, arguments)
         ):
             raise Refusal(_NO_KEY)
         if command.name in _CHANNELS and "*" not in self._channels:
@@ -70,14 +81,21 @@ class Rights:
             if not fits:
                 raise Refusal(_NO_CHANNEL)
 
-    def _allows(self, key: str, keys: Keys) -> bool:
-        does = set(keys.access.split())
+    def _allows(self, key: str, does: set[str]) -> bool:
         reads, writes = "access" in does, bool(does & _CHANGES)
         return (
             (not reads or _fits(self._read, key))
             and (not writes or _fits(self._write, key))
             and (reads or writes or _fits((*self._read, *self._write), key))
         )
+
+
+def _access(command: Command, keys: Keys, arguments: tuple[str, ...]) -> set[str]:
+    """What a call does to its keys; SET reads the old value only with the option GET."""
+    does = set(keys.access.split())
+    if command.name == "set" and "get" not in map(folded, arguments[3:]):
+        does.discard("access")
+    return does
 
 
 def _fits(matchers: tuple[Callable[[str], bool], ...], key: str) -> bool:
@@ -111,7 +129,10 @@ def _allowed(rules: tuple[str, ...]) -> set[str]:
             found = {name for name, command in _ALL.items() if named[1:] in categories(command)}
         else:
             found = {name for name in _ALL if name == named or name.startswith(f"{named}|")}
-        allowed = allowed | found if rule[0] == "+" else allowed - found
+        if rule[0] == "+":
+            allowed |= found or {named}
+        else:
+            allowed = {name for name in allowed - found if name in _ALL or name.partition("|")[0] not in found}
     return allowed
 
 

@@ -18,7 +18,16 @@ _ONLY_READS: Final = "ERR Write commands are not allowed from read-only scripts.
 class ScriptCalls:
     """Works out what one script calls, by `execute`; like a client, it has a database that it may change."""
 
-    def __init__(self, execute: Callable[[Call], str], db: int, *, only_reads: bool) -> None:
+    def __init__(
+        self,
+        execute: Callable[[Call], str],
+        db: int,
+        *,
+        only_reads: bool,
+        check: Callable[[Command, tuple[str, ...]], None] | None = None,
+    ) -> None:
+        """`check` raises `Refusal` for a command that the script's user may not call."""
+        self._check: Final = check
         self._execute: Final = execute
         self._db = db
         self._only_reads: Final = only_reads
@@ -30,6 +39,8 @@ class ScriptCalls:
             if self._only_reads and "write" in command.flags:
                 raise Refusal(_ONLY_READS)  # noqa: TRY301 - refused like all else
             if command.run is None:
+                if self._check is not None:
+                    self._check(command, arguments)
                 return self._answered_here(command, arguments)
         except Refusal as refusal:
             return answers.error(str(refusal))

@@ -2,17 +2,23 @@
 
 The record `a/ann` says of the user `ann` what `ACL LIST` does: `on #2bb8... ~a* resetchannels -@all +@read`. There is
 none of `default` as long as nobody has changed that user: then the nodes' own password counts.
+
+Every release must be able to parse a record, and must not grant more by it than this one does. So a `default` without
+a password is stored with a hash that no password has, and two bytes in key patterns are stored as glob classes.
 """
 
 import re
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
+from functools import lru_cache
 from hashlib import sha256
 from typing import Final
 
+from commands.patterns import tokens
 from commands.records import USER
 from commands.refusals import Refusal
 from commands.state import State
+from messages.call import Call
 from messages.snapshot import Change
 from resp import answers
 
@@ -20,11 +26,22 @@ DEFAULT: Final = "default"
 USERS_MAX: Final = 1000
 RULES_CHARACTERS_MAX: Final = 64 * 1024
 
+LOCKED: Final = "0" * 64
+"""The password hash of `default` once its last password was removed: no password opens it."""
+NODE_PASSWORD: Final = "0" * 63 + "1"
+"""The password hash of `default` after `resetpass`: only the nodes' own password opens it, if they have one."""
+
+DIGEST_CALL: Final = Call(db=0, protocol=2, arguments=("digest of users",))
+"""A read by which a node compares its users with the leader's. It is in no table, so clients cannot call it."""
+UNCONFIRMED: Final = "UNAVAILABLE this node cannot confirm the current users: nothing was done"
+
 _HASH: Final = re.compile("[0-9a-f]{64}")
 _EVERYTHING: Final = "on ~* &* +@all"
 """What `default` may, until somebody says otherwise."""
 
-_PATTERN: Final = re.compile(r"(~|%RW?~|%W~)\S+")
+_PATTERN: Final = re.compile(r"(?:%(?P<access>[RW]+))?~(?P<glob>\S+)", re.ASCII | re.IGNORECASE)
+_AS_CLASS: Final = {"\x85": "[^\0-\x84\x86-\xff]", "\xa0": "[^\0-\x9f\xa1-\xff]"}
+"""Bytes of UTF-8 that older releases take for spaces, and a class that matches only that byte."""
 _AFTER_ALL: Final = (
     "Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does not have any effect. "
     "Try 'resetkeys' to start with an empty list of patterns"
@@ -44,19 +61,52 @@ class User:
     rules: tuple[str, ...] = ("-@all",)
 
     def __str__(self) -> str:
-        """The same words that make such a user."""
+        """The same words that make such a user, as its record has them."""
+        return self._words(map(_stored, self.keys))
+
+    def described(self) -> str:
+        """The user as `ACL LIST` shows it."""
+        return replace(self, passwords=self.real_passwords)._words(self.described_keys)
+
+    @property
+    def real_passwords(self) -> tuple[str, ...]:
+        """The hashes that stand for a password."""
+        return tuple(each for each in self.passwords if each not in {LOCKED, NODE_PASSWORD})
+
+    @property
+    def described_keys(self) -> tuple[str, ...]:
+        """The key patterns as Redis shows them."""
+        return tuple(each.removeprefix("%RW") for each in self.keys)
+
+    def _words(self, keys: Iterable[str]) -> str:
         flags = ("on" if self.is_on else "off", *(("nopass",) if self.needs_none else ()))
         passwords = (f"#{each}" for each in self.passwords)
         channels = ("&*",) if self.channels == ("&*",) else ("resetchannels", *self.channels)
-        return " ".join((*flags, *passwords, *self.keys, *channels, *self.rules))
+        return " ".join((*flags, *passwords, *keys, *channels, *self.rules))
 
 
 def user_from(content: str) -> User:
     """What a record says."""
     user = User()
+    for byte, stored in _AS_CLASS.items():
+        content = content.replace(stored, byte)
     for rule in content.split(" "):
         user = _changed(user, rule)
     return user
+
+
+def _stored(pattern: str) -> str:
+    return "".join(_AS_CLASS.get(token.removeprefix("\\"), token) for token in tokens(pattern))
+
+
+def digest_reply(records: Mapping[str, str]) -> str:
+    """The reply to `DIGEST_CALL`: equal on two nodes only if their users are."""
+    return _digest_reply(frozenset(records.items()))
+
+
+@lru_cache(maxsize=4)
+def _digest_reply(records: frozenset[tuple[str, str]]) -> str:
+    return answers.simple(sha256(ascii(sorted(records)).encode()).hexdigest())
 
 
 def password_hash(password: str) -> str:
@@ -101,6 +151,7 @@ _FIXED: Final[Mapping[str, Callable[[User], User]]] = {
     "nocommands": lambda user: replace(user, rules=("-@all",)),
     "-@all": lambda user: replace(user, rules=("-@all",)),
     "reset": lambda _: User(),
+    "clearselectors": lambda user: user,
     "sanitize-payload": lambda user: user,
     "skip-sanitize-payload": lambda user: user,
 }
@@ -122,11 +173,29 @@ def _with_password(user: User, rule: str) -> User:
 
 
 def _with_keys(user: User, rule: str) -> User:
-    if not _PATTERN.fullmatch(rule):
+    found = _PATTERN.fullmatch(rule)
+    if found is None or re.search(r"\s", _stored(rule)):
         raise Refusal("Syntax error")
     if user.keys == ("~*",):
         raise Refusal(_AFTER_ALL)
-    return replace(user, keys=(*(each for each in user.keys if each != rule), rule))
+    glob, access = found["glob"], (found["access"] or "").upper()
+    same = next((each for each in user.keys if each.partition("~")[2] == glob), None)
+    if same is not None:
+        access = (access or "RW") + (same.partition("~")[0] or "RW")
+    rule = f"%{''.join(letter for letter in 'RW' if letter in access)}~{glob}" if access else rule
+    keys = (*user.keys, rule) if same is None else tuple(rule if each == same else each for each in user.keys)
+    return replace(user, keys=keys)
+
+
+def _without_password(rules: Iterable[str], before: User) -> tuple[str, ...]:
+    """The hashes to store for a `default` that `rules` leave without a password and without `nopass`."""
+    stored = before.passwords
+    for rule in rules:
+        if rule.lower() in {"resetpass", "reset"}:
+            stored = (NODE_PASSWORD,)
+        elif rule.startswith(("<", "!")):
+            stored = (LOCKED,)
+    return stored
 
 
 # --- commands --------------------------------------------------------------------------------------------------------
@@ -140,23 +209,36 @@ def _known(state: State) -> dict[str, str]:
 def setuser(state: State, arguments: tuple[str, ...]) -> tuple[str, list[Change]]:
     """ACL SETUSER name [rule ...]: all of the rules, or none."""
     name, rules = arguments[2], arguments[3:]
-    if not name or re.search(r"[\s\0/]", name):
+    if not name or re.search(r"[\s\0/]", name, re.ASCII):
         raise Refusal("ERR Usernames can't contain spaces or null characters")
     known = _known(state)
     if name not in known and len(known) >= USERS_MAX:
         raise Refusal(f"ERR there are {USERS_MAX} users, and no more can be")
-    user = user_from(known[name]) if name in known else User()
+    before = user_from(known[name]) if name in known else User()
+    user = replace(before, passwords=before.real_passwords)
     for rule in rules:
         try:
-            if rule[:1] in {"+", "-"} and not state.is_rule(rule[1:].lower()):
+            if rule[:1] in {"+", "-"} and not _is_command_rule(state, rule.lower()):
                 raise Refusal("Unknown command or category name in ACL")  # noqa: TRY301 - refused like all else
             user = _changed(user, rule)
         except Refusal as refusal:
             raise Refusal(f"ERR Error in ACL SETUSER modifier '{rule}': {refusal}") from None
+    if name == DEFAULT and not user.passwords and not user.needs_none:
+        user = replace(user, passwords=_without_password(rules, before))
     content = str(user)
     if len(content) > RULES_CHARACTERS_MAX:
         raise Refusal(f"ERR the rules of a user have at most {RULES_CHARACTERS_MAX} characters")
     return answers.OK, [(USER + name, content)]
+
+
+def _is_command_rule(state: State, rule: str) -> bool:
+    """Whether a rule names a command or category, or allows a command for one first argument, as `+select|0` does."""
+    command, _, first = rule[1:].partition("|")
+    if rule[0] == "+" and re.fullmatch(r"[^\s\0|]+", first, re.ASCII) and not command.startswith("@"):
+        has_subcommands = state.is_rule(f"{command}|help") or command == "raft"
+        if not has_subcommands:
+            return state.is_rule(command)
+    return state.is_rule(rule[1:])
 
 
 def deluser(state: State, arguments: tuple[str, ...]) -> tuple[str, list[Change]]:
@@ -177,9 +259,9 @@ def getuser(state: State, arguments: tuple[str, ...]) -> tuple[str, tuple[Change
     flags = ("on" if user.is_on else "off", *(("nopass",) if user.needs_none else ()))
     said = {
         "flags": answers.unordered([answers.bulk(flag) for flag in flags], state.protocol),
-        "passwords": _texts(user.passwords),
+        "passwords": _texts(user.real_passwords),
         "commands": answers.bulk(" ".join(user.rules)),
-        "keys": answers.bulk(" ".join(user.keys)),
+        "keys": answers.bulk(" ".join(user.described_keys)),
         "channels": answers.bulk(" ".join(user.channels)),
         "selectors": answers.array([]),
     }
@@ -188,7 +270,7 @@ def getuser(state: State, arguments: tuple[str, ...]) -> tuple[str, tuple[Change
 
 def listed(state: State, arguments: tuple[str, ...]) -> tuple[str, tuple[Change, ...]]:  # noqa: ARG001 - as all
     """ACL LIST."""
-    return _texts(f"user {name} {content}" for name, content in _known(state).items()), ()
+    return _texts(f"user {name} {user_from(content).described()}" for name, content in _known(state).items()), ()
 
 
 def names(state: State, arguments: tuple[str, ...]) -> tuple[str, tuple[Change, ...]]:  # noqa: ARG001 - as all

@@ -108,8 +108,15 @@ class UsersChanged(Message, frozen=True, kw_only=True):
     users: tuple[tuple[str, str], ...]
 
 
+class ConfirmUsers(Message, frozen=True, kw_only=True):
+    """Confirm the users with the leader, for a backup's login, which arrived before `at`."""
+
+    at: Instant
+
+
 GatewayMessage: TypeAlias = (
     Traffic
+    | ConfirmUsers
     | Serving
     | LeaderHeard
     | Settled

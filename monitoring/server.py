@@ -48,6 +48,7 @@ class MetricsServer:
     """Answers GET for the paths of `routes`, on `listener`, from `start` on.
 
     With a `guard`, only to who is let in, but for times when it `is_open`, which is looked at for each request.
+    Until the node `knows_users`, nobody is admitted, and `/livez` gives its status code only.
     """
 
     def __init__(
@@ -58,8 +59,10 @@ class MetricsServer:
         context: ssl.SSLContext | None = None,
         guard: Guard | None = None,
         is_open: IsOpen = lambda: False,
+        knows_users: Callable[[], bool] = lambda: True,
     ) -> None:
         self._server: Final = _Server(listener, routes, context, guard, is_open)
+        self._server.knows_users = knows_users
         self._thread: Final = threading.Thread(
             target=self._server.serve_forever, args=(CLOSES_WITHIN_S,), name="metrics", daemon=True
         )
@@ -76,6 +79,7 @@ class MetricsServer:
 
 class _Server(ThreadingHTTPServer):
     daemon_threads = True
+    knows_users: Callable[[], bool]
 
     def __init__(
         self,
@@ -140,7 +144,7 @@ class _Handler(BaseHTTPRequestHandler):
         assert isinstance(server, _Server)
         self._visitors: Final = server.visitors
         self._routes: Final = server.routes
-        self._guard: Final = None if server.is_open() else server.guard
+        self._access: Final = server
         super().__init__(request, client_address, server)
 
     def do_GET(self) -> None:
@@ -163,6 +167,8 @@ class _Handler(BaseHTTPRequestHandler):
     do_HEAD = do_GET  # noqa: N815  # likewise
 
     def _answer(self) -> Answer:
+        if not self._access.knows_users():
+            return self._too_early()
         if (refusal := self._refusal()) is not None:
             return refusal
         self._visitors.known(self.client_address)
@@ -172,14 +178,22 @@ class _Handler(BaseHTTPRequestHandler):
             return Answer(body=f"There is nothing here, but at {there}\n".encode(), status=HTTPStatus.NOT_FOUND)
         return route(dict(self.headers.items()))
 
+    def _too_early(self) -> Answer:
+        """The reply while no password can be checked. `/livez` must not fail for that: a restart would not help."""
+        path, status = self.path.partition("?")[0], HTTPStatus.SERVICE_UNAVAILABLE
+        if path == "/livez" and path in self._routes:
+            status = self._routes[path]({}).status
+        return Answer(body=b"This node has not confirmed the current users with a leader yet.\n", status=status)
+
     def _refusal(self) -> Answer | None:
         """What is answered to who may not look."""
-        if self._guard is None:
+        guard = None if self._access.is_open() else self._access.guard
+        if guard is None:
             if _names_a_machine(self.headers.get("Host", "")):
                 return None
             return Answer(body=b"Ask by address, or as localhost.\n", status=HTTPStatus.FORBIDDEN)
         try:
-            if self._guard.lets_in(self.headers.get("Authorization", "")):
+            if guard.lets_in(self.headers.get("Authorization", "")):
                 return None
         except CrowdedError:
             return Answer(

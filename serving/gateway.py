@@ -1,6 +1,6 @@
 """The gateway of a node: speaks with its clients, and passes on what they ask to whoever leads."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import Final, assert_never
 
 from msgspec import UNSET, UnsetType
@@ -12,6 +12,7 @@ from actors.ports import Datagrams, Timer
 from messages.address import Address
 from messages.gateway import (
     CommitIndexNeeded,
+    ConfirmUsers,
     Connected,
     Disconnected,
     Followed,
@@ -36,6 +37,7 @@ from serving.fates import NOT_DONE, UNREAD, lost, unknown
 from serving.following import NOBODY, Following
 from serving.guesses import Guesses
 from serving.inquiries import Inquiries
+from serving.logins import Logins
 from serving.old_reads import OURSELVES, OldReads
 from serving.open_requests import OpenRequest, OpenRequests, fitting
 from serving.ports import Connections
@@ -75,7 +77,9 @@ class Gateway(Actor):
         timer: Timer,
         node: Node,
         password: bytes | None = None,
+        confirms_logins: bool = True,
     ) -> None:
+        """Without `confirms_logins`, the users that the store reports always count as current."""
         super().__init__()
         self._me: Final = me
         self._process: Final = process
@@ -87,6 +91,9 @@ class Gateway(Actor):
         self._node: Final = node
         self.users: Final = Users(password)
         """Those who may come; for who watches, too."""
+        self.users.are_known = not confirms_logins
+        self._confirms_logins: Final = confirms_logins
+        self._logins: Final = Logins(self.users)
         self._guesses: Final = Guesses()
         self._sessions: Final[dict[int, Session]] = {}
         self._passed: Final[dict[int, int]] = {}
@@ -104,7 +111,7 @@ class Gateway(Actor):
         self._now, self._due = Instant(0.0), Instant(ANSWER_WITHIN_S)
         """The time, and when a client that asks now hears something at the latest."""
         self._session_clock: Final = SessionClock()
-        self._inquiries: Final = Inquiries()
+        self._inquiries = Inquiries()
         self._late_s = LOOK_EVERY_S
         """It may be so much later than `_now`, unless a client has just said something."""
         self._said_who_waits_at = Instant(0.0)
@@ -122,11 +129,10 @@ class Gateway(Actor):
                 self._settled(message)
             case Seen():
                 self._seen(message)
-            case Followed() | CommitIndexNeeded() | Published() | Skipped():
+            case Followed() | CommitIndexNeeded() | Published():
                 self._feed(message)
-            case UsersChanged():
-                self.users.records = dict(message.users)
-                self._go_on([connection for connection, each in self._sessions.items() if each.has_to_leave()])
+            case UsersChanged() | ConfirmUsers() | Skipped():
+                self._users(message)
             case Serving():
                 self._serving(message)
             case LeaderHeard():
@@ -172,6 +178,7 @@ class Gateway(Actor):
             together_max=TOGETHER_MAX,
             clock=self._session_clock,
             subscriptions=self._following.subscriptions,
+            confirms_login=self._confirms_logins,
         )
 
     def _disconnect(self, event: Disconnected, touched: dict[int, None]) -> None:
@@ -203,27 +210,34 @@ class Gateway(Actor):
         self._passed.pop(connection, None)
         self._half_closed.pop(connection, None)
         self._old_reads.forget(connection)
+        self._logins.forget(connection)
         self._following.end(connection)
         self._open.leave(connection, self._now, self._due)
 
     def _go_on(self, touched: Iterable[int]) -> None:
         """Take what these clients ask next, pass it on, and send them what they are owed."""
-        for connection in touched:
-            if (session := self._sessions.get(connection)) is None:
-                continue
-            if session.has_more and connection not in self._old_reads.looking:
-                self._take(connection, session)
-            if session.has_guessed:
-                self._guesses.wait(connection, self._now)
-            else:
-                self._send(connection, session)
+        self._serve(touched, self._now)
         if self._half_closed:
             self._close_blocked()
         self._forward()
 
-    def _take(self, connection: int, session: Session) -> None:
+    def _serve(self, touched: Iterable[int], asked_at: Instant) -> None:
+        """Begin these connections' next requests, whose timeouts count from `asked_at`, and send their replies."""
+        for connection in touched:
+            if (session := self._sessions.get(connection)) is None:
+                continue
+            if session.has_more and connection not in self._old_reads.looking:
+                self._take(connection, session, asked_at)
+            if (pending := session.gate.pending) is not None:
+                self._logins.wait(connection, self._now, self._due, is_diagnostic=pending.is_diagnostic)
+            if session.has_guessed:
+                self._guesses.wait(connection, self._now)
+            else:
+                self._send(connection, session)
+
+    def _take(self, connection: int, session: Session, now: Instant) -> None:
         """Take what a client asks next: it is for the leader, but for reads that may be old."""
-        now, due = self._now, self._due
+        due = Instant(now + ANSWER_WITHIN_S)
         requests = [
             OpenRequest(connection=connection, number=number, call=call, asked_at=now, due=due)
             for number, call in session.calls()
@@ -251,6 +265,11 @@ class Gateway(Actor):
 
     def _seen(self, message: Seen) -> None:
         """The store has answered the reads of a connection, or leaves them to the leader."""
+        if message.connection == OURSELVES:
+            self._logins.seen(is_applied=bool(message.answers))
+            self._admit(self._logins.confirmed())
+            self._go_on(())
+            return
         requests = self._old_reads.looking.pop(message.connection, None)
         touched = {message.connection: None}
         if requests is None:
@@ -302,14 +321,56 @@ class Gateway(Actor):
         if request.number > self._passed.get(request.connection, -1):
             self._passed[request.connection] = request.number
 
+    # --- users -------------------------------------------------------------------------------------------------
+
+    def _users(self, message: UsersChanged | ConfirmUsers | Skipped) -> None:
+        """Close the connections that have lost their rights, and go on with those that waited for these users."""
+        if isinstance(message, ConfirmUsers):
+            self._note_time(message.at)
+            self._logins.want(message.at)
+            self._forward()
+        elif isinstance(message, Skipped):
+            for session in self._sessions.values():
+                session.doubt_login()
+            self._feed(message)
+        else:
+            self.users.records = dict(message.users)
+            self._serve([connection for connection, each in self._sessions.items() if each.has_to_leave()], self._now)
+            self._confirm_users()
+            self._go_on(())
+
+    def _confirm_users(self) -> None:
+        """End the round of confirmation if the users are the leader's; otherwise ask how far the store has applied."""
+        self._admit(self._logins.confirmed())
+        if (look := self._logins.look(self._now)) is not None:
+            self._store.tell(look)
+
+    def _admit(self, waited: Mapping[int, Instant], error: str | None = None) -> None:
+        """Go on with connections that have waited for the users; `error` says why these are not confirmed."""
+        for connection, since in waited.items():
+            session = self._sessions[connection]
+            if error is not None and session.gate.pending is not None and not session.gate.pending.is_diagnostic:
+                self.tally.failed(error)
+            session.gate.resolve(error and "; ".join(filter(None, (error, self._node.missing()))))
+            self._serve((connection,), since)
+
     # --- the leader --------------------------------------------------------------------------------------------
 
     def _forward(self) -> None:
         """Pass on all that waits, in order; what nobody waits for any more is dropped."""
         waiting = self._open.unsent
+        if self._leader is not None and (request := self._logins.begin(self._now)) is not None:
+            waiting.append(request)
         while waiting and self._leader is not None:
             self._tell_leader(*self._open.send(fitting(waiting)))
-        if self._open.sent or waiting or self._guesses or self._open.parked or self._following.is_waited:
+        if (
+            self._open.sent
+            or waiting
+            or self._guesses
+            or self._logins
+            or self._open.parked
+            or self._following.is_waited
+        ):
             self._alarm.ring_by(Instant(self._now + LOOK_EVERY_S))
 
     def _tell_leader(
@@ -340,15 +401,20 @@ class Gateway(Actor):
         self._taken = max(self._taken, message.taken)
         touched: dict[int, None] = {}
         now, due = self._now, self._due
+        has_own = False
         for number, text in message.answers:
             request = self._open.heard(number, text, now, due)
             if request is not None:
                 if request.connection == OURSELVES:
                     self._old_reads.learn(request, text, message.applied)
                     self._following.learn(request, text, message.applied)
+                    self._logins.learn(request, text, message.applied)
+                    has_own = True
                 self._answer(request, text, touched)
         self._old_reads.heard(touched, message.applied)
         self._open.unsent.extend(self._following.probes(now))
+        if has_own:
+            self._confirm_users()
         self._go_on(touched)
 
     def _settled(self, message: Settled) -> None:
@@ -388,11 +454,14 @@ class Gateway(Actor):
                 again.append(request)
         self._open.unsent.extendleft(reversed(again))
         self._term, self._leader, self._taken = message.term, message.leader, 0
+        self._inquiries = Inquiries()  # requests are numbered anew, so an earlier backoff must not apply to them
+        self.users.are_cut_off = False
         self._go_on(touched)
 
     def _heard(self, message: LeaderHeard) -> None:
         """Pass nothing on to a leader that is not heard: what is asked meanwhile is known not to be done."""
         self._leader = message.leader
+        self.users.are_cut_off = message.leader is None
         self._go_on(())
 
     # --- time --------------------------------------------------------------------------------------------------
@@ -409,6 +478,8 @@ class Gateway(Actor):
         touched.update(dict.fromkeys(self._guesses.over(self._now, self._sessions)))
         for request in self._open.drop_unsent(self._now):
             self._answer_error(request, NOT_DONE, touched)
+        self._confirm_users()
+        self._admit(self._logins.overdue(self._now), self._logins.obstacle)
         self._see_to_waiting()
         self._open.unsent.extend(self._following.probes(self._now))
         self._inquire()

@@ -159,6 +159,7 @@ class Store(Actor):
             expanded = expand(changes, records.keyspace)
             records.apply(entry)
             self._feed.add(entry, expanded, records.changed_bytes - before)
+            self._tell_users()  # before the messages and changes that the entry's users may not see
             if changes and changes[-1][0].startswith(MESSAGE):
                 self._gateway.tell(Published(messages=tuple(_messages(changes))))
             if entry.configuration is not UNSET and self._led is not None:
@@ -175,7 +176,6 @@ class Store(Actor):
             self._alarm.ring_by(self._saving.next_at)
         if self._led is not None:
             self._led.applied(records.last_applied)
-        self._tell_users()
         self._serve()
         self._feed.wake(records.keyspace)
 

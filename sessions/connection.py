@@ -8,7 +8,7 @@ from msgspec import UNSET, UnsetType
 from commands.command import REDIS_VERSION, Command
 from commands.records import DATABASES
 from commands.refusals import SYNTAX, Refusal, whole
-from commands.users import DEFAULT
+from commands.users import DEFAULT, password_hash
 from resp import answers
 from resp.answers import OK, Protocol
 from resp.text import folded, integer
@@ -41,6 +41,10 @@ class Connection:
     """Whether the client has given a password, or needs none."""
     has_guessed: bool = False
     """Whether it has just given a wrong one."""
+    credential: str | None = field(default=None, repr=False)
+    """The hash of the password that it logged in with; None when it gave none."""
+    is_confirmed: bool = True
+    """Whether `is_known` was decided on users that the leader has confirmed."""
     protocol: Protocol = 2
     db: int = 0
     name: str = ""
@@ -55,6 +59,8 @@ class Connection:
     transaction_bytes: int = 0
     is_broken: bool = False
     """Whether something was refused since MULTI, so that EXEC does nothing."""
+    confirms_exec: bool = False
+    """Whether a queued command needs users that are confirmed at the time of EXEC."""
     subscriptions: Subscriptions = field(default_factory=Subscriptions)
     """Those of all clients of the node."""
     listens: int = 0
@@ -65,6 +71,7 @@ class Connection:
     def reset(self) -> None:
         """Be as in the beginning; a library is the same afterwards."""
         self.user, self.is_known = DEFAULT, self.users.are_let_in
+        self.credential, self.is_confirmed = None, False
         self.protocol, self.db, self.name, self.takes_old = 2, 0, "", False
         self.subscriptions.forget(self.id)
         self.listens = 0
@@ -73,13 +80,22 @@ class Connection:
     def forget_transaction(self) -> None:
         """Be as before MULTI and WATCH."""
         self.queue, self.transaction_bytes, self.is_broken, self.watched = None, 0, False, {}
+        self.confirms_exec = False
 
     def admit(self, user: str, password: str) -> None:
         """Check what a client gives to be let in."""
-        if not self.users.admits(user, password):
+        if self.has_guessed or not self.users.admits(user, password):  # a transaction has one guess
             self.has_guessed = True
             raise Refusal(_NOT_ADMITTED)
         self.user, self.is_known = user, True
+        self.credential, self.is_confirmed = password_hash(password), False
+
+    def check_login(self, *, is_final: bool) -> None:
+        """Decide an unconfirmed login again, on the users as they are now."""
+        if not self.is_confirmed:
+            given, users = self.credential, self.users
+            self.is_known = users.are_let_in if given is None else users.admits_hash(self.user, given)
+            self.is_confirmed = is_final
 
     @property
     def asks_as(self) -> str | UnsetType:
@@ -90,7 +106,7 @@ class Connection:
         """Raise `Refusal` for what this client may not ask for; one whose user was removed has to leave."""
         if "no_auth" in command.flags:
             return
-        self.is_leaving = not self.users.has(self.user)
+        self.is_leaving = self.is_leaving or not self.users.has(self.user)
         self.users.check(self.user, command, arguments)
 
     def describe(self, *, is_blocked: bool = False) -> str:

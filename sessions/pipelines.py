@@ -54,6 +54,7 @@ def _is_ordinary(connection: Connection) -> bool:
         or connection.takes_old
         or connection.has_guessed
         or not connection.is_known
+        or not connection.is_confirmed
         or connection.user != DEFAULT
         or connection.users.records
     )

@@ -12,7 +12,7 @@ from commands.following import wish_of
 from commands.refusals import Refusal
 from commands.rights import NOT_KNOWN
 from commands.table import find
-from commands.users import DEFAULT
+from commands.users import DEFAULT, UNCONFIRMED
 from messages.call import Call
 from messages.sizes import PART_BYTES_MAX, call_bytes
 from resp import answers
@@ -21,6 +21,7 @@ from resp.text import folded
 from sessions import listening, pipelines, transaction
 from sessions.activity import Activity, SessionClock
 from sessions.connection import Connection
+from sessions.logins import ALWAYS_CONFIRMED, LoginGate, PendingError
 from sessions.node import Node
 from sessions.own import ANSWERS
 from sessions.subscriptions import Message, Subscriptions
@@ -76,11 +77,12 @@ class Session:
         together_max: int = 1,
         clock: SessionClock | None = None,
         subscriptions: Subscriptions | None = None,
+        confirms_login: bool = False,
     ) -> None:
         """Until the first answer, nobody knows how long they are, so `open_at_first` requests are worked out.
 
         Up to `together_max` simple requests that come at once are one call (`pipelines`). Without `users`, there is
-        only `default`, with that password.
+        only `default`, with that password. With `confirms_login`, a login waits while `gate.pending` is set.
         """
         users = users or Users(password)
         self._connection = Connection(
@@ -90,8 +92,10 @@ class Session:
             activity=Activity(clock or SessionClock()),
             users=users,
             is_known=users.are_let_in,
+            is_confirmed=not confirms_login,
             subscriptions=Subscriptions() if subscriptions is None else subscriptions,
         )
+        self.gate: Final = LoginGate(is_enabled=confirms_login)
         self._limits: Final = limits
         self._unanswered_max: Final = unanswered_max
         self._open_max = min(open_at_first, unanswered_max)
@@ -100,6 +104,8 @@ class Session:
         self._reader: Final = Requests()
         self._requests: Final[deque[Request]] = deque()
         """What was read and is not begun yet."""
+        self._received = 0
+        """The number of requests that were ever read."""
         self._begun = 0
         self._answered = 0
         """So many requests have their answers in `_outgoing`, in order."""
@@ -112,6 +118,10 @@ class Session:
         """A request that must be answered before any other is begun, and what its answer does to the connection."""
         self._is_waiting = False
         """Whether the client waits for something to take, which may take long."""
+        self._blocked_in: tuple[str, ...] = ()
+        """The request that it waits in, if it does."""
+        self._is_evicted = False
+        """Whether the connection closes without a reply to that request."""
         self._has_waited = False
         """Whether the next request holds a password that was none before."""
         self._broken: str | None = None
@@ -142,10 +152,26 @@ class Session:
         self._connection.has_guessed = False
 
     def has_to_leave(self) -> bool:
-        """Whether it listens to what its user may not hear any more, now that users have changed."""
-        return (
-            bool(self._connection.listens) and not listening.may_go_on(self._connection) and self.leave_if_listening()
-        )
+        """Close the connection if its user was removed, or has lost the right to what it subscribes to or waits for."""
+        connection = self._connection
+        users, user = connection.users, connection.user
+        if self._is_waiting:
+            connection.check_login(is_final=False)
+        if (
+            users.has(user)
+            and (not connection.listens or listening.may_go_on(connection))
+            and (not self._is_waiting or (connection.is_known and users.may(user, *self._blocked_in)))
+        ):
+            return False
+        connection.is_leaving, self._is_evicted = True, self._is_waiting
+        connection.subscriptions.forget(connection.id)
+        self._requests.clear()
+        return True
+
+    def doubt_login(self) -> None:
+        """Check the login again before the next request: a snapshot may hide that its user was recreated."""
+        self._connection.is_confirmed = False
+        self.gate.forget()
 
     def leave_if_listening(self) -> bool:
         """Whether it does: only a connection that ends tells a client that it may miss messages."""
@@ -178,7 +204,7 @@ class Session:
     def is_over(self) -> bool:
         """Whether to close the connection, as soon as `outgoing` is sent."""
         is_ending = self._connection.is_leaving or (self.is_half_closed and not self.has_more)
-        return is_ending and self._answered == self._begun
+        return is_ending and (self._answered == self._begun or self._is_evicted)
 
     @property
     def is_blocked(self) -> bool:
@@ -198,12 +224,14 @@ class Session:
             self._unread = 0
         if self._connection.is_leaving or self._broken is not None:
             return
+        before = len(self._requests)
         try:
             limits = self._limits if self._connection.is_known else STRANGERS
             self._requests.extend(self._reader.receive(data, limits))
         except ProtocolError as error:
             self._requests.extend(error.found)
             self._broken = str(error)
+        self._received += len(self._requests) - before
 
     def calls(self) -> list[tuple[int, Call]]:
         """What is to be worked out next, in this order, each with its number; what the node knows is answered."""
@@ -227,6 +255,7 @@ class Session:
             and self._begun - self._answered < self._open_max
             and self._unread < UNREAD_MAX
             and not self._connection.has_guessed
+            and self.gate.pending is None
             and (self._begun == self._answered or folded(requests[0][0]) not in listening.IN_TURN)
         ):
             number = self._begun
@@ -241,13 +270,13 @@ class Session:
                 call = self._begin(number, arguments)
                 if call is not None:
                     found.append((number, call))
-            except Refusal as refusal:
-                if self.has_guessed and not self._has_waited:
-                    self._has_waited, self._begun = True, number
+            except (PendingError, Refusal) as error:
+                if not isinstance(error, Refusal) or (self.has_guessed and not self._has_waited):
+                    self._has_waited, self._begun = self._has_waited or self.has_guessed, number
                     requests.appendleft(list(arguments))
                     break
-                self._connection.has_guessed = self._has_waited = False
-                self._refuse(number, arguments[0], refusal)
+                self._refuse(number, arguments[0], error)
+            self._has_waited = False
             if self._connection.is_leaving:
                 requests.clear()
         if self._broken is not None and not requests and not self._connection.is_leaving:
@@ -284,6 +313,7 @@ class Session:
         command = self._find(arguments)
         connection.activity.command = command.name
         if connection.queue is not None and command.name not in transaction.AT_ONCE:
+            connection.confirms_exec = connection.confirms_exec or command.name in ALWAYS_CONFIRMED
             self.answer(number, transaction.enqueue(connection, arguments))
         elif command.name == "exec":
             return self._begin_transaction(number)
@@ -291,6 +321,7 @@ class Session:
             return self._follow(number, arguments)
         elif command.run is None:
             self.answer(number, ANSWERS[command.name](connection, arguments))
+            connection.is_confirmed = connection.is_confirmed or self.gate.is_current(self._position)
         else:
             if sum(map(len, arguments)) > SURELY_FITTING and call_bytes(arguments) > PART_BYTES_MAX:
                 raise Refusal(f"ERR a request takes at most {PART_BYTES_MAX} bytes between nodes: ask for less at once")
@@ -311,11 +342,22 @@ class Session:
             )
         return None
 
+    @property
+    def _position(self) -> int:
+        """The position, from 1, of the request that is being begun."""
+        return self._received - len(self._requests)
+
     def _find(self, arguments: tuple[str, ...]) -> Command:
         """What is refused already here breaks a transaction, for it cannot be whole any more."""
         connection = self._connection
         try:
             command = find(arguments)
+            if (
+                not connection.is_confirmed
+                or command.name in ALWAYS_CONFIRMED
+                or (command.name == "exec" and connection.confirms_exec)
+            ):
+                self.gate.check(connection, command, self._position, self._received)
             if not connection.is_known and "no_auth" not in command.flags:
                 raise Refusal(NOT_KNOWN)  # noqa: TRY301 - refused like all else
             if connection.users.records or connection.user != DEFAULT:
@@ -332,6 +374,8 @@ class Session:
 
         def take_over(answer: str) -> str:
             if transaction.was_done(answer):
+                after.is_leaving = self._connection.is_leaving
+                after.is_confirmed = after.is_confirmed and self._connection.is_confirmed
                 self._connection = after
             return answer
 
@@ -349,7 +393,7 @@ class Session:
         """Go on when there was something to take, or time is over."""
         patience_ms, connection = waiting.patience_ms(arguments), self._connection
         self._awaited = number, lambda answer: answer
-        self._is_waiting = patience_ms is not None
+        self._is_waiting, self._blocked_in = patience_ms is not None, arguments
         waits_ms = UNSET if patience_ms is None else patience_ms
         return Call(
             db=connection.db,
@@ -363,7 +407,7 @@ class Session:
         """Go on when there was something to tell, or time is over; the node knows by itself what has changed."""
         connection, waits_ms = self._connection, wish_of(arguments).waits_ms
         self._awaited = number, lambda answer: answer
-        self._is_waiting = True
+        self._is_waiting, self._blocked_in = True, arguments
         return Call(
             db=connection.db,
             protocol=connection.protocol,
@@ -373,7 +417,10 @@ class Session:
         )
 
     def _refuse(self, number: int, name: str, refusal: Refusal) -> None:
-        """Say why; but to a browser nothing."""
+        """Say why; but to a browser nothing. A password is not called wrong by users that may be out of date."""
+        if self.has_guessed and not self.gate.is_current(self._position):
+            refusal = Refusal("; ".join(filter(None, (UNCONFIRMED, self._connection.node.missing()))))
+        self._connection.has_guessed = False
         if folded(name) in _BROWSER:
             self._connection.is_leaving = True
             self.answer(number, "")

@@ -53,6 +53,8 @@ def broken_by(connection: Connection, name: str, refusal: Refusal) -> Refusal:
     """What to say when a command is refused before it is even asked for; an EXEC like that ends the transaction."""
     if folded(name) == "exec":
         connection.forget_transaction()
+        if str(refusal).startswith("UNAVAILABLE"):
+            return refusal
         return Refusal(f"EXECABORT Transaction discarded because of: {str(refusal).removeprefix('ERR ')}")
     connection.is_broken = connection.queue is not None
     return refusal
@@ -70,7 +72,7 @@ def execute(connection: Connection) -> tuple[Call, Connection]:
     after = copy(connection)
     calls: list[Call | str] = []
     for arguments in queue:
-        part = _part(after, arguments)
+        part = _part(connection, after, arguments)
         size += len(part) if isinstance(part, str) else 0
         _check(size)
         calls.append(part)
@@ -86,11 +88,12 @@ def execute(connection: Connection) -> tuple[Call, Connection]:
     return call, after
 
 
-def _part(after: Connection, arguments: tuple[str, ...]) -> Call | str:
+def _part(connection: Connection, after: Connection, arguments: tuple[str, ...]) -> Call | str:
     command = find(arguments)
     if command.run is not None:
         return Call(db=after.db, protocol=after.protocol, arguments=arguments)
     try:
+        connection.check(command, arguments)  # rights may have changed since it was queued
         return ANSWERS[command.name](after, arguments)
     except Refusal as refusal:
         return answers.error(str(refusal))

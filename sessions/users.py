@@ -1,6 +1,7 @@
 """The users that a node knows: what its own password opens, and what the cluster has been told by `ACL SETUSER`."""
 
 import hmac
+import math
 from collections.abc import Mapping
 from typing import Final
 
@@ -8,7 +9,8 @@ from commands.command import Command
 from commands.refusals import Refusal
 from commands.rights import rights_of
 from commands.table import find
-from commands.users import DEFAULT, password_hash, user_from
+from commands.users import DEFAULT, NODE_PASSWORD, password_hash, user_from
+from messages.ids import Instant
 
 
 class Users:
@@ -17,7 +19,13 @@ class Users:
     def __init__(self, password: bytes | None = None) -> None:
         """`password` is that of `default`, as long as that user has no other."""
         self.records: Mapping[str, str] = {}
-        self._password: Final = password
+        self.are_known = False
+        """Whether the leader has confirmed `records` since this process started; until then they decide nothing."""
+        self.are_cut_off = True
+        """Whether no leader is reachable to confirm them."""
+        self.confirmed_at = Instant(-math.inf)
+        """The time of the newest `ConfirmUsers` that is fulfilled."""
+        self._password: Final = None if password is None else password_hash(password.decode("latin-1"))
 
     @property
     def are_let_in(self) -> bool:
@@ -30,12 +38,15 @@ class Users:
 
     def admits(self, name: str, password: str) -> bool:
         """Whether that is the user's password; it takes as long when there is no such user."""
+        return self.admits_hash(name, password_hash(password))
+
+    def admits_hash(self, name: str, given: str) -> bool:
+        """Like `admits`, for the hash of a password."""
         content = self.records.get(name, "on ~* &* +@all" if name == DEFAULT else "off resetchannels -@all")
         user = user_from(content)
-        given = password_hash(password)
         fits = [hmac.compare_digest(given, each) for each in user.passwords or ("",)]
-        if name == DEFAULT and not user.passwords and not user.needs_none:
-            fits = [self._password is None or hmac.compare_digest(password.encode("latin-1"), self._password)]
+        if name == DEFAULT and user.passwords in {(), (NODE_PASSWORD,)}:
+            fits = [not user.passwords if self._password is None else hmac.compare_digest(given, self._password)]
         return user.is_on and (user.needs_none or any(fits))
 
     def has(self, name: str) -> bool:

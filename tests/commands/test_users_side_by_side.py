@@ -1,5 +1,6 @@
 """Users and what they may, held against a real Redis."""
 
+import re
 import time
 from contextlib import closing
 
@@ -7,6 +8,9 @@ import pytest
 
 from commands.batch import Batch
 from commands.keyspace import Keyspace
+from commands.patterns import matcher
+from commands.users import password_hash
+from messages.call import Call
 from sessions.node import QuietNode
 from sessions.session import Session
 from sessions.users import Users
@@ -44,7 +48,9 @@ class Here:
 
     def say(self, *lines: str) -> list[str]:
         """What one client is answered to these lines."""
-        return [str(reply[1]) for reply in replies(self.ask(b"".join(request(*line.split()) for line in lines)))]
+        return [
+            str(reply[1]) for reply in replies(self.ask(b"".join(request(*line.encode().split()) for line in lines)))
+        ]
 
 
 TALKS = (
@@ -76,6 +82,14 @@ TALKS = (
     ("ACL SETUSER eve resetchannels", "AUTH eve x", "PUBLISH news:1 a", "SUBSCRIBE news:1", "PSUBSCRIBE *"),
     ("ACL SETUSER eve allchannels", "AUTH eve x", "PUBLISH news:1 a", "PSUBSCRIBE *", "ACL DELUSER eve"),
     ("ACL DELUSER eve", "ACL SETUSER bob -@all +client", "ACL GETUSER bob", "ACL DELUSER ann bob ann", "ACL USERS"),
+    ("ACL SETUSER u on nopass +@all -debug -shutdown -monitor -@geo +@stream -cluster|reset", "ACL DELUSER u"),
+    ("ACL SETUSER u on nopass +select|0 +select|2", "ACL LIST", "AUTH u x", "SELECT 0", "SELECT 1", "SELECT 2"),
+    ("ACL SETUSER u -select|0", "ACL SETUSER u +config|foo", "ACL SETUSER u +get|a|b", "ACL SETUSER u +@read|a"),
+    ("ACL SETUSER u -@connection clearselectors", "AUTH u x", "SELECT 0"),
+    ("ACL SETUSER u +@all ~città:* ~ą? %WR~a* %r~b* %R~c %w~c", "ACL LIST", "ACL GETUSER u"),
+    ("AUTH u x", "SET città:1 1", "SET cittá:1 1", "INCR ą1", "INCR a1", "INCR b1", "GET b1", "INCR c"),
+    ("ACL SETUSER u resetkeys %W~*", "AUTH u x", "SET k v", "SET k get", "SET k v GET", "SET k v xx get", "GET k"),
+    ("ACL SETUSER città on", "ACL DELUSER u città"),
 )
 
 
@@ -89,7 +103,7 @@ def sorted_words(reply: object) -> object:
 def test_users_are_as_in_redis(redis) -> None:
     here, different = Here(), []
     for talk in TALKS:
-        data = b"".join(request(*line.split()) for line in talk)
+        data = b"".join(request(*line.encode().split()) for line in talk)
         said = (
             redis.ask(data)
             .replace(b" sanitize-payload", b"")
@@ -116,6 +130,73 @@ def test_the_password_of_the_nodes_counts_until_default_has_another() -> None:
     assert here.say("AUTH ann a", "ACL SETUSER default >new") == ["b'OK'", "b'OK'"]
     assert ["OK" in said for said in (*here.say("AUTH file"), *here.say("AUTH new"))] == [False, True]
     assert "NOAUTH" in here.say("GET a")[0]
+
+
+@pytest.mark.parametrize("password", [None, b"file"])
+@pytest.mark.parametrize("removal", ["<new", f"!{password_hash('new')}"])
+def test_default_is_locked_when_its_last_password_is_removed(password, removal) -> None:
+    here = Here(password)
+    here.say("AUTH default file", "ACL SETUSER ann on >a +@all", "ACL SETUSER default >new")
+    here.say("AUTH ann a", f"ACL SETUSER default {removal}", "ACL SETUSER default -flushall")
+    said = here.say("GET a", "AUTH file", "AUTH default new", "AUTH default anything")
+    assert [each[2:8] for each in said] == ["NOAUTH", "WRONGP", "WRONGP", "WRONGP"]
+    assert "user default on ~* &* +@all -flushall" in here.say("AUTH ann a", "ACL LIST")[1]
+    assert re.search("#[0-9a-f]{64}", here.keyspace.users["default"]), "older releases see a password, too"
+    here.say("AUTH ann a", "ACL SETUSER default nopass")
+    assert here.say("GET a") == ["None"]
+
+
+@pytest.mark.parametrize(("password", "opens"), [(None, False), (b"file", True)])
+def test_resetpass_leaves_default_only_the_password_of_the_nodes(password, opens) -> None:
+    here = Here(password)
+    here.say("AUTH default file", "ACL SETUSER default >new", "ACL SETUSER default resetpass")
+    assert "NOAUTH" in here.say("GET a")[0]
+    assert ["OK" in said for said in here.say("AUTH default new", "AUTH default file")] == [False, opens]
+
+
+@pytest.mark.parametrize("password", [None, b"file"])
+def test_default_stored_without_a_password_by_an_older_release_keeps_its_meaning(password) -> None:
+    here = Here(password)
+    here.keyspace.apply((("a/default", "on ~* &* +@all"),))
+    here.users.records = here.keyspace.users
+    assert here.say("AUTH default file", "ACL SETUSER default -flushall") == ["b'OK'", "b'OK'"]
+    assert (here.say("GET a") == ["None"]) == (password is None)
+    assert here.say("AUTH default file", "GET a") == ["b'OK'", "None"]
+
+
+def test_stored_key_patterns_have_no_byte_that_older_releases_take_for_a_space() -> None:
+    here = Here()
+    assert here.say("ACL SETUSER ann ~città:* %wr~ą") == ["b'OK'"]
+    patterns = here.keyspace.users["ann"].split(" ")[1:3]
+    assert all(re.fullmatch(r"(~|%RW?~|%W~)\S+", each) for each in patterns)
+    matches = matcher(patterns[0][1:])
+    assert [matches(f"citt\xc3{byte}:1") for byte in "\x9f\xa0\xa1"] == [False, True, False]
+
+
+@pytest.mark.parametrize(
+    ("rules", "is_allowed"),
+    [("~* +@read", True), ("%R~* +changes", True), ("~* +@all -@read", False), ("%W~* +@all", False)],
+)
+def test_changes_needs_read_permission(rules, is_allowed) -> None:
+    here = Here()
+    here.say(f"ACL SETUSER ann on nopass {rules}")
+    assert here.users.may("ann", "CHANGES", "0") == is_allowed
+
+
+def test_a_change_of_rights_applies_to_the_rest_of_its_batch() -> None:
+    here = Here()
+    here.say("ACL SETUSER ann on nopass ~* +@all")
+    batch = Batch(here.keyspace, index=9, now_ms=0)
+    batch.execute(Call(db=0, protocol=2, arguments=("ACL", "SETUSER", "ann", "-get")))
+    assert batch.execute(Call(db=0, protocol=2, arguments=("GET", "a"), user="ann")).startswith("-NOPERM")
+
+
+def test_a_script_cannot_select_a_database_that_its_user_may_not() -> None:
+    here = Here()
+    here.say("ACL SETUSER ann on nopass ~* +eval +select|0")
+    said = here.say("AUTH ann x", "EVAL return(redis.call('select',0)) 0", "EVAL return(redis.call('select',1)) 0")
+    assert said[1] == "b'OK'"
+    assert "NOPERM" in said[2]
 
 
 def test_scripts_may_no_more_than_who_runs_them() -> None:

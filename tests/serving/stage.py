@@ -112,11 +112,11 @@ class Client:
         self._connection = 0
         self._reader = hiredis.Reader(encoding="latin-1")
 
-    def begin(self) -> None:
-        """Connect to anybody who lives, and ask."""
+    def begin(self, name=None) -> None:
+        """Connect to that node, or to any that lives, and ask."""
         self._stage.disconnect(self._connection)
         alive = [name for name, node in self._stage.cluster.nodes.items() if not node.is_dead]
-        self._connection = self._stage.connect(self, self._stage.random.choice(alive))
+        self._connection = self._stage.connect(self, name or self._stage.random.choice(alive))
         self._reader = hiredis.Reader(encoding="latin-1")
         self._ask()
 

@@ -1,6 +1,7 @@
 """Clients of the Redis protocol see one copy of the data, and nothing happens twice, whatever happens to the nodes."""
 
 from collections import Counter
+from itertools import cycle
 
 import pytest
 
@@ -15,8 +16,8 @@ UNTIL_S = 12.0
 def played(stage: Stage) -> tuple[Counter[str], list]:
     """Let clients ask, and then the cluster come to rest."""
     clients = [Client(stage, f"c{number}", until_s=UNTIL_S) for number in range(CLIENTS)]
-    for client in clients:
-        stage.cluster.at(3.0, client.begin)
+    for client, name in zip(clients, cycle(stage.cluster.nodes)):
+        stage.cluster.at(3.0, lambda client=client, name=name: client.begin(name))
     stage.clients_to_break = clients
     stage.cluster.run(UNTIL_S + 8)
     counts = sum((client.counts for client in clients), Counter())

@@ -47,7 +47,9 @@ def cluster(name: str = "aaaaaaaa11", seed: int = 0) -> tuple[Stage, Client, Cli
         store.tell(Identified(cluster=name))
     stage.cluster.run(3)
     leader = stage.leader().name
-    return stage, Client(stage, leader), Client(stage, next(node for node in stage.stores if node != leader))
+    clients = Client(stage, leader), Client(stage, next(node for node in stage.stores if node != leader))
+    assert [client.ask("PING") for client in clients] == ["PONG"] * 2  # their logins are confirmed from here on
+    return stage, *clients
 
 
 def cut_off(stage: Stage, client: Client) -> None:

@@ -41,6 +41,7 @@ def gateway_of(wire, timer, door, node=QuietNode()) -> Gateway:  # noqa: B008  #
         connections=door,
         timer=timer,
         node=node,
+        confirms_logins=False,
     )
 
 

@@ -55,4 +55,4 @@ def test_who_may_not_listen_any_more_has_to_leave() -> None:
     gateway.on_receive(UsersChanged(users=(("ann", "on nopass ~* &b +@all"),)))
     assert [client for client, said in door.sent.items() if said.endswith(b"closed")] == [1]
     gateway.on_receive(UsersChanged(users=()))
-    assert [client for client, said in door.sent.items() if said.endswith(b"closed")] == [1, 2]
+    assert [client for client, said in door.sent.items() if said.endswith(b"closed")] == [1, 2, 3]
