@@ -92,6 +92,8 @@ class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
     """Of all that is asked, what waits for something to take, mostly in vain, or brings it."""
     rewrites: float = 0.0
     """Of what is written, texts that the same client reads just before, all at once."""
+    logins: float = 0.0
+    """Attempts a second to log in at any node, with a password that is replaced again and again."""
     breaks: float = 0.0
     """So often a connection breaks while something is sent, or waited for."""
     slow: float = 0.0

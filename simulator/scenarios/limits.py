@@ -89,6 +89,7 @@ _REDIS_RANGES: Final[dict[str, tuple[float, float]]] = {
     "ranked": (0, 100),
     "waiting": (0, 100),
     "rewrites": (0, 100),
+    "logins": (0, 100),
     "breaks": (0, 100),
     "slow": (0, 100),
     "dates_apart_s": (0, 1_000_000_000),

@@ -36,6 +36,7 @@ from tests.mutants.following import FOLLOWING
 from tests.mutants.forwarding import FORWARDING
 from tests.mutants.handovers import HANDOVERS
 from tests.mutants.lifetimes import LIFETIMES
+from tests.mutants.logins import LOGINS
 from tests.mutants.members import MEMBERS
 from tests.mutants.mutant import Mutant
 from tests.mutants.ranked import RANKED
@@ -84,4 +85,5 @@ MUTANTS: Final[tuple[Mutant, ...]] = (
     *MEMBERS,
     *RANKED,
     *WAITING,
+    *LOGINS,
 )

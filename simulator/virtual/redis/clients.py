@@ -20,6 +20,7 @@ from simulator.virtual.redis.connections import Connection, NodeConnections
 from simulator.virtual.redis.dialogues import Dialogues
 from simulator.virtual.redis.listeners import Listener
 from simulator.virtual.redis.liveness import Liveness
+from simulator.virtual.redis.logins import Logins
 from simulator.virtual.redis.order import ProgramOrder
 from simulator.virtual.redis.random_commands import RandomCommands
 from simulator.virtual.redis.stable_leader import StableLeader
@@ -47,6 +48,7 @@ class RedisClients:
         self.random_queues: Final = self._dialogues.random_queues
         self.followers: Final = self._dialogues.followers
         self.listeners: Final = [Listener(self) for _ in range(_LISTENERS)] if wishes.ranked else []
+        self.logins: Final = Logins(self, wishes.logins, Random(f"{seed}/logins"))
         self.history: Final[list[Request]] = []
         self._done_at: Final[dict[str, float]] = {}
         """When each text was known to be written."""
@@ -67,6 +69,7 @@ class RedisClients:
         self._stable_leader = StableLeader(world)
         for listener in self.listeners:
             self.later(world.run.config.start_wait, listener.begin)
+        self.logins.begin(world)
 
     # --- what the run asks -------------------------------------------------------------------------------------
 
@@ -98,6 +101,7 @@ class RedisClients:
             client.leave()
         for listener in self.listeners:
             listener.leave()
+        self.logins.leave()
 
     # --- what clients need -------------------------------------------------------------------------------------
 

@@ -179,6 +179,7 @@ def test_redis_clients_do_some_of_what_they_can_in_each_scenario() -> None:
         "ranked",
         "waiting",
         "rewrites",
+        "logins",
         "breaks",
         "slow",
         "dates_apart_s",

@@ -1,0 +1,32 @@
+"""Bugs of logins: a node decides on users that are out of date."""
+
+from typing import Final
+
+from tests.mutants.mutant import Mutant
+
+LOGINS: Final = (
+    Mutant(
+        name="login-without-confirmed-users",
+        file="serving/gateway.py",
+        right="            confirms_login=self._confirms_logins,\n",
+        wrong="",
+        bug="A node checks a password against the users that it has applied so far.",
+        shows="A node that has just restarted, or is cut off, admits a retired password for good.",
+    ),
+    Mutant(
+        name="leaders-reply-confirms-any-users",
+        file="serving/logins.py",
+        right="        if not self._is_applied and reply.digest != digest_reply(users.records):\n",
+        wrong="        if False:\n",
+        bug="A node takes its users for current as soon as the leader replies, before it has caught up.",
+        shows="A follower that lags behind admits a retired password, or refuses the new one.",
+    ),
+    Mutant(
+        name="provisional-login-not-checked-again",
+        file="sessions/connection.py",
+        right="            self.is_confirmed = is_final\n",
+        wrong="            self.is_confirmed, self.is_known = is_final, self.is_known or given is not None\n",
+        bug="A login that was accepted for diagnostics, without a leader, is not checked again when there is one.",
+        shows="A client gives a retired password to a node that is cut off, and reads data after the partition.",
+    ),
+)
