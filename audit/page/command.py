@@ -8,16 +8,16 @@ from textwrap import fill
 from typing import Final
 
 from audit.page import write_page
-from audit.page.part import RECORDS_BYTES_MAX, TooLargeError, part_of
-from audit.page.watched import watched
+from audit.page.network import read_network_info
+from audit.page.selection import RECORDS_BYTES_MAX, TooLargeError, select_records
 from audit.reading.choice import add_directory, directory_of, read_aloud
 from audit.reading.files import ReadError, reason_of
 from audit.reading.memory import check_memory, size_of
 from audit.reading.records import Located
 from audit.reading.times import times_of
 from audit.reading.trails import Trails
-from audit.summary.facts import summary_of
-from audit.summary.seen import seen_by
+from audit.summary.collector import summary_of
+from audit.summary.network import summarize_network
 from audit.summary.text import text_of
 from audit.timeline.command import check_span
 from audit.timeline.text import Painter
@@ -85,11 +85,11 @@ def page_of(trails: Trails, out: Path, *, title: str, begin: float | None = None
     located, remark = _shown(trails, begin, end)
     part = None if begin is None and end is None else (from_s, to_s)
     facts = summary_of(trails, now_s=time.time())
-    seen = None if trails.network is None else seen_by(trails.network)
+    seen = None if trails.network is None else summarize_network(trails.network)
     summary = text_of(facts, width=SUMMARY_WIDTH, painter=Painter(coloured=False), folds=True, seen=seen)
     if remark:
         summary = f"{fill(remark, SUMMARY_WIDTH)}\n\n{summary}"
-    write_page(out, located, title=title, summary=summary, part=part, known=watched(trails))
+    write_page(out, located, title=title, summary=summary, part=part, known=read_network_info(trails))
     return remark
 
 
@@ -97,11 +97,11 @@ def _shown(trails: Trails, begin: float | None, end: float | None) -> tuple[list
     """What the page shows: all that was asked for, or only the named events of it, and what is to be said of that."""
     how = f"no browser opens a page with more than {RECORDS_BYTES_MAX / 1e6:.0f} MB of records"
     try:
-        return part_of(trails, begin=begin, end=end), ""
+        return select_records(trails, begin=begin, end=end), ""
     except TooLargeError:
         pass
     try:
         remark = f"Only named events are in the page, for {how}: name a part of the run with --from and --to."
-        return part_of(trails, begin=begin, end=end, events_only=True), remark
+        return select_records(trails, begin=begin, end=end, events_only=True), remark
     except TooLargeError:
         raise ReadError(f"The page is not written: {how}; name a part of the run with --from and --to.") from None

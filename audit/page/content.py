@@ -56,7 +56,7 @@ class _Inner(msgspec.Struct, kw_only=True, gc=False):
 _inner: Final = msgspec.json.Decoder(_Inner)
 
 
-class _Stranger(Wire, kw_only=True, gc=False):
+class _ThirdPartyWire(Wire, kw_only=True, gc=False):
     """A message of any program: nothing that it says is about our log."""
 
     @property
@@ -109,7 +109,7 @@ def _of_seen(seen: Carried | PrintedText, *, is_sent: bool) -> Content:
     if isinstance(seen, PrintedText):
         return Content(kind="prints")
     term = seen.term or 0
-    wire = _Stranger(type=seen.type, src=seen.src, dst=seen.dst, clock=seen.number or -1, MID=seen.mid, term=term)
+    wire = _ThirdPartyWire(type=seen.type, src=seen.src, dst=seen.dst, clock=seen.number or -1, MID=seen.mid, term=term)
     if not is_sent:
         return Content(kind=seen.type, term=term, received=(wire,))
     return Content(kind=seen.type, term=term, sent=wire, lost=seen.lost, verdict=seen.verdict)

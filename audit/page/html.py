@@ -10,8 +10,8 @@ from typing import Final
 
 import msgspec
 
+from audit.page.network import NetworkInfo
 from audit.page.picture import picture
-from audit.page.watched import Watched
 from audit.reading.records import Located
 
 ASSETS: Final = Path(__file__).parent / "assets"
@@ -25,11 +25,11 @@ SCRIPTS: Final = (
     "lanes.js",
     "actors.js",
     "overview.js",
-    "words.js",
+    "describe.js",
     "panel.js",
     "filters.js",
     "search.js",
-    "hands.js",
+    "input.js",
     "main.js",
 )
 """The parts of the page's one script, in the order in which they build on one another."""
@@ -43,7 +43,7 @@ def page(
     title: str,
     summary: str,
     part: tuple[float, float] | None = None,
-    known: Watched | None = None,
+    known: NetworkInfo | None = None,
 ) -> str:
     """The page that shows `located`, which is in causal order; `summary` is plain text, shown beside the picture.
 
@@ -68,7 +68,7 @@ def write_page(
     title: str,
     summary: str,
     part: tuple[float, float] | None = None,
-    known: Watched | None = None,
+    known: NetworkInfo | None = None,
 ) -> None:
     """Write the page to `out`; raises OSError."""
     # A title or a summary may name a file whose name is no text.

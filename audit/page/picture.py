@@ -11,9 +11,9 @@ from audit.decoding.wires import Span
 from audit.page.bands import Band, Ending, bands_and_endings
 from audit.page.content import Content, content_of
 from audit.page.messages import causes, messages
+from audit.page.network import NetworkInfo, loss_reasons
 from audit.page.requests import Request, requests
 from audit.page.timing import Timing, timing
-from audit.page.watched import Watched, reasons
 from audit.reading.records import Did, Event, Located, Opened, Took
 from audit.reading.times import Incarnation, incarnation_of
 
@@ -80,7 +80,7 @@ class _Tables:
 
 
 def picture(
-    located: Sequence[Located], part: tuple[float, float] | None = None, known: Watched | None = None
+    located: Sequence[Located], part: tuple[float, float] | None = None, known: NetworkInfo | None = None
 ) -> Picture:
     """Compute the picture of records that are in causal order; of what stands before `part` only the trails' begin.
 
@@ -93,7 +93,7 @@ def picture(
     times = timing(located, whose, causes(sent), None if known is None else known.times)
     bands, endings = bands_and_endings(located, whose)
     asked = requests(located, contents, times.times_us)
-    lost = reasons(sent, located, contents, known)
+    lost = loss_reasons(sent, located, contents, known)
     firsts: Mapping[str, str] = {} if known is None else known.firsts
     return _assemble(_Tables(lanes), located, contents, whose, times, sent, lost, bands, endings, asked, firsts, part)
 

@@ -13,11 +13,11 @@ from audit.reading.choice import add_directory, directory_of, read_own_aloud
 from audit.reading.files import ReadError
 from audit.reading.memory import check_memory
 from audit.reading.trails import Trails
+from audit.replaying.caveats import Caveats
 from audit.replaying.inspection import Plain
-from audit.replaying.points import HELP, cut_at, named
-from audit.replaying.remarks import Remarks
-from audit.replaying.state import shown
-from audit.replaying.travel import Moment, check, moment
+from audit.replaying.points import HELP, cut_at, find_trail
+from audit.replaying.state import format_value
+from audit.replaying.time_travel import ReplicaState, check_states, replay_to
 
 _DESCRIPTION: Final = "Show how the actors' states differ: between two points, or between two replicas."
 _EPILOG: Final = """\
@@ -54,7 +54,7 @@ def run(parsed: argparse.Namespace) -> int:
     trails = read_own_aloud(directory, "diff")
     check_memory("diff", trails)
     moments = _pairs(trails, parsed)
-    check([each for pair in moments for each in pair], parsed.actor or [])
+    check_states([each for pair in moments for each in pair], parsed.actor or [])
     for sentence in _remarks_of_run(trails, parsed):
         sys.stderr.write(f"{sentence}\n")
     for before, after in moments:
@@ -62,13 +62,13 @@ def run(parsed: argparse.Namespace) -> int:
     return 1 if any(each.stopped for pair in moments for each in pair) else 0
 
 
-def _pairs(trails: Trails, parsed: argparse.Namespace) -> list[tuple[Moment, Moment]]:
+def _pairs(trails: Trails, parsed: argparse.Namespace) -> list[tuple[ReplicaState, ReplicaState]]:
     cut = cut_at(trails, parsed.at)
     if parsed.other is not None:
-        return [(moment(named(trails, parsed.node), cut), moment(named(trails, parsed.other), cut))]
+        return [(replay_to(find_trail(trails, parsed.node), cut), replay_to(find_trail(trails, parsed.other), cut))]
     later = cut_at(trails, parsed.to)
-    chosen = [named(trails, parsed.node)] if parsed.node else list(trails.nodes)
-    return [(moment(trail, cut), moment(trail, later)) for trail in chosen]
+    chosen = [find_trail(trails, parsed.node)] if parsed.node else list(trails.nodes)
+    return [(replay_to(trail, cut), replay_to(trail, later)) for trail in chosen]
 
 
 def _points(parsed: argparse.Namespace) -> list[str]:
@@ -76,22 +76,22 @@ def _points(parsed: argparse.Namespace) -> list[str]:
 
 
 def _remarks_of_run(trails: Trails, parsed: argparse.Namespace) -> list[str]:
-    remarks = Remarks(trails)
+    remarks = Caveats(trails)
     found = [sentence for point in _points(parsed) for sentence in remarks.of_run(cut_at(trails, point))]
     return list(dict.fromkeys(found))
 
 
-def _remarks(before: Moment, after: Moment, parsed: argparse.Namespace, trails: Trails) -> Iterator[str]:
+def _remarks(before: ReplicaState, after: ReplicaState, parsed: argparse.Namespace, trails: Trails) -> Iterator[str]:
     """What each replica's clock was, and whether it was there at each point."""
-    remarks = Remarks(trails)
+    remarks = Caveats(trails)
     for name in dict.fromkeys((before.node, after.node)):
-        trail = named(trails, name)
+        trail = find_trail(trails, name)
         yield f"{name}: {remarks.clock(trail)}"
         for point in _points(parsed):
             yield from (f"{name} at {point}: {each}" for each in remarks.of_replica(trail, cut_at(trails, point)))
 
 
-def _lines(before: Moment, after: Moment, parsed: argparse.Namespace, trails: Trails) -> Iterator[str]:
+def _lines(before: ReplicaState, after: ReplicaState, parsed: argparse.Namespace, trails: Trails) -> Iterator[str]:
     if parsed.other is None:
         yield f"{before.node}, from {parsed.at} to {parsed.to}:"
     else:
@@ -129,11 +129,11 @@ def differences(before: Plain, after: Plain, path: str = "") -> Iterator[tuple[s
     elif isinstance(before, list) and isinstance(after, list) and not (_is_short(before) and _is_short(after)):
         yield path, _counted(before), f"{_counted(after)}: {_changes(before, after)}"
     else:
-        yield path, shown(before), shown(after)
+        yield path, format_value(before), format_value(after)
 
 
 def _shown(state: dict[str, Plain], name: str) -> str:
-    return shown(state[name]) if name in state else _ABSENT
+    return format_value(state[name]) if name in state else _ABSENT
 
 
 def _counted(items: Sequence[Plain]) -> str:
@@ -157,4 +157,4 @@ def _changes(before: Sequence[Plain], after: Sequence[Plain]) -> str:
 
 
 def _last(items: Sequence[Plain], some: Counter[bytes]) -> str:
-    return next(shown(item) for item in reversed(items) if msgspec.json.encode(item) in some)
+    return next(format_value(item) for item in reversed(items) if msgspec.json.encode(item) in some)

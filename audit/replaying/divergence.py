@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 
 from audit.reading.records import Did, Located, Took
-from audit.replaying.replay import Acted, Told
+from audit.replaying.replay import PortCall, SentMessage
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -34,22 +34,22 @@ class Divergence:
         return self.at if self.handling is None else self.handling
 
 
-def taken_text(took: Took) -> str:
+def describe_delivery(took: Took) -> str:
     """An actor took a message."""
     return f"{took.actor} took {took.type} {bytes(took.message).decode()}"
 
 
-def told_text(teller: str, n: int, told: Told | Took) -> str:
+def describe_send(teller: str, n: int, told: SentMessage | Took) -> str:
     """An actor tells another one something."""
-    to = told.to if isinstance(told, Told) else told.actor
+    to = told.to if isinstance(told, SentMessage) else told.actor
     return f"{teller}, in its delivery {n}, tells {to} {told.type} {bytes(told.message).decode()}"
 
 
-def acted_text(actor: str, acted: Acted) -> str:
+def describe_port_call(actor: str, acted: PortCall) -> str:
     """An actor does something through a port."""
     return f"{actor} does {acted.port}.{acted.call} {acted.value.decode()}"
 
 
-def did_text(did: Did) -> str:
+def describe_recorded_call(did: Did) -> str:
     """The same, as the trail has it."""
     return f"{did.actor} does {did.port}.{did.call} {bytes(did.value).decode()}"

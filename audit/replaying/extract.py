@@ -15,9 +15,9 @@ from audit.reading.files import ReadError, reason_of
 from audit.reading.memory import check_memory
 from audit.reading.records import Did, Opened, Took
 from audit.reading.trails import NodeTrail
-from audit.replaying.points import named
+from audit.replaying.points import find_trail
 from audit.replaying.replay import Replay
-from audit.replaying.stage import Doings, doings
+from audit.replaying.stage import Doings, group_by_receiver
 
 _DESCRIPTION: Final = """\
 Write a pytest test that tells one actor, alone on a stage, what it took in a run, and compares what it does with what
@@ -32,7 +32,7 @@ _PORTS: Final = frozenset({"datagrams", "storage", "timer"})
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Stretch:
+class DeliveryRange:
     """Deliveries `first` to `last` of an actor: those before, and each of its own with what came of it.
 
     `restored` is what Consensus was told of what the replica's storage held when it was started.
@@ -72,18 +72,18 @@ def run(parsed: argparse.Namespace) -> int:
     directory: Path = directory_of(parsed)
     trails = read_own_aloud(directory, "extract")
     check_memory("extract", trails)
-    stretch = stretch_of(named(trails, parsed.node), parsed.actor, parsed.first, parsed.last)
+    stretch = extract_range(find_trail(trails, parsed.node), parsed.actor, parsed.first, parsed.last)
     path: Path = parsed.output or Path(f"test_{_identifier(stretch)}.py")
     try:
         with path.open("x", encoding="utf-8") as file:
-            file.write(test_of(stretch))
+            file.write(generate_test(stretch))
     except OSError as error:
         raise ReadError(f"{path}: the test cannot be written: {reason_of(error)}.") from error
     print(f"Wrote {path}; it runs with: python -m pytest {path}")  # it is the product
     return 0
 
 
-def stretch_of(trail: NodeTrail, actor: str, first: int, last: int | None) -> Stretch:
+def extract_range(trail: NodeTrail, actor: str, first: int, last: int | None) -> DeliveryRange:
     """Cut a stretch out of a trail; raises ReadError when it is not all there."""
     if trail.opened is None or not trail.is_complete_from_start:
         raise ReadError(
@@ -98,7 +98,7 @@ def stretch_of(trail: NodeTrail, actor: str, first: int, last: int | None) -> St
     restored = _restored(trail) if actor == _LOG_STORE else ()
     replayed = _replayed(trail.opened, restored, taken[:end])
     done = _completed(_recorded(trail, actor), replayed, len(taken), gaps=trail.has_gaps)
-    return Stretch(
+    return DeliveryRange(
         opened=trail.opened,
         actor=actor,
         first=first,
@@ -168,7 +168,7 @@ def _replayed(opened: Opened, restored: Sequence[Took], taken: Sequence[Took]) -
         for took in restored:
             replay.restore(took.type, took.message)
         for took in taken:
-            found[took.n] = doings(replay.deliver(took))
+            found[took.n] = group_by_receiver(replay.deliver(took))
     return found
 
 
@@ -190,12 +190,12 @@ def _completed(recorded: dict[int, Doings], now: dict[int, Doings], last: int, *
     return complete
 
 
-def test_of(stretch: Stretch) -> str:
+def generate_test(stretch: DeliveryRange) -> str:
     """The test's source."""
     return "\n".join(_source(stretch)) + "\n"
 
 
-def _source(stretch: Stretch) -> Iterator[str]:
+def _source(stretch: DeliveryRange) -> Iterator[str]:
     """Plain ASCII, and left alone by formatters, for it is data more than a program."""
     opened = stretch.opened
     numbers = f"{stretch.first} to {stretch.last}"
@@ -249,6 +249,6 @@ def _json(took: Took) -> str:
     return ascii(bytes(took.message).decode())
 
 
-def _identifier(stretch: Stretch) -> str:
+def _identifier(stretch: DeliveryRange) -> str:
     actor = re.sub(r"\W", "_", stretch.actor)
     return f"{actor}_of_{stretch.opened.node}_from_{stretch.first}_to_{stretch.last}"

@@ -35,12 +35,12 @@ def failure_in(trail: NodeTrail) -> Failure | None:
 def _handled(trail: NodeTrail, event: Event) -> Located | None:
     match event.fields.get("handling"):
         case [str() as actor, int() as n]:
-            return delivery(trail, actor, n)
+            return find_delivery(trail, actor, n)
         case _:
             return None
 
 
-def delivery(trail: NodeTrail, actor: str, n: int) -> Located | None:
+def find_delivery(trail: NodeTrail, actor: str, n: int) -> Located | None:
     """The record of an actor's delivery `n`; None when it is not there."""
     for located in trail.records:
         took = located.record

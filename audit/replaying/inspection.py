@@ -11,7 +11,7 @@ from util.installation import module_name
 
 Plain: TypeAlias = bool | int | float | str | list["Plain"] | dict[str, "Plain"] | None
 
-_OURS: Final = (module_name("actors."), module_name("audit.replaying.replay"))
+_INSPECTED_MODULES: Final = (module_name("actors."), module_name("audit.replaying.replay"))
 _NOT_STATE: Final = frozenset(
     {"audit", "datagrams", "settings", "timer", "random", "acted", "me", "own_names", "peer", "peers"}
     | {
@@ -30,9 +30,9 @@ _NOT_STATE: Final = frozenset(
     }
 )
 """What an actor was built with: names, policy, ports, addresses; it is the same at every point."""
-_WORKED_OUT: Final = frozenset({"names"})
+_DERIVED: Final = frozenset({"names"})
 """What a storage works out from its records whenever somebody reads them: it says nothing new."""
-_OF_PYKKA: Final = "actor_"
+_PYKKA_PREFIX: Final = "actor_"
 
 
 class _Nothing:
@@ -81,12 +81,12 @@ def _object(value: object, seen: set[int]) -> Plain | _Nothing:
     """A message or another record of plain data, or a part of an actor; everything else is no state."""
     if is_dataclass(value) and not isinstance(value, type):
         return _kept((field.name, _plain(getattr(value, field.name), seen)) for field in fields(value))
-    if not type(value).__module__.startswith(_OURS):
+    if not type(value).__module__.startswith(_INSPECTED_MODULES):
         return _NOTHING
     parts: dict[str, Plain] = {}
     for name, each in vars(value).items():
         public = name.removeprefix("_")
-        if public in _NOT_STATE | _WORKED_OUT or public.startswith(_OF_PYKKA) or _is_shown(each, seen):
+        if public in _NOT_STATE | _DERIVED or public.startswith(_PYKKA_PREFIX) or _is_shown(each, seen):
             continue
         shown = _plain(each, seen)
         if not isinstance(shown, _Nothing):
@@ -96,7 +96,7 @@ def _object(value: object, seen: set[int]) -> Plain | _Nothing:
 
 def _is_shown(value: object, seen: set[int]) -> bool:
     """Whether a part has been shown; if not, it will be now. Data is shown wherever it stands."""
-    if not type(value).__module__.startswith(_OURS) or is_dataclass(value) or isinstance(value, Enum):
+    if not type(value).__module__.startswith(_INSPECTED_MODULES) or is_dataclass(value) or isinstance(value, Enum):
         return False
     if id(value) in seen:
         return True

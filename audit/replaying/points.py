@@ -109,7 +109,7 @@ def _deliveries(trails: Trails, node: str, actor: str, n: int) -> Iterator[Locat
     )
 
 
-def named(trails: Trails, name: str) -> NodeTrail:
+def find_trail(trails: Trails, name: str) -> NodeTrail:
     """The trail of the replica `name`; raises ReadError."""
     for trail in trails.nodes:
         if trail.name == name:

@@ -31,7 +31,7 @@ M = TypeVar("M")
 _encoder: Final = msgspec.json.Encoder()
 
 
-class Told(Message, frozen=True, kw_only=True):
+class SentMessage(Message, frozen=True, kw_only=True):
     """An actor told the actor `to` a message of the class `type`; `message` is its JSON."""
 
     to: str
@@ -39,7 +39,7 @@ class Told(Message, frozen=True, kw_only=True):
     message: bytes
 
 
-class Acted(Message, frozen=True, kw_only=True):
+class PortCall(Message, frozen=True, kw_only=True):
     """An actor called `call` of a port; `value` is the JSON of what it gave it."""
 
     port: str
@@ -47,7 +47,7 @@ class Acted(Message, frozen=True, kw_only=True):
     value: bytes
 
 
-class Kept(Message, frozen=True, kw_only=True):
+class StorageExtent(Message, frozen=True, kw_only=True):
     """What a storage keeps: entries from `first_index` to `last_index`, and a snapshot of so many records, if any.
 
     The snapshot includes the entries up to `snapshot_index`, whose term is `snapshot_term`; both are 0 without one.
@@ -76,7 +76,7 @@ class Replay:
             raise ReplayError(f"Storage {opened.storage!r} cannot be run again by this version.")
         self.actors: Final[dict[str, object]] = {}
         self._handle: Final[dict[str, Callable[[object], object]]] = {}
-        self._done: list[Told | Acted] = []
+        self._done: list[SentMessage | PortCall] = []
         self._failures: Final = failures or {}
         self._failing: SyncFailed | None = None
         """What the disk said then, in the delivery that is being handled."""
@@ -93,12 +93,12 @@ class Replay:
         )
         wire(self, replica, started_at=Instant(opened.at), application=_application(opened))
 
-    def deliver(self, took: Took) -> tuple[Told | Acted, ...]:
+    def deliver(self, took: Took) -> tuple[SentMessage | PortCall, ...]:
         """Have an actor take a recorded message; raises UndecodableError, and whatever the actor raises."""
         self._failing = self._failures.get(took.n) if took.actor == "log_store" else None
         return self.take(took.actor, decoded(took.type, took.message))
 
-    def take(self, actor: str, message: object) -> tuple[Told | Acted, ...]:
+    def take(self, actor: str, message: object) -> tuple[SentMessage | PortCall, ...]:
         """Have an actor take a message; what it tells and does, in order."""
         self._done = []
         if isinstance(message, RestoredChunk | Restored):
@@ -151,13 +151,13 @@ class Replay:
         self._acted("datagrams", "send", message)
 
     def _told(self, to: str, message: object) -> None:
-        self._done.append(Told(to=to, type=type(message).__name__, message=_encoder.encode(message)))
+        self._done.append(SentMessage(to=to, type=type(message).__name__, message=_encoder.encode(message)))
 
     def _failing_now(self) -> SyncFailed | None:
         return self._failing
 
     def _acted(self, port: str, call: str, value: object) -> None:
-        self._done.append(Acted(port=port, call=call, value=_encoder.encode(value)))
+        self._done.append(PortCall(port=port, call=call, value=_encoder.encode(value)))
 
 
 def _application(opened: Opened) -> Application | None:
@@ -214,9 +214,9 @@ class _Storage(MemoryStorage):
         self._acted: Final = acted
         self._failing: Final = failing
 
-    def kept(self) -> Kept:
+    def kept(self) -> StorageExtent:
         """What it holds now."""
-        return Kept(
+        return StorageExtent(
             first_index=self.first_index(),
             last_index=self.last_index(),
             snapshot_index=self._snapshot_index,

@@ -7,7 +7,7 @@ import msgspec
 
 from audit.decoding.messages import decoded
 from audit.reading.records import Opened
-from audit.replaying.replay import Acted, Replay, Told
+from audit.replaying.replay import PortCall, Replay, SentMessage
 
 Doings: TypeAlias = dict[str, list[tuple[str, str]]]
 """What an actor did, by whom it told (`log_store`) or which port it used (`datagrams`, `storage`, `timer`).
@@ -16,11 +16,11 @@ Each doing is a message's class, or a port's call, and its JSON; those for one r
 """
 
 
-def doings(done: Iterable[Told | Acted]) -> Doings:
+def group_by_receiver(done: Iterable[SentMessage | PortCall]) -> Doings:
     """The same, sorted by receiver."""
     found: Doings = {}
     for each in done:
-        if isinstance(each, Told):
+        if isinstance(each, SentMessage):
             found.setdefault(each.to, []).append((each.type, each.message.decode()))
         else:
             found.setdefault(each.port, []).append((each.call, each.value.decode()))
@@ -51,4 +51,4 @@ class ActorStage:
     def take(self, type_name: str, message: str) -> Doings:
         """Tell it a message, given as its class and its JSON; what it does."""
         told = decoded(type_name, msgspec.Raw(message.encode()))
-        return doings(self._replay.take(self._actor, told))
+        return group_by_receiver(self._replay.take(self._actor, told))

@@ -12,11 +12,11 @@ from audit.reading.choice import add_directory, directory_of, read_own_aloud
 from audit.reading.members import Members
 from audit.reading.memory import check_memory
 from audit.reading.trails import Trails
+from audit.replaying.caveats import Caveats
 from audit.replaying.inspection import Plain, leaves
-from audit.replaying.points import HELP, Cut, cut_at, named
-from audit.replaying.remarks import Remarks
-from audit.replaying.replay import Kept
-from audit.replaying.travel import Moment, check, moment
+from audit.replaying.points import HELP, Cut, cut_at, find_trail
+from audit.replaying.replay import StorageExtent
+from audit.replaying.time_travel import ReplicaState, check_states, replay_to
 
 _WIDTH_MAX: Final = 100
 _KEYS_MAX: Final = 24
@@ -49,13 +49,13 @@ def run(parsed: argparse.Namespace) -> int:
     trails = read_own_aloud(directory, "state")
     check_memory("state", trails)
     cut = cut_at(trails, parsed.at)
-    chosen = [named(trails, name) for name in parsed.node] if parsed.node else list(trails.nodes)
+    chosen = [find_trail(trails, name) for name in parsed.node] if parsed.node else list(trails.nodes)
     actors: list[str] = parsed.actor or []
     if not (parsed.json or parsed.node or actors):
         print(_members(trails, cut))  # it is the product; named events say it, too, where nothing else is known
-    moments = [moment(trail, cut) for trail in chosen]
-    check(moments, actors)
-    remarks = Remarks(trails)
+    moments = [replay_to(trail, cut) for trail in chosen]
+    check_states(moments, actors)
+    remarks = Caveats(trails)
     for sentence in remarks.of_run(cut):
         sys.stderr.write(f"{sentence}\n")
     if parsed.json:
@@ -76,7 +76,7 @@ def _members(trails: Trails, cut: Cut) -> str:
     return f"Members: {', '.join(f'{node} ({role})' for node, role in members.roles())}"
 
 
-def _as_json(moments: list[Moment], actors: list[str]) -> str:
+def _as_json(moments: list[ReplicaState], actors: list[str]) -> str:
     nodes = {
         each.node: {name: state for name, state in each.states.items() if not actors or name in actors}
         for each in moments
@@ -84,7 +84,7 @@ def _as_json(moments: list[Moment], actors: list[str]) -> str:
     return msgspec.json.encode(nodes).decode()
 
 
-def _lines(moment: Moment, actors: list[str]) -> Iterator[str]:
+def _lines(moment: ReplicaState, actors: list[str]) -> Iterator[str]:
     if moment.stopped is not None:
         yield f"  NOT as far as asked for: {moment.stopped}"
     for name, state in moment.states.items():
@@ -95,10 +95,10 @@ def _lines(moment: Moment, actors: list[str]) -> Iterator[str]:
             if state is None:
                 yield "    nothing to remember"
                 continue
-            yield from (f"    {path}: {shown(value)}" for path, value in leaves(state, is_leaf=_fits))
+            yield from (f"    {path}: {format_value(value)}" for path, value in leaves(state, is_leaf=_fits))
 
 
-def _kept(kept: Kept) -> str:
+def _kept(kept: StorageExtent) -> str:
     """Where the log begins and ends that is kept, and what the snapshot includes."""
     entries = f"entries {kept.first_index:,} to {kept.last_index:,}"
     if kept.last_index < kept.first_index:
@@ -115,7 +115,7 @@ def _fits(value: Plain) -> bool:
     return len(msgspec.json.encode(value)) <= _WIDTH_MAX
 
 
-def shown(value: Plain) -> str:
+def format_value(value: Plain) -> str:
     """A value in one line; of a large collection, its size and its last item."""
     text = msgspec.json.encode(value).decode()
     if len(text) <= _WIDTH_MAX:

@@ -20,10 +20,10 @@ from audit.reading.records import Took
 from audit.reading.stored import StoredRecords
 from audit.reading.times import times_of
 from audit.reading.trails import NodeTrail, Trails
-from audit.replaying.beside import Beside, can_work_beside
+from audit.replaying.comparison import ReplayResult, check_replay
 from audit.replaying.divergence import Divergence
 from audit.replaying.failure import Failure
-from audit.replaying.rerun import Rerun, rerun
+from audit.replaying.forked_task import ForkedTask, can_fork_task
 from audit.rules.arrivals import Arrivals
 from audit.rules.carriage import Carriage
 from audit.rules.history import History
@@ -55,7 +55,7 @@ class Verdict:
     """What came of verifying a run; `divergences` in the order in which their actors went wrong."""
 
     trails: Trails
-    reruns: tuple[Rerun, ...]
+    reruns: tuple[ReplayResult, ...]
     divergences: tuple[Divergence, ...]
     violations: tuple[Violation, ...]
     unchecked: tuple[str, ...]
@@ -100,8 +100,8 @@ def verify(trails: Trails) -> Verdict:
     The first and the others are asked side by side, where that is worth it.
     """
     check_own(trails, "verify")
-    here, there = _divided(trails.nodes) if _is_much(trails) and can_work_beside() else (trails.nodes, ())
-    beside = Beside(partial(_reruns, there)) if there else None
+    here, there = _divided(trails.nodes) if _is_much(trails) and can_fork_task() else (trails.nodes, ())
+    beside = ForkedTask(partial(_reruns, there)) if there else None
     members = _members(trails)
     invariants = Invariants(members, gaps(trails.nodes))
     history = History(members, gaps(trails.nodes))
@@ -146,9 +146,9 @@ def _divided(trails: Sequence[NodeTrail]) -> tuple[list[NodeTrail], list[NodeTra
     return here, there
 
 
-def _reruns(trails: Iterable[NodeTrail]) -> list[Rerun]:
+def _reruns(trails: Iterable[NodeTrail]) -> list[ReplayResult]:
     """What came of each replica, without the records of its trail: these need not be sent back."""
-    return [replace(rerun(trail), trail=replace(trail, records=())) for trail in trails]
+    return [replace(check_replay(trail), trail=replace(trail, records=())) for trail in trails]
 
 
 def _is_much(trails: Trails) -> bool:

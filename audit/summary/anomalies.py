@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from audit.reading.problems import Severity
-from audit.summary.facts import Life, Summary
+from audit.summary.collector import IncarnationSummary, Summary
 
 _MIDS_SHOWN: Final = 5
 _LEADERS_SHOWN: Final = 6
@@ -74,14 +74,14 @@ def _of_losses(summary: Summary) -> Iterator[Anomaly]:
         )
 
 
-def _next_life(summary: Summary, life: Life) -> Life | None:
+def _next_life(summary: Summary, life: IncarnationSummary) -> IncarnationSummary | None:
     """The incarnation after this one, if there is one."""
     node = life.name.partition(".")[0]
     lives = [each for each in summary.lives if each.name.partition(".")[0] == node]
     return next(iter(lives[lives.index(life) + 1 :]), None)
 
 
-def _early_end(life: Life) -> str:
+def _early_end(life: IncarnationSummary) -> str:
     """How a replica ended whose trail ends before those of the others."""
     match life.ending:
         case "stopped":

@@ -10,8 +10,8 @@ import msgspec
 from audit.reading.choice import add_directory, directory_of
 from audit.reading.directory import read
 from audit.summary.anomalies import anomalies_of
-from audit.summary.facts import summary_of
-from audit.summary.seen import seen_by
+from audit.summary.collector import summary_of
+from audit.summary.network import summarize_network
 from audit.summary.text import text_of
 from audit.timeline.text import painter_for
 from util.json_output import to_json
@@ -42,7 +42,7 @@ def run(parsed: argparse.Namespace) -> int:
     """Print the summary; raises ReadError."""
     trails = read(directory_of(parsed))
     summary = summary_of(trails, now_s=time.time())
-    seen = None if trails.network is None else seen_by(trails.network)
+    seen = None if trails.network is None else summarize_network(trails.network)
     anomalies = anomalies_of(summary)
     if parsed.json:
         report = {"anomalies": anomalies, "summary": summary} | ({} if seen is None else {"network": seen})

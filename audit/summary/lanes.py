@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from audit.summary.facts import Life, Summary
-from audit.summary.roles import Turn
+from audit.summary.collector import IncarnationSummary, Summary
+from audit.summary.roles import RoleChange
 
 LEGEND: Final = (
     "· follows",
@@ -58,10 +58,10 @@ def _legend(columns: int) -> Iterator[str]:
     yield line
 
 
-def _lane(life: Life, turns: list[Turn], scale: _Scale) -> str:
+def _lane(life: IncarnationSummary, turns: list[RoleChange], scale: _Scale) -> str:
     """In each column the highest role that the replica had there; a term where it begins to lead."""
     lane = [" "] * scale.columns
-    begins = [Turn(at=life.began_at, role="follower", term=0), *turns]
+    begins = [RoleChange(at=life.began_at, role="follower", term=0), *turns]
     ends = [turn.at for turn in turns] + [life.ended_at]
     for turn, end in zip(begins, ends, strict=True):
         sign = _SIGNS.get(turn.role, "?")

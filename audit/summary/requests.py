@@ -31,7 +31,7 @@ class Latency:
 
 
 @dataclass(slots=True, kw_only=True)
-class OfNode:
+class RequestCounts:
     """The requests that one replica took; `taken` is 0 where messages were not recorded."""
 
     taken: int = 0
@@ -48,7 +48,7 @@ class Requests:
     """Follows requests from their arrival to their answer."""
 
     def __init__(self) -> None:
-        self.nodes: Final[dict[str, OfNode]] = {}
+        self.nodes: Final[dict[str, RequestCounts]] = {}
         self.fails: Final[Counter[str]] = Counter()
         """Answers `fail`, by reason."""
         self.latencies_ms: Final[dict[str, list[float]]] = {}
@@ -90,8 +90,8 @@ class Requests:
             kind, at = came
             self.latencies_ms.setdefault(kind if answer == "ok" else answer, []).append((event.at - at) * 1000)
 
-    def _node(self, name: str) -> OfNode:
-        return self.nodes.setdefault(name, OfNode())
+    def _node(self, name: str) -> RequestCounts:
+        return self.nodes.setdefault(name, RequestCounts())
 
 
 def latency_of(latencies_ms: list[float]) -> Latency | None:

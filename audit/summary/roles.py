@@ -47,7 +47,7 @@ class Leadership:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Turn:
+class RoleChange:
     """A replica is in a role from then on."""
 
     at: float
@@ -61,7 +61,7 @@ class Roles:
     def __init__(self) -> None:
         self.campaigns: Final[list[Campaign]] = []
         self.leaderships: Final[list[Leadership]] = []
-        self.turns: Final[dict[str, list[Turn]]] = {}
+        self.turns: Final[dict[str, list[RoleChange]]] = {}
         self.terms: Final[dict[int, float]] = {}
         """When each term was first heard of."""
         self._campaign: Final[dict[str, Campaign]] = {}
@@ -71,7 +71,7 @@ class Roles:
         """Take the next event, of the trail `name`."""
         match event.event, event.fields:
             case "role.changed", {"role": str() as role, "term": int() as term, "reason": str() as reason}:
-                self._change(name, Turn(at=at, role=role, term=term), reason)
+                self._change(name, RoleChange(at=at, role=role, term=term), reason)
             case "term.advanced", {"term": int() as term}:
                 self.terms.setdefault(term, at)
                 self._enter(name, term)
@@ -96,7 +96,7 @@ class Roles:
             leaders.setdefault(leadership.term, []).append(leadership.node)
         yield from ((term, tuple(names)) for term, names in leaders.items() if len(set(names)) > 1)
 
-    def _change(self, name: str, turn: Turn, reason: str) -> None:
+    def _change(self, name: str, turn: RoleChange, reason: str) -> None:
         self.turns.setdefault(name, []).append(turn)
         leadership = self._leadership.pop(name, None)
         if leadership is not None:
@@ -115,7 +115,7 @@ class Roles:
             case _:
                 self._end(name, turn.at, "lost", reason)
 
-    def _begin(self, name: str, turn: Turn, reason: str) -> Campaign:
+    def _begin(self, name: str, turn: RoleChange, reason: str) -> Campaign:
         campaign = Campaign(node=name, term=turn.term + 1, began_at=turn.at, why=reason, pre_votes={name})
         self._campaign[name] = campaign
         self.campaigns.append(campaign)

@@ -18,7 +18,7 @@ _restored: Final = msgspec.json.Decoder(_Restored)
 
 
 @dataclass(slots=True, kw_only=True)
-class SnapshotsOf:
+class SnapshotCounts:
     """The snapshots of one replica.
 
     Its latest includes the entries up to `last_included`; its log is kept from `first` on, None where that is not
@@ -40,7 +40,7 @@ class Snapshots:
     """Follows what replicas say of their snapshots; those that say nothing of any are not in `nodes`."""
 
     def __init__(self) -> None:
-        self.nodes: Final[dict[str, SnapshotsOf]] = {}
+        self.nodes: Final[dict[str, SnapshotCounts]] = {}
         self._begins: Final[dict[str, int]] = {}
 
     def take(self, name: str, took: Took) -> None:
@@ -77,7 +77,7 @@ class Snapshots:
         if last_included >= node.last_included:
             node.last_included, node.first = last_included, first
 
-    def _of(self, name: str) -> SnapshotsOf:
+    def _of(self, name: str) -> SnapshotCounts:
         if name not in self.nodes:
-            self.nodes[name] = SnapshotsOf(first=self._begins.get(name))
+            self.nodes[name] = SnapshotCounts(first=self._begins.get(name))
         return self.nodes[name]

@@ -6,13 +6,13 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
 from audit.summary.anomalies import anomalies_of
-from audit.summary.facts import Life, Summary
+from audit.summary.collector import IncarnationSummary, Summary
 from audit.summary.lanes import lanes_of
 from audit.summary.membership import lines_of
+from audit.summary.network import NetworkSummary
+from audit.summary.network_text import first_sections, last_sections, network_only_sections
 from audit.summary.roles import Campaign
-from audit.summary.seen import Seen
 from audit.summary.table import latency_line, table
-from audit.summary.text_of_seen import first_sections, last_sections, sections_of_all
 from audit.timeline.text import Painter, one_line
 
 _CAMPAIGNS_SHOWN: Final = 30
@@ -25,7 +25,9 @@ _SENTENCES: Final = frozenset(
 _HANGING: Final = " " * 9
 
 
-def text_of(summary: Summary, *, width: int, painter: Painter, folds: bool = False, seen: Seen | None = None) -> str:
+def text_of(
+    summary: Summary, *, width: int, painter: Painter, folds: bool = False, seen: NetworkSummary | None = None
+) -> str:
     """The whole summary, for `width` columns; a terminal folds long sentences by itself, for others it is done here.
 
     Tables are as wide as they are. What was `seen` by the network comes before and behind what replicas say, or in the
@@ -34,7 +36,9 @@ def text_of(summary: Summary, *, width: int, painter: Painter, folds: bool = Fal
     return "\n".join(_lines(summary, seen, width, painter, folds=folds)) + "\n"
 
 
-def _lines(summary: Summary, seen: Seen | None, width: int, painter: Painter, *, folds: bool) -> Iterator[str]:
+def _lines(
+    summary: Summary, seen: NetworkSummary | None, width: int, painter: Painter, *, folds: bool
+) -> Iterator[str]:
     records = sum(life.records for life in summary.lives)
     kind = "trail" if seen is None or not seen.is_alone else "replica"
     trails = f"{len(summary.lives)} {kind}{'' if len(summary.lives) == 1 else 's'}"
@@ -49,7 +53,9 @@ def _lines(summary: Summary, seen: Seen | None, width: int, painter: Painter, *,
         yield from _folded(indented, width) if folds and title in _SENTENCES else indented
 
 
-def _sections(summary: Summary, seen: Seen | None, width: int, painter: Painter) -> Iterator[tuple[str, Iterable[str]]]:
+def _sections(
+    summary: Summary, seen: NetworkSummary | None, width: int, painter: Painter
+) -> Iterator[tuple[str, Iterable[str]]]:
     if seen is not None:
         yield from first_sections(seen, painter)
     yield "Anomalies", _anomalies(summary, painter)
@@ -58,7 +64,7 @@ def _sections(summary: Summary, seen: Seen | None, width: int, painter: Painter)
     if summary.memberships:
         yield "Members", lines_of(summary.memberships)
     if seen is not None and seen.is_alone:
-        yield from sections_of_all(seen)
+        yield from network_only_sections(seen)
         return
     yield from (
         ("Elections", _elections(summary)),
@@ -199,7 +205,7 @@ def _records(summary: Summary) -> Iterator[str]:
     yield from table(rows)
 
 
-def _records_of(life: Life, actors: Sequence[str]) -> list[str]:
+def _records_of(life: IncarnationSummary, actors: Sequence[str]) -> list[str]:
     counts: Counter[str] = Counter()
     for actor, count in life.by_actor.items():
         counts[actor.partition("/")[0]] += count

@@ -19,7 +19,7 @@ _BEGINNING: Final = re.compile(
     r'|Exception in thread "|Caused by: [\w.$]+(Exception|Error)'  # Java
     r"|terminate called after|Segmentation fault|==\d+==\s?ERROR: |\S+: \S+:\d+: .*Assertion .* failed"  # C and C++
 )
-_GOES_ON: Final = re.compile(
+_CONTINUATION: Final = re.compile(
     r"\s|$|During handling of|The above exception|Caused by: |goroutine |main\.|created by |#\d"
 )
 _PYTHON: Final = "Traceback (most recent call last):"
@@ -50,10 +50,10 @@ def _in_stream(lines: list[PrintedLine]) -> Iterator[Traceback]:
     waits = is_chained = False
     for line in lines:
         text = line.text
-        if begun and len(begun) < _LINES_KEPT and (waits or is_chained or _GOES_ON.match(text)):
+        if begun and len(begun) < _LINES_KEPT and (waits or is_chained or _CONTINUATION.match(text)):
             begun.append(line)
             # In Python, the line that says what was wrong is the first that is not indented.
-            waits = text.startswith(_PYTHON) or (waits and bool(_GOES_ON.match(text)))
+            waits = text.startswith(_PYTHON) or (waits and bool(_CONTINUATION.match(text)))
             is_chained = text.startswith(_CHAINS) or (is_chained and not text.strip())
             continue
         if begun:

@@ -21,11 +21,11 @@ from audit.reading.network.wishes import attempts_of
 from audit.reading.records import Located
 from audit.reading.times import Times, times_of, times_of_first
 from audit.reading.whole import whole_run
+from audit.timeline.describe import Relevant
 from audit.timeline.filter import Filter
-from audit.timeline.kinds import check_asked
-from audit.timeline.story import Story
+from audit.timeline.kinds import check_patterns
+from audit.timeline.request_trace import RequestTrace
 from audit.timeline.text import Painter, json_of, line_of, painter_for, place_of
-from audit.timeline.words import Relevant
 from capture.events import FILE
 
 POLL_S: Final = 0.2
@@ -101,8 +101,8 @@ def run(parsed: argparse.Namespace) -> int:
         end=parsed.end,
         events_only=parsed.event_only,
     )
-    story = Story(parsed.mid, parsed.index) if parsed.mid or parsed.index else None
-    form = _Form(painter_for(sys.stdout), json=parsed.json, places=parsed.places)
+    story = RequestTrace(parsed.mid, parsed.index) if parsed.mid or parsed.index else None
+    form = _Formatter(painter_for(sys.stdout), json=parsed.json, places=parsed.places)
     view = View(asked, story, form, limit=parsed.limit)
     directory = directory_of(parsed)
     return _follow(directory, view) if parsed.follow else _show(directory, view)
@@ -130,7 +130,7 @@ def check_span(begin: float | None, end: float | None) -> None:
         raise ReadError(f"--from {begin:g} is behind --to {end:g}: nothing can be between them.")
 
 
-class _Form:
+class _Formatter:
     """What a record becomes: a line for people, with its place if asked for, or JSON."""
 
     def __init__(self, painter: Painter, *, json: bool, places: bool) -> None:
@@ -157,7 +157,7 @@ class _Form:
 class View:
     """Makes lines of those records that were asked for; `is_over` once there were enough."""
 
-    def __init__(self, asked: Filter, story: Story | None, form: _Form, *, limit: int | None) -> None:
+    def __init__(self, asked: Filter, story: RequestTrace | None, form: _Formatter, *, limit: int | None) -> None:
         self.story = story
         self._asked: Final = asked
         self._form: Final = form
@@ -217,7 +217,7 @@ def _show(directory: Path, view: View) -> int:
     network = trails.network
     _check_nodes(view.asked.nodes, sorted({trail.node for trail in trails.nodes}), is_watched=network is not None)
     if view.asked.kinds or view.asked.actors:
-        check_asked(view.asked, (located.record for located in whole_run(trails)))
+        check_patterns(view.asked, (located.record for located in whole_run(trails)))
     if network is not None and not network.is_alone and not view.is_for_machines:
         view.explain(Losses(directory))
     belonging = 0
@@ -236,7 +236,7 @@ def _show(directory: Path, view: View) -> int:
     return 1 if trails.is_damaged else 0
 
 
-def _known(order: Iterable[Located], story: Story) -> tuple[Story, int]:
+def _known(order: Iterable[Located], story: RequestTrace) -> tuple[RequestTrace, int]:
     """The story with what only its end tells (where the entry stands, what arrived), and how many records belong."""
     belonging = sum(story.has(located, content_of(located.record)) for located in order)
     return story.again(), belonging
@@ -250,7 +250,7 @@ def _check_nodes(asked: Iterable[str], there: list[str], *, is_watched: bool) ->
 
 def _follow(directory: Path, view: View) -> int:
     """Until Ctrl-C, which is how it is meant to end."""
-    check_asked(view.asked, ())
+    check_patterns(view.asked, ())
     is_alone = not listing(directory).files and (directory / FILE).exists()
     follower = NetworkFollower(directory) if is_alone else Follower(directory)
     settling = Settling()

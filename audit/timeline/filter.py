@@ -9,7 +9,7 @@ from itertools import chain
 from audit.decoding.contents import Arrivals, Sent
 from audit.reading.network.carried import Carried
 from audit.reading.records import Did, Event, Opened, Record, Took
-from audit.timeline.words import Relevant, everything
+from audit.timeline.describe import Relevant, everything
 from messages.consensus import Inbound
 from messages.entry import Entry
 from messages.log_store import Acknowledge
@@ -74,10 +74,10 @@ def actor_of(record: Record) -> str:
 @lru_cache(maxsize=4096)
 def _matches(name: str, patterns: tuple[str, ...]) -> bool:
     """Whether a name fits any of the patterns."""
-    return any(fits(name, pattern) for pattern in patterns)
+    return any(matches_pattern(name, pattern) for pattern in patterns)
 
 
-def fits(name: str, pattern: str) -> bool:
+def matches_pattern(name: str, pattern: str) -> bool:
     """Whether a name fits a pattern; `replicator` fits all replicators."""
     return fnmatchcase(name, pattern) or name.partition("/")[0] == pattern
 

@@ -10,7 +10,7 @@ from audit.decoding.messages import TAKEN
 from audit.reading.files import ReadError
 from audit.reading.network.carried import Carried, seen_in
 from audit.reading.records import Opened, Record
-from audit.timeline.filter import Filter, actor_of, fits, own_kinds_of
+from audit.timeline.filter import Filter, actor_of, matches_pattern, own_kinds_of
 from messages.wire import Inbound, Outbound
 
 EVENTS: Final = frozenset(
@@ -82,7 +82,7 @@ EVENTS: Final = frozenset(
 )
 """Every event that a replica may write."""
 
-TOLD: Final = frozenset(
+NETWORK_EVENTS: Final = frozenset(
     {
         "answer.incorrect",
         "answer.repeated",
@@ -102,7 +102,7 @@ KINDS: Final = frozenset(
     {
         *_RECORDS,
         *EVENTS,
-        *TOLD,
+        *NETWORK_EVENTS,
         *TAKEN,
         *(name for call in CALLS for name in call),
         *(
@@ -121,7 +121,7 @@ ACTORS: Final = frozenset(
 """Those that every replica has; of a replicator's name, what stands before its peer's."""
 
 
-def check_asked(asked: Filter, records: Iterable[Record]) -> None:
+def check_patterns(asked: Filter, records: Iterable[Record]) -> None:
     """Raise ReadError when a pattern fits no name that there is: what fits nothing in a trail is no question, then.
 
     Other code may have written `records`, and then names of its own count; without any, replicators' are not known.
@@ -144,7 +144,7 @@ def check_asked(asked: Filter, records: Iterable[Record]) -> None:
 
 def _check(what: str, asked: Iterable[str], known: Collection[str], otherwise: str) -> None:
     for pattern in asked:
-        if not any(fits(name, pattern) for name in known):
+        if not any(matches_pattern(name, pattern) for name in known):
             near = difflib.get_close_matches(pattern, sorted(known), n=1)
             hint = f"did you mean {near[0]}?" if near else otherwise
             raise ReadError(f"There is no {what} {pattern!r}; {hint}")

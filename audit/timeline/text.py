@@ -10,8 +10,8 @@ import msgspec
 
 from audit.reading.files import trail_file
 from audit.reading.records import Did, Event, Fields, Located, Took
+from audit.timeline.describe import Relevant, describe_record, everything
 from audit.timeline.filter import actor_of
-from audit.timeline.words import Relevant, everything, words_of
 from util.terminal import as_text
 
 _WHAT_WIDTH: Final = 22
@@ -20,7 +20,7 @@ _WHAT_WIDTH: Final = 22
 _ACTOR_WIDTH: Final = 15
 _PLACE_WIDTH: Final = len("0001.jsonl:12345")
 _DELIVERY_WIDTH: Final = len("0001/socket_reader/1234")
-_STEERS: Final = re.compile("[\x7f-\x9f\u2028-\u202e\u2066-\u2069]")
+_CONTROL_CHARACTERS: Final = re.compile("[\x7f-\x9f\u2028-\u202e\u2066-\u2069]")
 """What JSON may hold as it is, and what a terminal would obey."""
 
 _NODE_COLOURS: Final = (36, 33, 35, 32, 34, 96, 93, 95, 92, 94)
@@ -69,7 +69,7 @@ def line_of(
     Whatever strangers send, print or call something stays text on that line.
     """
     record = located.record
-    what, essentials = words_of(record, content, relevant)
+    what, essentials = describe_record(record, content, relevant)
     essentials = one_line(f"{essentials}{remark}")
     name = name_of(located)
     shown = f"{one_line(what):<{_WHAT_WIDTH}}"
@@ -112,7 +112,7 @@ def json_of(located: Located) -> str:
     """The record as it stands in its line, but with the place of that in the place of the checksum."""
     record = located.record
     encoded = msgspec.json.encode(_flat(record) if isinstance(record, Event) else record)
-    text = _STEERS.sub(lambda found: f"\\u{ord(found[0]):04x}", encoded[:-1].decode())
+    text = _CONTROL_CHARACTERS.sub(lambda found: f"\\u{ord(found[0]):04x}", encoded[:-1].decode())
     return f'{text},"place":"{located.place}"}}'
 
 

@@ -11,8 +11,8 @@ from msgspec.structs import replace as changed
 from audit.reading.directory import read
 from audit.reading.records import Did, Event, Located, Record, Took
 from audit.reading.trails import NodeTrail
+from audit.replaying.comparison import ReplayResult
 from audit.replaying.divergence import Divergence
-from audit.replaying.rerun import Rerun
 from tests.audit import stories
 
 
@@ -70,7 +70,7 @@ def event(trail: NodeTrail, name: str, **fields: object) -> Event:
     return Event(at=end.at, clock=end.clock, node=end.node, event=name, level="info", fields=fields)
 
 
-def diverging(result: Rerun) -> Divergence:
+def diverging(result: ReplayResult) -> Divergence:
     """The divergence that there must be."""
     assert result.divergence is not None
     return result.divergence

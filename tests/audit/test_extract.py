@@ -16,15 +16,15 @@ from audit.reading.directory import read
 from audit.reading.files import ReadError
 from audit.reading.records import Took
 from audit.reading.trails import NodeTrail
-from audit.replaying.extract import stretch_of, test_of
+from audit.replaying.extract import extract_range, generate_test
 from messages.log_store import Append
 from messages.state_machine import Apply
 from tests.audit.noted_run import NotedRun
 from tests.audit.trails import Replica, encoded, event, opened
 from tests.layout import ROOT
 
-source_of = test_of
-del test_of  # it is no test of this module
+source_of = generate_test
+del generate_test  # it is no test of this module
 
 ACTORS = ("consensus", "election_timer", "log_store", "replicator/0001", "socket_reader", "state_machine")
 
@@ -37,7 +37,7 @@ def trail(run: NotedRun) -> NodeTrail:
 
 def extracted(trail: NodeTrail, actor: str, first: int = 1, last: int | None = None) -> str:
     """The source of a test."""
-    return source_of(stretch_of(trail, actor, first, last))
+    return source_of(extract_range(trail, actor, first, last))
 
 
 def outcome(source: str) -> AssertionError | None:
@@ -234,7 +234,7 @@ def test_a_delivery_that_is_not_there_is_named_with_those_that_are(
 ) -> None:
     there = len(run.deliveries("0000", "consensus"))
     with pytest.raises(ReadError) as refused:
-        stretch_of(trail, "consensus", first, last)
+        extract_range(trail, "consensus", first, last)
     assert (
         str(refused.value) == f"The trail of 0000 holds deliveries 1 to {there} of consensus: {wrong} is none of them."
     )
@@ -250,8 +250,8 @@ def test_a_delivery_that_is_missing_before_the_stretch_is_named(trail: NodeTrail
     with pytest.raises(
         ReadError, match=r"^The trail of 0000 lacks delivery 7 of consensus: name a stretch before it\.$"
     ):
-        stretch_of(gap, "consensus", 9, 10)
-    assert stretch_of(gap, "consensus", 2, 6).last == 6
+        extract_range(gap, "consensus", 9, 10)
+    assert extract_range(gap, "consensus", 2, 6).last == 6
 
 
 def test_no_file_is_overwritten(run: NotedRun, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

@@ -8,14 +8,14 @@ import pytest
 
 from audit.__main__ import main
 from audit.decoding.matching import Fate
-from audit.page import part
-from audit.page.part import part_of
+from audit.page import selection
 from audit.page.picture import picture
+from audit.page.selection import select_records
 from audit.reading import directory as reading
 from audit.reading import memory, stored
 from audit.reading.directory import read
 from audit.reading.stored import StoredRecords
-from audit.summary.facts import summary_of
+from audit.summary.collector import summary_of
 from simulator.scenarios.config import Config, Virtual
 from simulator.scenarios.events import Duplicate, Heal, KillLeader, PartHard, PartStar, Restart
 from simulator.virtual import play
@@ -121,7 +121,7 @@ def test_what_a_replica_writes_meanwhile_is_not_seen(run, tmp_path, large) -> No
 def test_the_summary_and_the_page_count_alike_what_was_lost(run) -> None:
     trails = read(run)
     messages = summary_of(trails, now_s=0.0).messages
-    drawn = Counter(picture(part_of(trails)).messages[5])
+    drawn = Counter(picture(select_records(trails)).messages[5])
     assert drawn[Fate.LOST] == sum(each.lost - each.unrecorded for each in messages) > 0
     assert drawn[Fate.UNRECORDED] == sum(each.unrecorded for each in messages) > 0
     assert drawn[Fate.REPEATED] == sum(each.repeated for each in messages) > 0
@@ -130,8 +130,8 @@ def test_the_summary_and_the_page_count_alike_what_was_lost(run) -> None:
 def test_a_page_can_show_a_part_of_the_run(run, tmp_path, capsys) -> None:
     assert main(["page", str(run), "-o", str(tmp_path / "run.html"), "--from", "4", "--to", "5"]) == 0
     capsys.readouterr()
-    shown = part_of(read(run), begin=4.0, end=5.0)
-    assert 10 < len(shown) < len(part_of(read(run))) / 2
+    shown = select_records(read(run), begin=4.0, end=5.0)
+    assert 10 < len(shown) < len(select_records(read(run))) / 2
     drawn = picture(shown, (4.0, 5.0))
     roles = {drawn.roles[role] for role in drawn.bands[3]}
     assert "leader" in roles, "who led already when the part begins is known"
@@ -139,13 +139,13 @@ def test_a_page_can_show_a_part_of_the_run(run, tmp_path, capsys) -> None:
 
 def test_of_a_run_that_no_browser_would_open_the_page_has_the_named_events(run, tmp_path, capsys, monkeypatch) -> None:
     size = sum(path.stat().st_size for path in run.iterdir())
-    monkeypatch.setattr(part, "RECORDS_BYTES_MAX", size // 2)
+    monkeypatch.setattr(selection, "RECORDS_BYTES_MAX", size // 2)
     out = tmp_path / "run.html"
     assert main(["page", str(run), "-o", str(out)]) == 0
     assert capsys.readouterr().err.startswith(
         "Only named events are in the page, for no browser opens a page with more"
     )
-    monkeypatch.setattr(part, "RECORDS_BYTES_MAX", 100)
+    monkeypatch.setattr(selection, "RECORDS_BYTES_MAX", 100)
     out.unlink()
     assert main(["page", str(run), "-o", str(out)]) == 2
     assert capsys.readouterr().err.endswith("name a part of the run with --from and --to.\n")

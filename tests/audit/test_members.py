@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from audit.__main__ import main
-from audit.page.part import part_of
 from audit.page.picture import picture
+from audit.page.selection import select_records
 from audit.reading.directory import read
 from tests.audit.trails import Replica, encoded
 
@@ -91,7 +91,7 @@ def test_members_are_known_also_where_only_named_events_were_recorded(run: Path,
 
 @pytest.mark.parametrize("begin", [None, 4.5])
 def test_the_page_shows_who_has_no_vote_and_who_is_no_member_any_more(run: Path, begin: float | None) -> None:
-    drawn = picture(part_of(read(run), begin=begin))
+    drawn = picture(select_records(read(run), begin=begin))
     lanes, _, _, roles, _ = drawn.bands
     last = {drawn.lanes[lane]: drawn.roles[role] for lane, role in zip(lanes, roles, strict=True)}
     assert last == {"0001": "removed", "0002": "leader", "0003": "learner"}

@@ -12,7 +12,7 @@ from audit.reading.files import ReadError
 from audit.reading.merge import merged
 from audit.reading.records import Did, Located, Took
 from audit.reading.times import times_of
-from audit.replaying.points import Cut, cut_at, named
+from audit.replaying.points import Cut, cut_at, find_trail
 from messages.codec import stamp_of
 from tests.audit.noted_run import NotedRun
 from tests.audit.trails import Replica, encoded, opened, replicas, took
@@ -168,9 +168,9 @@ def test_the_actor_of_a_delivery_may_have_a_slash_in_its_name(tmp_path: Path) ->
 
 
 def test_a_replica_that_left_no_trail_is_named_with_those_that_did(small: Trails) -> None:
-    assert named(small, "0002") is small.nodes[1]
+    assert find_trail(small, "0002") is small.nodes[1]
     with pytest.raises(ReadError, match=r"There is no trail of '0009' in .*; there are those of 0001, 0002\."):
-        named(small, "0009")
+        find_trail(small, "0009")
 
 
 def test_a_replica_that_wrote_nothing_has_an_empty_part_in_every_cut(small: Trails) -> None:

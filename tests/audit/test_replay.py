@@ -8,7 +8,7 @@ import pytest
 from audit.decoding.messages import UndecodableError
 from audit.reading.records import Opened, Took
 from audit.replaying.inspection import state_of
-from audit.replaying.replay import Acted, Replay, ReplayError, Told
+from audit.replaying.replay import PortCall, Replay, ReplayError, SentMessage
 from messages.consensus import ElectionTimeout, Start
 from messages.election_timer import Reset
 from messages.ids import NodeId, Term
@@ -49,10 +49,10 @@ def test_the_actors_are_those_of_the_wiring() -> None:
 def test_an_actor_tells_and_acts_in_order_and_nobody_hears_it() -> None:
     replay = Replay(opening())
     done = replay.take("consensus", Start(at=at(1.0)))
-    assert [each.port if isinstance(each, Acted) else each.to for each in done] == ["datagrams", "election_timer"]
+    assert [each.port if isinstance(each, PortCall) else each.to for each in done] == ["datagrams", "election_timer"]
     hello = b'{"src":"0001","dst":"FFFF","leader":"FFFF","type":"hello"}'
-    assert done[0] == Acted(port="datagrams", call="send", value=hello)
-    assert isinstance(done[1], Told)
+    assert done[0] == PortCall(port="datagrams", call="send", value=hello)
+    assert isinstance(done[1], SentMessage)
     assert done[1].type == "Reset"
     assert state_of(replay.actors["election_timer"]) == state_of(Replay(opening()).actors["election_timer"])
 
@@ -66,16 +66,16 @@ def test_what_is_done_for_one_message_is_not_given_again_for_the_next() -> None:
 def test_storage_keeps_what_it_is_given_and_timers_never_ring() -> None:
     replay = Replay(opening())
     saved = replay.take("log_store", SaveHardState(term=Term(4), voted_for=None))
-    assert [each.call if isinstance(each, Acted) else each.type for each in saved] == [
+    assert [each.call if isinstance(each, PortCall) else each.type for each in saved] == [
         "save_hard_state",
         "HardStateSaved",
     ]
     (alarm,) = replay.take("election_timer", Reset(epoch=1, since=at(3.0)))
-    assert isinstance(alarm, Acted)
+    assert isinstance(alarm, PortCall)
     assert (alarm.port, alarm.call) == ("timer", "set")
     due = msgspec.json.decode(alarm.value)["due"]
     (timeout,) = replay.take("election_timer", Rang(epoch=1, at=due))
-    assert isinstance(timeout, Told)
+    assert isinstance(timeout, SentMessage)
     assert (timeout.to, timeout.type) == ("consensus", "ElectionTimeout")
 
 
@@ -83,9 +83,9 @@ def test_a_storage_that_had_to_be_synced_has_to_be_again() -> None:
     """What was written is told to be saved behind the sync, and only then."""
     replay = Replay(opening(storage="synced-memory"))
     written = replay.take("log_store", SaveHardState(term=Term(4), voted_for=None))
-    assert [each.call if isinstance(each, Acted) else each.type for each in written] == ["save_hard_state", "Flush"]
+    assert [each.call if isinstance(each, PortCall) else each.type for each in written] == ["save_hard_state", "Flush"]
     flushed = replay.take("log_store", Flush(moves_on=False))
-    assert [each.call if isinstance(each, Acted) else each.type for each in flushed] == ["sync", "HardStateSaved"]
+    assert [each.call if isinstance(each, PortCall) else each.type for each in flushed] == ["sync", "HardStateSaved"]
 
 
 @pytest.mark.parametrize(("seed", "same"), [("1", True), ("2", False)])

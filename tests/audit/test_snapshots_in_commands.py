@@ -8,9 +8,9 @@ import pytest
 from audit.__main__ import main
 from audit.decoding.contents import SavedSnapshot, content_of
 from audit.reading.records import Did, Took
-from audit.replaying.extract import stretch_of
+from audit.replaying.extract import extract_range
 from audit.replaying.points import cut_at
-from audit.replaying.travel import moment
+from audit.replaying.time_travel import replay_to
 from tests.audit.altered import records
 from tests.audit.restarted_run import RestartedRun
 from tests.audit.test_extract import outcome, source_of
@@ -62,7 +62,7 @@ def test_a_state_before_the_first_snapshot_says_that_there_is_none(
 def test_a_restarted_replica_knows_at_its_start_what_its_disk_held(run: RestartedRun) -> None:
     trail = run.trail("0001.2")
     begin = next(each for each in trail.records if isinstance(each.record, Took) and each.record.type == "Start")
-    there = moment(trail, cut_at(run.trails, begin.place))
+    there = replay_to(trail, cut_at(run.trails, begin.place))
     machine, consensus = there.states["state_machine"], there.states["consensus"]
     assert there.stopped is None
     assert there.kept is not None
@@ -127,6 +127,6 @@ def test_a_stretch_of_any_actor_is_a_test_that_holds(run: RestartedRun, name: st
     """Also of a log store whose storage held a snapshot and a log when it was started."""
     trail = run.trail(name)
     last = max(each.n for each in records(trail) if isinstance(each, Took) and each.actor == actor)
-    source = source_of(stretch_of(trail, actor, last // 2, last))
+    source = source_of(extract_range(trail, actor, last // 2, last))
     assert ("RESTORED" in source) == (actor == "log_store")
     assert outcome(source) is None

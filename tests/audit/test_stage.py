@@ -5,8 +5,8 @@ import json
 import pytest
 
 from audit.decoding.messages import UndecodableError
-from audit.replaying.replay import Acted, Told
-from audit.replaying.stage import ActorStage, doings
+from audit.replaying.replay import PortCall, SentMessage
+from audit.replaying.stage import ActorStage, group_by_receiver
 from tests.audit.trails import opened
 
 OPENED = json.dumps(opened(settings={}))
@@ -23,12 +23,12 @@ def test_what_an_actor_does_is_there_by_receiver() -> None:
 
 
 def test_what_it_did_for_one_receiver_is_in_order() -> None:
-    done: list[Told | Acted] = [
-        Told(to="consensus", type="A", message=b"1"),
-        Acted(port="timer", call="set", value=b"2"),
-        Told(to="consensus", type="B", message=b"3"),
+    done: list[SentMessage | PortCall] = [
+        SentMessage(to="consensus", type="A", message=b"1"),
+        PortCall(port="timer", call="set", value=b"2"),
+        SentMessage(to="consensus", type="B", message=b"3"),
     ]
-    assert doings(done) == {"consensus": [("A", "1"), ("B", "3")], "timer": [("set", "2")]}
+    assert group_by_receiver(done) == {"consensus": [("A", "1"), ("B", "3")], "timer": [("set", "2")]}
 
 
 def test_it_remembers_what_it_took_before() -> None:

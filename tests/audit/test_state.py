@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from audit.__main__ import main
-from audit.replaying.state import shown
+from audit.replaying.state import format_value
 from tests.audit.noted_run import NotedRun
 from tests.audit.trails import encoded, event, opened
 
@@ -108,4 +108,4 @@ def test_a_trail_without_messages_has_no_states_to_show(tmp_path: Path, capsys: 
     ],
 )
 def test_a_value_is_one_line_and_of_a_large_one_its_size_and_end(value: object, text: str) -> None:
-    assert shown(value) == text  # type: ignore[arg-type]  # plain data, all of it
+    assert format_value(value) == text  # type: ignore[arg-type]  # plain data, all of it

@@ -11,7 +11,7 @@ import pytest
 from audit.__main__ import main
 from audit.reading.directory import read
 from audit.summary.anomalies import anomalies_of
-from audit.summary.facts import Summary, summary_of
+from audit.summary.collector import Summary, summary_of
 from audit.summary.lanes import lanes_of
 from audit.summary.requests import latency_of
 from audit.summary.text import text_of

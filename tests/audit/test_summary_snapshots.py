@@ -6,8 +6,8 @@ import pytest
 
 from audit.reading.directory import read
 from audit.summary.anomalies import anomalies_of
-from audit.summary.facts import Summary, summary_of
-from audit.summary.snapshots import SnapshotsOf
+from audit.summary.collector import Summary, summary_of
+from audit.summary.snapshots import SnapshotCounts
 from audit.summary.text import text_of
 from audit.timeline.text import Painter
 from tests.audit.small_run import small_run
@@ -79,7 +79,7 @@ def test_a_process_begins_with_what_it_had_stored(tmp_path: Path, cluster: tuple
     for part in (36, 42):
         first.takes(0.5, "consensus", "Restored", term=1, voted_for=None, first=part, entries=[])
     first.says(1, "state.replaced", "state_machine", last=40, keys=1)
-    assert written(tmp_path, *cluster).snapshots == {"0001": SnapshotsOf(last_included=40, first=36)}
+    assert written(tmp_path, *cluster).snapshots == {"0001": SnapshotCounts(last_included=40, first=36)}
 
 
 def test_where_the_log_begins_is_not_known_where_only_events_were_recorded(

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from audit.__main__ import main
-from audit.timeline.kinds import EVENTS, TOLD
+from audit.timeline.kinds import EVENTS, NETWORK_EVENTS
 from tests.audit.small_run import small_run
 from tests.audit.trails import Replica
 from tests.layout import ROOT
@@ -81,4 +81,4 @@ def test_every_event_that_is_written_anywhere_is_known() -> None:
 def test_every_event_that_only_the_network_tells_is_known() -> None:
     sources = (ROOT / "audit" / "reading" / "network").glob("*.py")
     named = {name for path in sources for name in re.findall(r'"([a-z]+\.[a-z_]+)"', path.read_text(encoding="utf-8"))}
-    assert named - EVENTS == TOLD
+    assert named - EVENTS == NETWORK_EVENTS

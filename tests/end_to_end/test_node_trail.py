@@ -12,7 +12,7 @@ from actors.settings import Settings
 from audit.reading.continuity import Continuity
 from audit.reading.directory import NodeTrail, Trails, read
 from audit.reading.records import Did, Event, Opened, Took
-from audit.replaying.rerun import rerun
+from audit.replaying.comparison import check_replay
 from messages.codec import stamp_of, stamped
 from recording import source_digest
 from tests.end_to_end.launch import PATIENT, Launched, Message, run, said
@@ -87,7 +87,7 @@ def test_each_actors_deliveries_are_there_without_gaps_from_the_first_to_the_end
 
 def test_a_trail_can_be_run_again_with_the_same_outcome(tmp_path: Path) -> None:
     trail = only(lived(tmp_path, puts=2))
-    again = rerun(trail)
+    again = check_replay(trail)
     assert (again.divergence, again.stopped) == (None, None)
     assert again.replayed == sum(isinstance(each.record, Took | Did) for each in trail.records) > 10
 

@@ -11,7 +11,7 @@ from structlog.typing import EventDict
 
 from actors.wiring import Replica
 from audit.reading.directory import read
-from audit.replaying.rerun import rerun
+from audit.replaying.comparison import check_replay
 from audit.timeline.filter import actor_of
 from messages.members import ReplaceMembers
 from simulator.scenarios.config import Config
@@ -97,6 +97,6 @@ def test_one_that_joined_takes_the_place_of_a_founder_that_is_lost(seed, durable
 def test_a_recorded_run_is_run_again_with_its_new_replicators(tmp_path) -> None:
     assert play(config(durable=True), SEEDS[0], trails=tmp_path).findings == ()
     trails = read(tmp_path).nodes
-    assert [rerun(trail).divergence for trail in trails] == [None] * len(NAMES)
+    assert [check_replay(trail).divergence for trail in trails] == [None] * len(NAMES)
     by_actor = Counter(actor_of(located.record) for trail in trails for located in trail.records)
     assert by_actor[f"replicator/{THIRD}"] > 0

@@ -8,11 +8,11 @@ from msgspec.structs import replace
 from actors.consensus import changes
 from actors.consensus.configurations import Configurations
 from audit.reading.directory import read
+from audit.replaying.comparison import check_replay
 from audit.replaying.points import cut_at
-from audit.replaying.rerun import rerun
-from audit.replaying.travel import moment
+from audit.replaying.time_travel import replay_to
 from audit.rules.invariants import Rule
-from audit.summary.facts import summary_of
+from audit.summary.collector import summary_of
 from messages.ids import LogIndex
 from messages.members import Configuration
 from serving.term import LedTerm
@@ -115,8 +115,8 @@ def test_a_recorded_run_is_run_again(tmp_path) -> None:
     events = ChangeMembers(time=1.0), ChangeMembers(time=3.0, change="remove", replica="leader")
     assert play(config(*events, replicas=4), 1, trails=tmp_path).findings == ()
     trails = read(tmp_path)
-    assert [rerun(trail).divergence for trail in trails.nodes] == [None] * 4
-    states = [moment(trail, cut_at(trails, "end")) for trail in trails.nodes]
+    assert [check_replay(trail).divergence for trail in trails.nodes] == [None] * 4
+    states = [replay_to(trail, cut_at(trails, "end")) for trail in trails.nodes]
     assert [state.stopped for state in states] == [None] * 4
     assert any("replicator/0003" in state.taken for state in states), "actors that were built meanwhile are shown, too"
 

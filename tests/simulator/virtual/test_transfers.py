@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from actors.settings import SIMULATOR
 from audit.reading.directory import read
-from audit.replaying.rerun import rerun
+from audit.replaying.comparison import check_replay
 from simulator.scenarios.config import Config
 from simulator.scenarios.events import HandOver, KillNonLeader
 from simulator.virtual import play
@@ -50,4 +50,4 @@ def test_two_of_three_hand_over_to_one_another() -> None:
 def test_a_recorded_run_with_transfers_is_run_again(tmp_path: Path) -> None:
     assert play(config(durable=True, times=TIMES[:4]), seed=1, trails=tmp_path).findings == ()
     trails = read(tmp_path).nodes
-    assert [rerun(trail).divergence for trail in trails] == [None] * 3
+    assert [check_replay(trail).divergence for trail in trails] == [None] * 3

@@ -14,9 +14,9 @@ from audit.reading.whole import whole_run
 from audit.summary.losses import Loss, Losses
 from audit.summary.membership import Membership, Memberships
 from audit.summary.progress import Commits, Progress
-from audit.summary.requests import Latency, OfNode, Requests, latency_of
-from audit.summary.roles import Campaign, Leadership, Roles, Turn
-from audit.summary.snapshots import Snapshots, SnapshotsOf
+from audit.summary.requests import Latency, RequestCounts, Requests, latency_of
+from audit.summary.roles import Campaign, Leadership, RoleChange, Roles
+from audit.summary.snapshots import SnapshotCounts, Snapshots
 from audit.summary.traffic import Traffic, TypeCount
 from audit.timeline.filter import actor_of
 from audit.timeline.text import name_of
@@ -31,7 +31,7 @@ _FRESH_MAX_S: Final = 5.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Life:
+class IncarnationSummary:
     """One incarnation of a replica: from when to when its trail is, in seconds since the run began, and how it ends."""
 
     name: str
@@ -56,17 +56,17 @@ class Summary:
     directory: Path
     duration_s: float
     problems: tuple[Problem, ...]
-    lives: tuple[Life, ...]
+    lives: tuple[IncarnationSummary, ...]
     campaigns: tuple[Campaign, ...]
     leaderships: tuple[Leadership, ...]
-    turns: dict[str, list[Turn]]
+    turns: dict[str, list[RoleChange]]
     terms_without_leader: tuple[int, ...]
     terms_with_two_leaders: tuple[tuple[int, Names], ...]
     progress: Progress
     commit_rate: float | None
     """Entries a second, between the first commit and the last."""
-    snapshots: dict[str, SnapshotsOf]
-    requests: dict[str, OfNode]
+    snapshots: dict[str, SnapshotCounts]
+    requests: dict[str, RequestCounts]
     latencies: dict[str, Latency]
     fails: dict[str, int]
     messages: tuple[TypeCount, ...]
@@ -95,10 +95,10 @@ class Summary:
 
 def summary_of(trails: Trails, *, now_s: float) -> Summary:
     """Gather everything; `now_s`, in seconds since 1970, tells a run that goes on from one that is over."""
-    return _Gathering(trails).summary(now_s)
+    return _Collector(trails).summary(now_s)
 
 
-class _Gathering:
+class _Collector:
     """One pass over the records in the order of cause and effect; each part looks at what concerns it."""
 
     def __init__(self, trails: Trails) -> None:
@@ -159,9 +159,9 @@ class _Gathering:
             memberships=tuple(self._memberships.found),
         )
 
-    def _life(self, trail: NodeTrail, now_s: float) -> Life:
+    def _life(self, trail: NodeTrail, now_s: float) -> IncarnationSummary:
         files = [(self._trails.directory / file).stat() for file in trail.files]
-        return Life(
+        return IncarnationSummary(
             name=trail.name,
             began_at=self._times.since_start(trail.records[0].record),
             ended_at=self._times.since_start(trail.records[-1].record),

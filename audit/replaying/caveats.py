@@ -11,7 +11,7 @@ _TOGETHER_S: Final = 0.5
 """Replicas that are stopped together end within less."""
 
 
-class Remarks:
+class Caveats:
     """Looks at one run; times are in seconds since zero."""
 
     def __init__(self, trails: Trails) -> None:

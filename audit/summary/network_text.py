@@ -6,13 +6,13 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from audit.summary.seen import Seen
+from audit.summary.network import NetworkSummary
 from audit.summary.table import latency_line, table
 from audit.timeline.text import Painter, one_line
 
 _TRACEBACKS_SHOWN: Final = 3
 _WRONG_SHOWN: Final = 10
-_WANDERED_SHOWN: Final = 5
+_RETRIED_SHOWN: Final = 5
 _RED: Final = 31
 _FATES: Final = ("delivered", "dropped", "cut off", "to nobody", "before hello")
 
@@ -20,7 +20,7 @@ Sections = Iterator[tuple[str, Sequence[str]]]
 """Titles, and what stands below each."""
 
 
-def first_sections(seen: Seen, painter: Painter) -> Sections:
+def first_sections(seen: NetworkSummary, painter: Painter) -> Sections:
     """What a person should read first: why a replica failed, and what did not hold; nothing where all is well."""
     if seen.tracebacks:
         yield "Printed when it failed", list(_tracebacks(seen))
@@ -30,14 +30,14 @@ def first_sections(seen: Seen, painter: Painter) -> Sections:
         yield "Wrong answers", list(_wrong(seen))
 
 
-def sections_of_all(seen: Seen) -> Sections:
+def network_only_sections(seen: NetworkSummary) -> Sections:
     """The whole run, where nothing else tells of it."""
     yield "Client requests", list(_requests(seen))
     yield "Messages between replicas", list(_messages(seen))
     yield "Printed lines", list(_printed(seen))
 
 
-def last_sections(seen: Seen) -> Sections:
+def last_sections(seen: NetworkSummary) -> Sections:
     """What replicas' own trails do not say, where there are any."""
     lost = sum(seen.messages.values(), Counter[str]())
     reasons = [f"{lost[fate]} {fate}" for fate in _FATES[1:] if lost[fate]]
@@ -46,7 +46,7 @@ def last_sections(seen: Seen) -> Sections:
         yield "Printed lines", list(_printed(seen))
 
 
-def _tracebacks(seen: Seen) -> Iterator[str]:
+def _tracebacks(seen: NetworkSummary) -> Iterator[str]:
     for each in seen.tracebacks[:_TRACEBACKS_SHOWN]:
         yield f"{each.node} at {each.at_s:.3f} s ({each.place}):"
         yield from (f"  {one_line(line)}" for line in each.lines)
@@ -54,13 +54,13 @@ def _tracebacks(seen: Seen) -> Iterator[str]:
         yield f"and {len(seen.tracebacks) - _TRACEBACKS_SHOWN} more"
 
 
-def _broken(seen: Seen, painter: Painter) -> Iterator[str]:
+def _broken(seen: NetworkSummary, painter: Painter) -> Iterator[str]:
     for check in seen.broken:
         yield painter.painted(f"WRONG  {one_line(check.name)}: {one_line(check.detail)}", _RED)
         yield from (f"         {one_line(line)}" for line in check.explanation)
 
 
-def _wrong(seen: Seen) -> Iterator[str]:
+def _wrong(seen: NetworkSummary) -> Iterator[str]:
     for each in seen.wrong[:_WRONG_SHOWN]:
         yield one_line(f"{each.at_s:9.3f} s  {each.node}  {each.MID}: {each.verdict}")
     count = sum(asked.wrong for asked in seen.requests.values())
@@ -68,7 +68,7 @@ def _wrong(seen: Seen) -> Iterator[str]:
         yield f"and {count - _WRONG_SHOWN} more"
 
 
-def _requests(seen: Seen) -> Iterator[str]:
+def _requests(seen: NetworkSummary) -> Iterator[str]:
     if not seen.requests:
         yield "none"
         return
@@ -80,12 +80,12 @@ def _requests(seen: Seen) -> Iterator[str]:
     if seen.answered is not None:
         yield latency_line("all", seen.answered, "from the first attempt on")
     if seen.wandered:
-        longest = sorted(seen.wandered.items(), key=lambda each: -each[1])[:_WANDERED_SHOWN]
+        longest = sorted(seen.wandered.items(), key=lambda each: -each[1])[:_RETRIED_SHOWN]
         named = ", ".join(f"{first} ({count})" for first, count in longest)
         yield f"{len(seen.wandered)} took several attempts, these the most: {named}"
 
 
-def _messages(seen: Seen) -> Iterator[str]:
+def _messages(seen: NetworkSummary) -> Iterator[str]:
     if not seen.messages:
         yield "none"
         return
@@ -100,7 +100,7 @@ def _messages(seen: Seen) -> Iterator[str]:
     )
 
 
-def _printed(seen: Seen) -> Iterator[str]:
+def _printed(seen: NetworkSummary) -> Iterator[str]:
     if not seen.printed:
         yield "none"
         return

@@ -30,7 +30,7 @@ class WrongAnswer:
 
 
 @dataclass(slots=True, kw_only=True)
-class Asked:
+class ObservedRequests:
     """What clients asked one replica, and how it answered."""
 
     requests: int = 0
@@ -41,7 +41,7 @@ class Asked:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class PrintedBy:
+class OutputLineCounts:
     """How much a replica printed, as far as it was kept."""
 
     out: int
@@ -49,7 +49,7 @@ class PrintedBy:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Seen:
+class NetworkSummary:
     """A run as its network saw it; messages between replicas by type, and what became of them."""
 
     is_alone: bool
@@ -62,13 +62,13 @@ class Seen:
     broken: tuple[Judgement, ...]
     tracebacks: tuple[Traceback, ...]
     messages: dict[str, Counter[str]]
-    requests: dict[str, Asked]
+    requests: dict[str, ObservedRequests]
     wandered: dict[str, int]
     """Wishes that took several attempts, by their first MID: how many."""
     answered: Latency | None
     """From the first attempt at something to the answer `ok`."""
     wrong: tuple[WrongAnswer, ...]
-    printed: dict[str, PrintedBy]
+    printed: dict[str, OutputLineCounts]
 
     @property
     def is_wrong(self) -> bool:
@@ -76,16 +76,16 @@ class Seen:
         return bool(self.broken or self.tracebacks)
 
 
-def seen_by(network: NetworkTrail) -> Seen:
+def summarize_network(network: NetworkTrail) -> NetworkSummary:
     """Gather it, in one pass over the network's trail."""
-    gathering = _Gathering(network.requests_began_at or 0.0)
+    gathering = _Collector(network.requests_began_at or 0.0)
     for _, seen in events_of(network.directory):
         gathering.look(seen)
     began, judged = network.began, network.judged
     streams = Counter((line.node, line.stream) for line in network.printed)
     for replica, _ in gathering.open.values():
         gathering.requests[replica].open += 1
-    return Seen(
+    return NetworkSummary(
         is_alone=network.is_alone,
         scenario="" if began is None else began.scenario,
         program="" if began is None else began.program,
@@ -99,18 +99,18 @@ def seen_by(network: NetworkTrail) -> Seen:
         answered=latency_of(list(gathering.latencies_ms)),
         wrong=tuple(gathering.wrong),
         printed={
-            node: PrintedBy(out=streams[node, "out"], err=streams[node, "err"])
+            node: OutputLineCounts(out=streams[node, "out"], err=streams[node, "err"])
             for node in sorted({node for node, _ in streams})
         },
     )
 
 
-class _Gathering:
+class _Collector:
     """Counts what passes; of requests it remembers those that are open, and of wishes how many attempts they took."""
 
     def __init__(self, zero: float) -> None:
         self.messages: Final[defaultdict[str, Counter[str]]] = defaultdict(Counter)
-        self.requests: Final[defaultdict[str, Asked]] = defaultdict(Asked)
+        self.requests: Final[defaultdict[str, ObservedRequests]] = defaultdict(ObservedRequests)
         self.attempts: Final[Counter[str]] = Counter()
         self.latencies_ms: Final = array("d")
         self.wrong: Final[list[WrongAnswer]] = []

@@ -19,7 +19,7 @@ _TERMS: Final = frozenset({"term", "Term", "currentTerm", "current_term", "Curre
 _fields: Final = msgspec.json.Decoder(dict[str, object]).decode
 
 
-def carried_words(message: Carried, *, is_sent: bool) -> str:
+def describe_observed(message: Carried, *, is_sent: bool) -> str:
     """What it says, who is at the other end, and what became of it."""
     other = f"→ {message.dst}" if is_sent else f"← {message.src}"
     lost = f", lost: {message.lost}" if message.lost and is_sent else ""

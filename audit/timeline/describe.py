@@ -17,8 +17,8 @@ from audit.decoding.contents import (
 )
 from audit.reading.network.carried import Carried, PrintedText
 from audit.reading.records import Did, Event, Opened, Record, Took
-from audit.timeline.words_of_messages import entries_words, inner_words, said_words, sent_words
-from audit.timeline.words_of_strangers import carried_words
+from audit.timeline.describe_messages import describe_actor_message, describe_entries, describe_received, describe_sent
+from audit.timeline.describe_third_party import describe_observed
 from messages.codec import Rejection
 from messages.consensus import Inbound
 from messages.state_machine import Read
@@ -34,7 +34,7 @@ Relevant = Callable[[object], bool]
 """Whether a message, of several in a batch, is worth showing."""
 
 
-class Words(NamedTuple):
+class Description(NamedTuple):
     """What a record is, and what it is about."""
 
     what: str
@@ -46,22 +46,24 @@ def everything(_message: object) -> bool:
     return True
 
 
-def words_of(record: Record, content: object, relevant: Relevant = everything) -> Words:
+def describe_record(record: Record, content: object, relevant: Relevant = everything) -> Description:
     """The words for `record`, whose content is `content`; of batches, the relevant messages are shown."""
     if isinstance(content, PrintedText):
-        return Words("prints", content.text)
+        return Description("prints", content.text)
     if isinstance(content, Carried):
         is_sent = isinstance(record, Did)
-        return Words(f"{'sends' if is_sent else 'receives'} {content.type}", carried_words(content, is_sent=is_sent))
+        return Description(
+            f"{'sends' if is_sent else 'receives'} {content.type}", describe_observed(content, is_sent=is_sent)
+        )
     match record:
         case Opened():
-            return Words("opened", _opened_words(record))
+            return Description("opened", _opened_words(record))
         case Event():
-            return Words(record.event, _event_words(record))
+            return Description(record.event, _event_words(record))
         case Took():
-            return Words(record.type, _content_words(content, relevant))
+            return Description(record.type, _content_words(content, relevant))
         case Did():
-            return Words(_call(record, content), _content_words(content, relevant))
+            return Description(_call(record, content), _content_words(content, relevant))
 
 
 def _call(record: Did, content: object) -> str:
@@ -96,13 +98,13 @@ def _content_words(content: object, relevant: Relevant) -> str:  # noqa: C901, P
         case Arrivals():
             return _batch(content.datagrams, _arrived_words, lambda each: relevant(each.message))
         case Inbound():
-            return _batch((*content.peers, *content.requests), said_words, relevant)
+            return _batch((*content.peers, *content.requests), describe_received, relevant)
         case Read():
-            return _batch(content.requests, said_words, relevant)
+            return _batch(content.requests, describe_received, relevant)
         case Sent():
-            return sent_words(content.message)
+            return describe_sent(content.message)
         case Stored():
-            return entries_words(content.entries)
+            return describe_entries(content.entries)
         case SavedHardState():
             return f"t{content.term} vote for {content.voted_for or 'nobody'}"
         case SavedDisk():
@@ -116,14 +118,14 @@ def _content_words(content: object, relevant: Relevant) -> str:  # noqa: C901, P
         case Undecodable():
             return f"cannot be decoded: {content.why}"
         case _:
-            return inner_words(content)
+            return describe_actor_message(content)
 
 
 def _arrived_words(arrived: Arrived) -> str:
     message = arrived.message
     if isinstance(message, Rejection):
         return f"{arrived.bytes} bytes that are no message: {message.reason} at {message.where}"
-    return said_words(message)
+    return describe_received(message)
 
 
 def _batch(messages: tuple[T, ...], words: Callable[[T], str], relevant: Callable[[T], bool]) -> str:

@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 
 from audit.reading.directory import Trails, read
+from audit.replaying.caveats import Caveats
 from audit.replaying.points import cut_at
-from audit.replaying.remarks import Remarks
 from tests.audit.trails import encoded, event, opened
 
 
@@ -22,12 +22,12 @@ def trails(tmp_path: Path) -> Trails:
 
 
 def of_replicas(trails: Trails, point: str) -> list[list[str]]:
-    cut, remarks = cut_at(trails, point), Remarks(trails)
+    cut, remarks = cut_at(trails, point), Caveats(trails)
     return [list(remarks.of_replica(trail, cut)) for trail in trails.nodes]
 
 
 def of_run(trails: Trails, point: str) -> list[str]:
-    return list(Remarks(trails).of_run(cut_at(trails, point)))
+    return list(Caveats(trails).of_run(cut_at(trails, point)))
 
 
 BEFORE = ["its trail begins at 2.000 s, after this point: every actor is shown as it was built"]
@@ -60,7 +60,7 @@ def test_a_point_outside_the_run_is_said(trails: Trails) -> None:
 
 
 def test_the_clock_of_a_replica_is_told(trails: Trails) -> None:
-    assert [Remarks(trails).clock(trail) for trail in trails.nodes] == ["its clock was 700.000 when the run began"] * 2
+    assert [Caveats(trails).clock(trail) for trail in trails.nodes] == ["its clock was 700.000 when the run began"] * 2
 
 
 def test_each_machine_has_its_own_clock(tmp_path: Path) -> None:
@@ -68,7 +68,7 @@ def test_each_machine_has_its_own_clock(tmp_path: Path) -> None:
         peers = [peer for peer in ("0001", "0002") if peer != node]
         (tmp_path / f"{node}.jsonl").write_bytes(encoded([opened(node, peers, at=at)]))
     trails = read(tmp_path)
-    assert [Remarks(trails).clock(trail) for trail in trails.nodes] == [
+    assert [Caveats(trails).clock(trail) for trail in trails.nodes] == [
         "its clock was 100.000 when the run began",
         "its clock was 7000.000 when the run began",
     ]

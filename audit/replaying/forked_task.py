@@ -12,12 +12,12 @@ from typing import Final, Generic, TypeVar
 T = TypeVar("T")
 
 
-def can_work_beside() -> bool:
+def can_fork_task() -> bool:
     """Whether there is another processor, and this process can be copied as it is: threads are not."""
     return sys.platform == "linux" and len(os.sched_getaffinity(0)) > 1 and threading.active_count() == 1
 
 
-class Beside(Generic[T]):
+class ForkedTask(Generic[T]):
     """`work` is begun by a copy of this process, which has all that was read by now."""
 
     def __init__(self, work: Callable[[], T]) -> None:

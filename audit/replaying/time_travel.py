@@ -10,11 +10,11 @@ from audit.reading.records import Event, Took
 from audit.reading.trails import NodeTrail
 from audit.replaying.inspection import Plain, state_of
 from audit.replaying.points import Cut
-from audit.replaying.replay import Kept, Replay, ReplayError, sync_failures
+from audit.replaying.replay import Replay, ReplayError, StorageExtent, sync_failures
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Moment:
+class ReplicaState:
     """The actors of one replica at a point: each one's state, and how many messages it had taken.
 
     `kept` is what its storage holds. `stopped` says where the re-run ended before the point, and why; None when it did
@@ -24,11 +24,11 @@ class Moment:
     node: str
     taken: dict[str, int]
     states: dict[str, Plain]
-    kept: Kept | None
+    kept: StorageExtent | None
     stopped: str | None
 
 
-def moment(trail: NodeTrail, cut: Cut) -> Moment:
+def replay_to(trail: NodeTrail, cut: Cut) -> ReplicaState:
     """Run `trail` again up to the cut, or as far as that is possible."""
     if trail.opened is None or not trail.is_complete_from_start:
         return _unknown(trail, "the beginning of its trail is missing")
@@ -42,14 +42,14 @@ def moment(trail: NodeTrail, cut: Cut) -> Moment:
     stopped = _run_to(trail, cut, replay, counts)
     taken = {name: counts[name] for name in sorted(replay.actors)}  # one that was built meanwhile, too
     states = {name: state_of(replay.actors[name]) for name in taken}
-    return Moment(node=trail.name, taken=taken, states=states, kept=replay.storage.kept(), stopped=stopped)
+    return ReplicaState(node=trail.name, taken=taken, states=states, kept=replay.storage.kept(), stopped=stopped)
 
 
-def _unknown(trail: NodeTrail, why: str) -> Moment:
-    return Moment(node=trail.name, taken={}, states={}, kept=None, stopped=why)
+def _unknown(trail: NodeTrail, why: str) -> ReplicaState:
+    return ReplicaState(node=trail.name, taken={}, states={}, kept=None, stopped=why)
 
 
-def check(moments: Sequence[Moment], actors: Sequence[str]) -> None:
+def check_states(moments: Sequence[ReplicaState], actors: Sequence[str]) -> None:
     """Raise ReadError when there is nothing to show: no state can be known, or an actor of `actors` is nowhere."""
     known = {name for each in moments for name in each.states}
     if not known:

@@ -10,7 +10,7 @@ from msgspec.structs import replace as changed
 from audit.reading.directory import read
 from audit.reading.records import Did, Took
 from audit.reading.trails import NodeTrail
-from audit.replaying.rerun import rerun
+from audit.replaying.comparison import check_replay
 from messages.consensus import Appended, HardStateSaved, HeartbeatDue
 from messages.election_timer import Reset
 from messages.log_store import Append, SaveHardState
@@ -30,7 +30,7 @@ def trail(tmp_path_factory: pytest.TempPathFactory) -> NodeTrail:
 
 
 def test_every_record_of_a_true_trail_is_what_its_actors_do(trail: NodeTrail) -> None:
-    result = rerun(trail)
+    result = check_replay(trail)
     assert (result.divergence, result.failure, result.stopped) == (None, None, None)
     assert result.replayed == sum(isinstance(record, Took | Did) for record in records(trail)) > 500
     assert result.actors == 7
@@ -40,7 +40,7 @@ def test_what_was_on_its_way_when_the_trail_ends_is_nobodys_fault(trail: NodeTra
     """A killed replica's trail may end anywhere."""
     whole = records(trail)
     for end in range(2, len(whole), 7):
-        result = rerun(of(trail, whole[:end]))
+        result = check_replay(of(trail, whole[:end]))
         assert (result.divergence, result.stopped) == (None, None), end
 
 
@@ -51,7 +51,7 @@ def test_an_output_that_is_missing_is_the_fault_of_whose_it_is(trail: NodeTrail)
     place, kept = place_of(trail, is_done), records(trail)
     gone = kept.pop(place)
     assert isinstance(gone, Did)
-    divergence = diverging(rerun(of(trail, kept)))
+    divergence = diverging(check_replay(of(trail, kept)))
     assert divergence.guilty.startswith(f"{gone.actor} of {trail.name}, delivery {gone.n} (")
     assert bytes(gone.value).decode() in divergence.expected
 
@@ -63,7 +63,7 @@ def test_an_output_too_much_is_the_fault_of_whose_it_is(trail: NodeTrail) -> Non
     while isinstance(kept[place + 1], Did):
         place += 1
     kept.insert(place + 1, twice)
-    divergence = diverging(rerun(of(trail, kept)))
+    divergence = diverging(check_replay(of(trail, kept)))
     assert divergence.at.position == place + 1
     assert divergence.guilty.startswith(f"{twice.actor} of {trail.name}, delivery {twice.n} (")
     assert divergence.expected == f"{twice.actor} does nothing more through a port"
@@ -77,7 +77,7 @@ def test_outputs_in_another_order_are_a_divergence(trail: NodeTrail) -> None:
         if isinstance(one, Did) and isinstance(two, Did) and (one.n, one.actor) == (two.n, two.actor)
     )
     kept[place], kept[place + 1] = kept[place + 1], kept[place]
-    assert diverging(rerun(of(trail, kept))).at.position == place
+    assert diverging(check_replay(of(trail, kept))).at.position == place
 
 
 def test_another_output_is_shown_beside_the_expected_one(trail: NodeTrail) -> None:
@@ -86,7 +86,7 @@ def test_another_output_is_shown_beside_the_expected_one(trail: NodeTrail) -> No
     other = kept[place]
     assert isinstance(other, Did)
     kept[place] = changed(other, value=msgspec.Raw(b'{"term":9,"voted_for":null}'))
-    divergence = diverging(rerun(of(trail, kept)))
+    divergence = diverging(check_replay(of(trail, kept)))
     assert divergence.at.position == place
     assert divergence.expected == f"log_store does storage.save_hard_state {bytes(other.value).decode()}"
     assert divergence.got == 'log_store does storage.save_hard_state {"term":9,"voted_for":null}'
@@ -102,7 +102,7 @@ def test_another_message_is_the_fault_of_who_told_it(trail: NodeTrail) -> None:
     assert isinstance(applied, Took)
     assert applied.by is not None
     kept[place] = changed(applied, message=msgspec.Raw(b'{"first":1,"entries":[]}'))
-    divergence = diverging(rerun(of(trail, kept)))
+    divergence = diverging(check_replay(of(trail, kept)))
     assert divergence.at.position == place
     assert divergence.guilty.startswith(f"consensus of {trail.name}, delivery {applied.by[1]} (")
     assert bytes(applied.message).decode() in divergence.expected
@@ -112,7 +112,7 @@ def test_another_message_is_the_fault_of_who_told_it(trail: NodeTrail) -> None:
 def test_a_message_that_nobody_told_is_a_divergence(trail: NodeTrail) -> None:
     teller = last(trail, "election_timer")
     extra = took(trail, "state_machine", "Apply", b'{"first":1,"entries":[]}', ("election_timer", teller.n))
-    divergence = diverging(rerun(of(trail, [*records(trail), extra])))
+    divergence = diverging(check_replay(of(trail, [*records(trail), extra])))
     assert divergence.at.position == len(trail.records)
     assert divergence.guilty == f"election_timer of {trail.name}, delivery {teller.n} ({teller.type})"
     assert divergence.expected.endswith("tells state_machine nothing more")
@@ -120,7 +120,7 @@ def test_a_message_that_nobody_told_is_a_divergence(trail: NodeTrail) -> None:
 
 def test_only_the_network_timers_and_the_wiring_tell_from_outside(trail: NodeTrail) -> None:
     extra = took(trail, "state_machine", "Apply", b'{"first":1,"entries":[]}')
-    divergence = diverging(rerun(of(trail, [*records(trail), extra])))
+    divergence = diverging(check_replay(of(trail, [*records(trail), extra])))
     assert divergence.got == "one that nobody told"
 
 
@@ -131,7 +131,7 @@ def test_an_extra_message_between_two_is_the_fault_of_the_delivery_that_told_it(
     applied = kept[place]
     assert isinstance(applied, Took)
     kept[place] = changed(applied, by=("consensus", 1))
-    divergence = diverging(rerun(of(trail, kept)))
+    divergence = diverging(check_replay(of(trail, kept)))
     assert divergence.at.position == place
     assert divergence.guilty == f"consensus of {trail.name}, delivery 1 (Start)"
 
@@ -147,7 +147,9 @@ def test_a_message_that_was_lost_between_two_actors_is_missed(
     story = stories.Story(tmp_path, 5, size=3, clients=2)
     story.quiet(4.0)
     story.cluster.close()
-    divergences = [each.divergence for node in read(tmp_path).nodes if (each := rerun(node)).divergence is not None]
+    divergences = [
+        each.divergence for node in read(tmp_path).nodes if (each := check_replay(node)).divergence is not None
+    ]
     assert len(lost) == 1
     (divergence,) = divergences
     assert divergence is not None

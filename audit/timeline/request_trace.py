@@ -6,7 +6,7 @@ from typing import Final, TypeAlias
 from audit.decoding.contents import Arrivals, InstalledSnapshot, SavedSnapshot, Sent, Stored, Truncated
 from audit.reading.network.carried import Carried, PrintedText
 from audit.reading.records import Did, Event, Located, Record, Took
-from audit.timeline.story_of_strangers import SeenStory
+from audit.timeline.third_party_trace import ThirdPartyTrace
 from messages.consensus import Appended, Inbound, Restored, RestoredChunk
 from messages.entry import Entry
 from messages.log_store import Append, Truncate
@@ -31,7 +31,7 @@ Delivery: TypeAlias = tuple[str, str, int]
 _OfClient: Final = Get | Put | GetOk | PutOk | Redirect | Fail
 
 
-class Story:
+class RequestTrace:
     """Tells, record by record in the order of cause and effect, what belongs to some requests and entries.
 
     That is: what a client sent and was answered; everything that carries the entry; what else shows how far it has
@@ -53,13 +53,13 @@ class Story:
         """The AppendEntries that carried it, by leader and the instant that an answer echoes."""
         self._holders: set[str] = set()
         self._applied: set[str] = set()
-        self._seen: Final = SeenStory()
+        self._seen: Final = ThirdPartyTrace()
         self._delivery: Delivery | None = None
         """The delivery that belongs and was taken last; what it does belongs too."""
 
-    def again(self) -> "Story":
+    def again(self) -> "RequestTrace":
         """The same story, to be told from its beginning with what is known from its end."""
-        story = Story(self.mids, self._asked)
+        story = RequestTrace(self.mids, self._asked)
         story.indexes.update(self.indexes)
         story.arrived = self.arrived
         return story

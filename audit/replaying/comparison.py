@@ -15,11 +15,17 @@ import msgspec
 from audit.decoding.messages import UndecodableError
 from audit.reading.records import MEMORY, Did, Event, Located, Opened, Took
 from audit.reading.trails import NodeTrail
-from audit.replaying.divergence import Divergence, acted_text, did_text, taken_text, told_text
-from audit.replaying.failure import Failure, delivery, failure_in
-from audit.replaying.replay import Acted, Replay, ReplayError, Told, sync_failures
+from audit.replaying.divergence import (
+    Divergence,
+    describe_delivery,
+    describe_port_call,
+    describe_recorded_call,
+    describe_send,
+)
+from audit.replaying.failure import Failure, failure_in, find_delivery
+from audit.replaying.replay import PortCall, Replay, ReplayError, SentMessage, sync_failures
 
-D = TypeVar("D", Told, Acted)
+D = TypeVar("D", SentMessage, PortCall)
 
 _FROM_OUTSIDE: Final = frozenset(
     {
@@ -48,12 +54,12 @@ _FROM_OUTSIDE: Final = frozenset(
 IDLE_S: Final = 1.0
 """An actor that has taken nothing for so long, while its replica worked, has nothing left to take."""
 
-_AWAKE_MAX_S: Final = 0.25
+_GAP_MAX_S: Final = 0.25
 """A replica that writes nothing for longer may be standing still: no pause between records counts for more."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Rerun:
+class ReplayResult:
     """What came of running one replica again: how many records agreed, and the first that did not.
 
     `stopped` says why it could not be run to its end, though nothing disagreed; `failure`, that it ended by one.
@@ -77,7 +83,7 @@ class _StoppedError(Exception):
     """From here on it cannot be run again; one sentence says why."""
 
 
-def rerun(trail: NodeTrail) -> Rerun:
+def check_replay(trail: NodeTrail) -> ReplayResult:
     """Run one replica again, as far as its trail allows."""
     if trail.opened is None or not trail.is_complete_from_start:
         return _not_run(trail, "its beginning is missing")
@@ -89,8 +95,8 @@ def rerun(trail: NodeTrail) -> Rerun:
         return _not_run(trail, str(error))
 
 
-def _not_run(trail: NodeTrail, why: str) -> Rerun:
-    return Rerun(trail=trail, replayed=0, actors=0, failure=failure_in(trail), stopped=why)
+def _not_run(trail: NodeTrail, why: str) -> ReplayResult:
+    return ReplayResult(trail=trail, replayed=0, actors=0, failure=failure_in(trail), stopped=why)
 
 
 class _Pending(msgspec.Struct, Generic[D], frozen=True, kw_only=True):
@@ -109,15 +115,15 @@ class _Comparison:
         self._replay: Final = replay
         self._replayed = 0
         self._taken: Final[dict[str, int]] = {}
-        self._told: Final[defaultdict[tuple[str, str], deque[_Pending[Told]]]] = defaultdict(deque)
+        self._told: Final[defaultdict[tuple[str, str], deque[_Pending[SentMessage]]]] = defaultdict(deque)
         """By teller and receiver: what was told, and has not been taken."""
-        self._acted: Final[defaultdict[str, deque[_Pending[Acted]]]] = defaultdict(deque)
+        self._acted: Final[defaultdict[str, deque[_Pending[PortCall]]]] = defaultdict(deque)
         """By actor: what it did through ports, and the trail has not shown."""
         self._before = trail.records[0]
         self._part = 0
         self._failure = failure_in(trail)
 
-    def result(self) -> Rerun:
+    def result(self) -> ReplayResult:
         """Go through the trail, to its end or to the first divergence."""
         divergence, stopped = None, None
         try:
@@ -128,7 +134,7 @@ class _Comparison:
             divergence = error.divergence
         except _StoppedError as error:
             stopped = str(error)
-        return Rerun(
+        return ReplayResult(
             trail=self._trail,
             replayed=self._replayed,
             actors=sum(count > 0 for count in self._taken.values()),
@@ -180,7 +186,7 @@ class _Comparison:
         except Exception as error:
             raise self._failed_now(located, took, error) from error
         for each in done:
-            if isinstance(each, Told):
+            if isinstance(each, SentMessage):
                 self._told[took.actor, each.to].append(_Pending(by=located, n=took.n, done=each))
             else:
                 self._acted[took.actor].append(_Pending(by=located, n=took.n, done=each))
@@ -205,12 +211,12 @@ class _Comparison:
         waiting = self._told[teller, took.actor]
         if not waiting or waiting[0].n > n:
             expected = f"{teller}, in its delivery {n}, tells {took.actor} nothing more"
-            raise self._diverged(located, self._delivery(teller, n), expected, taken_text(took))
+            raise self._diverged(located, self._delivery(teller, n), expected, describe_delivery(took))
         pending = waiting.popleft()
         told = pending.done
         if (pending.n, told.type, told.message) != (n, took.type, bytes(took.message)):
-            expected = told_text(teller, pending.n, told)
-            raise self._diverged(located, pending.by, expected, told_text(teller, n, took))
+            expected = describe_send(teller, pending.n, told)
+            raise self._diverged(located, pending.by, expected, describe_send(teller, n, took))
 
     def _check_all_arrived(self) -> None:
         """Mailboxes keep their order: what is told after something else is not taken before it.
@@ -227,12 +233,12 @@ class _Comparison:
             self._check_not_idle(receiver, pending, gone_on, deliveries)
             for place, took in deliveries:
                 if took.actor == receiver and took.by is not None and places.get(took.by, -1) >= gone_on:
-                    expected = told_text(_actor(pending.by), pending.n, pending.done)
+                    expected = describe_send(_actor(pending.by), pending.n, pending.done)
                     got = f"it never came, and this, which {took.by[0]} told later, did"
                     raise self._diverged(self._trail.records[place], pending.by, expected, got)
 
     def _check_not_idle(
-        self, receiver: str, pending: _Pending[Told], gone_on: int, deliveries: list[tuple[int, Took]]
+        self, receiver: str, pending: _Pending[SentMessage], gone_on: int, deliveries: list[tuple[int, Took]]
     ) -> None:
         """What was told long before the trail ends has been taken, if its receiver takes nothing any more.
 
@@ -243,7 +249,7 @@ class _Comparison:
             return
         if gone_on >= idle_from or any(place >= idle_from and took.actor == receiver for place, took in deliveries):
             return
-        expected = told_text(_actor(pending.by), pending.n, pending.done)
+        expected = describe_send(_actor(pending.by), pending.n, pending.done)
         raise self._diverged(
             self._trail.records[-1], pending.by, expected, f"{receiver} never took it, and stands idle"
         )
@@ -252,7 +258,7 @@ class _Comparison:
         """Where the last `IDLE_S` begin in which the replica worked."""
         records, awake_s = self._trail.records, 0.0
         for place in range(len(records) - 1, 0, -1):
-            awake_s += min(records[place].record.at - records[place - 1].record.at, _AWAKE_MAX_S)
+            awake_s += min(records[place].record.at - records[place - 1].record.at, _GAP_MAX_S)
             if awake_s > IDLE_S:
                 return place
         return 0
@@ -268,17 +274,17 @@ class _Comparison:
         if waiting:
             pending = waiting[0]
             got = f"{took.actor} took its next message without"
-            raise self._diverged(located, pending.by, acted_text(took.actor, pending.done), got)
+            raise self._diverged(located, pending.by, describe_port_call(took.actor, pending.done), got)
 
     def _did(self, located: Located, did: Did) -> None:
         waiting = self._acted[did.actor]
         if not waiting:
             nothing = f"{did.actor} does nothing more through a port"
-            raise self._diverged(located, self._delivery(did.actor, did.n), nothing, did_text(did))
+            raise self._diverged(located, self._delivery(did.actor, did.n), nothing, describe_recorded_call(did))
         pending = waiting.popleft()
         acted = pending.done
         if (pending.n, acted.port, acted.call, acted.value) != (did.n, did.port, did.call, bytes(did.value)):
-            raise self._diverged(located, pending.by, acted_text(did.actor, acted), did_text(did))
+            raise self._diverged(located, pending.by, describe_port_call(did.actor, acted), describe_recorded_call(did))
 
     # --- failures ----------------------------------------------------------------------------------------------
 
@@ -299,7 +305,7 @@ class _Comparison:
 
     def _delivery(self, actor: str, n: int) -> Located | None:
         """Looked up only to show it."""
-        return delivery(self._trail, actor, n)
+        return find_delivery(self._trail, actor, n)
 
     def _diverged(self, at: Located, handling: Located | None, expected: str, got: str) -> _DivergedError:
         return _DivergedError(Divergence(node=self._trail.name, at=at, handling=handling, expected=expected, got=got))

@@ -10,7 +10,7 @@ import msgspec
 from audit.reading.network.carried import Carried, PrintedText
 from audit.reading.records import Did, Record
 
-_TELLING: Final = 8
+_DISTINCTIVE_LENGTH_MIN: Final = 8
 """Values of so many characters, such as the simulator's clients write, name a put."""
 
 
@@ -18,7 +18,7 @@ class _Written(msgspec.Struct):
     value: object = ""
 
 
-class SeenStory:
+class ThirdPartyTrace:
     """Tells what names a request: what its client sent and was answered, what replicas told one another and printed.
 
     Some programs send all of their log again and again. So of what one replica tells another, the first message that
@@ -44,7 +44,7 @@ class SeenStory:
     def _knows(self, message: Carried) -> bool:
         """Note what is written, if it is so long that it hardly stands there by chance."""
         value = msgspec.json.decode(message.message, type=_Written).value if message.type == "put" else ""
-        if isinstance(value, str) and len(value) >= _TELLING:
+        if isinstance(value, str) and len(value) >= _DISTINCTIVE_LENGTH_MIN:
             self._values.add(value)
         return True
 

@@ -5,7 +5,7 @@ import pytest
 
 from audit.decoding.contents import InstalledSnapshot, SavedSnapshot, Undecodable, content_of
 from audit.reading.records import Did, Record, Took
-from audit.timeline.words import words_of
+from audit.timeline.describe import describe_record
 from tests.audit.facts import Json, chunk, entry, raw
 
 TERM = ("t/0000000000000001", "1")
@@ -108,7 +108,7 @@ def inbound(request: Json) -> Took:
     ],
 )
 def test_it_is_said_where_a_snapshot_ends_and_what_of_it_is_meant(record: Record, line: str) -> None:
-    words = words_of(record, content_of(record))
+    words = describe_record(record, content_of(record))
     assert f"{words.what} {words.essentials}" == line
 
 
@@ -132,7 +132,7 @@ def test_what_a_storage_was_told_is_decoded_in_full() -> None:
 def test_what_makes_no_sense_is_said_to_make_none(record: Record) -> None:
     content = content_of(record)
     assert isinstance(content, Undecodable)
-    assert words_of(record, content).essentials.startswith("cannot be decoded: ")
+    assert describe_record(record, content).essentials.startswith("cannot be decoded: ")
 
 
 def test_messages_with_chunks_are_decoded_as_they_were_encoded() -> None:

@@ -11,7 +11,7 @@ from audit.reading.files import ReadError
 from audit.reading.records import Did, Event, Located, Opened, Took
 from audit.reading.trails import NodeTrail
 from audit.replaying.points import Cut, cut_at
-from audit.replaying.travel import Moment, check, moment
+from audit.replaying.time_travel import ReplicaState, check_states, replay_to
 from messages.state_machine import StateMachineMessage
 from tests.audit.noted_run import NotedRun
 from tests.audit.test_inspection import EMPTY
@@ -32,7 +32,7 @@ def whole(trail: NodeTrail) -> Cut:
 
 def test_at_every_delivery_all_actors_of_the_replica_are_as_they_really_were(run: NotedRun) -> None:
     for node, actor, n in list(run.noted)[::25]:
-        there = moment(run.trail(node), cut_at(run.trails, f"{node}/{actor}/{n}"))
+        there = replay_to(run.trail(node), cut_at(run.trails, f"{node}/{actor}/{n}"))
         assert there.stopped is None
         assert there.taken[actor] == n
         for name, taken in there.taken.items():
@@ -44,7 +44,7 @@ def test_other_replicas_are_shown_as_far_as_they_can_have_influenced_the_point(r
     for node, actor, n in list(run.noted)[::100]:
         cut = cut_at(run.trails, f"{node}/{actor}/{n}")
         for trail in run.trails.nodes:
-            there = moment(trail, cut)
+            there = replay_to(trail, cut)
             known = {
                 name: run.noted[trail.name, name, taken]
                 for name, taken in there.taken.items()
@@ -54,13 +54,13 @@ def test_other_replicas_are_shown_as_far_as_they_can_have_influenced_the_point(r
 
 
 def test_at_the_end_everything_that_was_taken_is_handled(run: NotedRun, trail: NodeTrail) -> None:
-    there = moment(trail, cut_at(run.trails, "end"))
+    there = replay_to(trail, cut_at(run.trails, "end"))
     assert there.taken == {actor: len(run.deliveries(NODE, actor)) for actor in there.states}
     assert there.stopped is None
 
 
 def test_before_the_first_delivery_every_actor_is_as_it_was_built(run: NotedRun, trail: NodeTrail) -> None:
-    there = moment(trail, cut_at(run.trails, f"{NODE}.jsonl:1"))
+    there = replay_to(trail, cut_at(run.trails, f"{NODE}.jsonl:1"))
     assert set(there.taken.values()) == {0}
     assert there.states["state_machine"] == EMPTY
     assert there.states["election_timer"] == {"alarm": {"due": None, "epoch": 0}, "epoch": 0, "deadline": None}
@@ -102,7 +102,7 @@ def told(located: Located, message: bytes) -> Located:
 
 
 def test_it_ends_where_the_replica_shed_records(trail: NodeTrail) -> None:
-    there = moment(with_record(trail, 50, shed), whole(trail))
+    there = replay_to(with_record(trail, 50, shed), whole(trail))
     assert there.stopped == f"records are missing from {NODE}.jsonl:51 on: the replica shed them"
     before = sum(isinstance(each.record, Took) for each in trail.records[:50])
     assert sum(there.taken.values()) == before
@@ -110,19 +110,19 @@ def test_it_ends_where_the_replica_shed_records(trail: NodeTrail) -> None:
 
 def test_it_ends_before_a_delivery_that_is_damaged(trail: NodeTrail) -> None:
     place = delivery(trail, "consensus", 9)
-    there = moment(replace(trail, damaged=frozenset({place})), whole(trail))
+    there = replay_to(replace(trail, damaged=frozenset({place})), whole(trail))
     assert there.stopped == f"records are missing or damaged at {NODE}.jsonl:{place + 1}"
     assert there.taken["consensus"] == 8
 
 
 def test_damage_that_no_actor_took_stops_nothing(trail: NodeTrail) -> None:
     others = frozenset(each.position for each in trail.records if isinstance(each.record, Did | Event))
-    assert moment(replace(trail, damaged=others), whole(trail)).stopped is None
+    assert replay_to(replace(trail, damaged=others), whole(trail)).stopped is None
 
 
 def test_it_ends_where_a_delivery_is_missing(trail: NodeTrail) -> None:
     place = delivery(trail, "consensus", 9)
-    there = moment(replace(trail, records=trail.records[:place] + trail.records[place + 1 :]), whole(trail))
+    there = replay_to(replace(trail, records=trail.records[:place] + trail.records[place + 1 :]), whole(trail))
     following = delivery(trail, "consensus", 10)
     assert there.stopped == f"records are missing or damaged at {NODE}.jsonl:{following + 1}"
     assert there.taken["consensus"] == 8
@@ -130,7 +130,7 @@ def test_it_ends_where_a_delivery_is_missing(trail: NodeTrail) -> None:
 
 def test_it_ends_at_a_message_that_this_version_does_not_know(trail: NodeTrail) -> None:
     place = delivery(trail, "consensus", 9)
-    there = moment(with_record(trail, place, lambda located: told(located, b"{}")), whole(trail))
+    there = replay_to(with_record(trail, place, lambda located: told(located, b"{}")), whole(trail))
     assert there.stopped is not None
     assert there.stopped.startswith(f"{NODE}.jsonl:{place + 1} cannot be understood: ")
     assert there.taken["consensus"] == 8
@@ -145,7 +145,7 @@ def test_it_ends_where_an_actor_fails(trail: NodeTrail, monkeypatch: pytest.Monk
         raise ValueError("enough")
 
     monkeypatch.setattr(StateMachine, "on_receive", fail)
-    there = moment(trail, whole(trail))
+    there = replay_to(trail, whole(trail))
     place = delivery(trail, "state_machine", 1)
     assert there.stopped == f"state_machine fails at {NODE}.jsonl:{place + 1}: ValueError('enough')"
     assert there.states["state_machine"] != EMPTY
@@ -169,15 +169,18 @@ def reopened(trail: NodeTrail, **changes: object) -> NodeTrail:
 def test_a_replica_that_cannot_be_run_again_has_no_states_and_a_reason(
     trail: NodeTrail, change: Callable[[NodeTrail], NodeTrail], why: str
 ) -> None:
-    assert moment(change(trail), whole(trail)) == Moment(node=NODE, taken={}, states={}, kept=None, stopped=why)
+    assert replay_to(change(trail), whole(trail)) == ReplicaState(
+        node=NODE, taken={}, states={}, kept=None, stopped=why
+    )
 
 
 def test_nothing_to_show_is_one_sentence_that_says_why() -> None:
     unknown = [
-        Moment(node=name, taken={}, states={}, kept=None, stopped="it has no messages") for name in ("0001", "0002")
+        ReplicaState(node=name, taken={}, states={}, kept=None, stopped="it has no messages")
+        for name in ("0001", "0002")
     ]
     with pytest.raises(ReadError) as error:
-        check(unknown, [])
+        check_states(unknown, [])
     assert str(error.value) == (
         "There is no state to show: the state of 0001 cannot be known: it has no messages; "
         "the state of 0002 cannot be known: it has no messages."
@@ -185,13 +188,13 @@ def test_nothing_to_show_is_one_sentence_that_says_why() -> None:
 
 
 def test_an_actor_that_is_nowhere_is_one_sentence_that_names_those_that_are() -> None:
-    known = Moment(
+    known = ReplicaState(
         node="0001",
         taken={"log_store": 1, "consensus": 1},
         states={"log_store": 1, "consensus": 2},
         kept=None,
         stopped=None,
     )
-    check([known], ["consensus"])
+    check_states([known], ["consensus"])
     with pytest.raises(ReadError, match=r"^There is no actor 'brain'; there are consensus, log_store\.$"):
-        check([known], ["consensus", "brain"])
+        check_states([known], ["consensus", "brain"])

@@ -11,9 +11,9 @@ from msgspec.structs import replace as changed
 from audit.__main__ import main
 from audit.reading.records import MEMORY, Did, Record, Took
 from audit.reading.trails import NodeTrail
+from audit.replaying.comparison import check_replay
 from audit.replaying.inspection import state_of
-from audit.replaying.replay import Kept, Replay
-from audit.replaying.rerun import rerun
+from audit.replaying.replay import Replay, StorageExtent
 from tests.audit.altered import diverging, of, records
 from tests.audit.noted_run import NotedRun
 from tests.audit.restarted_run import RestartedRun
@@ -41,7 +41,7 @@ def _kind(record: Record) -> str:
 
 
 def test_every_record_is_what_the_actors_do_before_a_restart_and_behind_it(run: RestartedRun) -> None:
-    results = [rerun(trail) for trail in run.trails.nodes]
+    results = [check_replay(trail) for trail in run.trails.nodes]
     assert [(each.divergence, each.failure, each.stopped) for each in results] == [(None, None, None)] * 6
     assert min(each.replayed for each in results) > 100
 
@@ -61,7 +61,7 @@ def test_a_process_begins_with_the_snapshot_and_the_entries_that_are_kept(run: R
         assert after.records > 0
 
 
-def _run_again(trail: NodeTrail) -> Kept:
+def _run_again(trail: NodeTrail) -> StorageExtent:
     """What the storage of a first process holds at its end, and that of a second when it starts."""
     assert trail.opened is not None
     replay = Replay(trail.opened)
@@ -116,7 +116,7 @@ def test_what_is_forged_of_a_snapshot_is_found(run: RestartedRun, kind: str, pat
     forged = records(trail)
     place = max(place for place, each in enumerate(forged) if _kind(each) == kind)
     forged[place] = _forged(forged[place], path, value)
-    diverging(rerun(of(trail, forged)))
+    diverging(check_replay(of(trail, forged)))
 
 
 def _forged(record: Record, path: str, value: object) -> Record:
@@ -139,14 +139,14 @@ def test_another_snapshot_to_begin_with_is_found_by_what_comes_of_it(run: Restar
     forged = records(trail)
     place = next(place for place, each in enumerate(forged) if _kind(each) == "RestoredChunk")
     forged[place] = _forged(forged[place], "chunk.records", [["v/k", "forged"]])
-    divergence = diverging(rerun(of(trail, forged)))
+    divergence = diverging(check_replay(of(trail, forged)))
     assert "TakeChunk" in divergence.expected
 
 
 def test_a_call_that_the_log_store_does_not_make_is_found(run: RestartedRun) -> None:
     trail = with_kind(run, "save_snapshot")
     kept = [each for each in records(trail) if _kind(each) != "save_snapshot"]
-    assert "save_snapshot" in diverging(rerun(of(trail, kept))).expected
+    assert "save_snapshot" in diverging(check_replay(of(trail, kept))).expected
 
 
 # --- a disk that hangs -------------------------------------------------------------------------------------------
@@ -166,4 +166,4 @@ def test_a_log_store_that_waits_for_its_disk_takes_nothing_and_is_not_to_blame(r
     trail = run.trail("0000")
     assert trail.opened is not None
     assert trail.opened.storage != MEMORY
-    assert rerun(of(trail, stuck(trail, call))).divergence is None
+    assert check_replay(of(trail, stuck(trail, call))).divergence is None

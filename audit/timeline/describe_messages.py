@@ -5,7 +5,7 @@ from typing import Final
 
 from msgspec import UNSET
 
-from audit.timeline.words_of_snapshots import part_words, snapshot_words, taken_words
+from audit.timeline.describe_snapshots import describe_chunk, describe_chunk_reply, describe_snapshot_message
 from messages.consensus import AnswerOverdue, Appended, ElectionTimeout, HardStateSaved, HeartbeatDue, Restored
 from messages.election_timer import Reset, ResetShort
 from messages.entry import Entry
@@ -51,7 +51,7 @@ def shortened(text: str) -> str:
     return shown if shown.isprintable() and shown and " " not in shown else ascii(shown)
 
 
-def entries_words(entries: Sequence[Entry], first: int | None = None) -> str:
+def describe_entries(entries: Sequence[Entry], first: int | None = None) -> str:
     """How many entries, where they stand, and whose requests they are."""
     if not entries:
         return "no entries"
@@ -75,18 +75,18 @@ def _indexes(first: int, last: int) -> str:
 # --- between replicas, and with clients ------------------------------------------------------------------------------
 
 
-def said_words(message: Inbound) -> str:
+def describe_received(message: Inbound) -> str:
     """What was said by whom, as its receiver sees it."""
-    return f"{message.type} {wire_words(message)}".rstrip() + f" ← {message.src}"
+    return f"{message.type} {describe_fields(message)}".rstrip() + f" ← {message.src}"
 
 
-def sent_words(message: Outbound) -> str:
+def describe_sent(message: Outbound) -> str:
     """What is said to whom."""
     to = "everybody" if message.dst == NOBODY else message.dst
-    return f"{wire_words(message)} → {to}".lstrip()
+    return f"{describe_fields(message)} → {to}".lstrip()
 
 
-def wire_words(message: Inbound | Outbound) -> str:  # noqa: PLR0911  # a case for each message
+def describe_fields(message: Inbound | Outbound) -> str:  # noqa: PLR0911  # a case for each message
     """What a message says, without its type and its ends."""
     match message:
         case Get():
@@ -158,9 +158,9 @@ def _replicas_words(message: _OfReplicas) -> str:  # noqa: C901, PLR0911  # a ca
             conflict = f"conflict {_position(message.conflict_index, message.conflict_term)}"
             return f"t{message.term} prev {message.prev_log_index} {conflict}"
         case InstallSnapshot():
-            return f"t{message.term} {part_words(message)}"
+            return f"t{message.term} {describe_chunk(message)}"
         case SnapshotReply():
-            return f"t{message.term} {taken_words(message)}"
+            return f"t{message.term} {describe_chunk_reply(message)}"
         case LeaderCheck() | TimeoutNow():
             return f"t{message.term}"
         case Introduce():
@@ -172,7 +172,7 @@ def _replicas_words(message: _OfReplicas) -> str:  # noqa: C901, PLR0911  # a ca
 def _appended(message: AppendEntries) -> str:
     if not message.entries:
         return ""
-    return f" + {entries_words(message.entries, message.prev_log_index + 1)}"
+    return f" + {describe_entries(message.entries, message.prev_log_index + 1)}"
 
 
 def _position(index: int, term: int) -> str:
@@ -186,7 +186,7 @@ def _granted(*, granted: bool) -> str:
 # --- between actors --------------------------------------------------------------------------------------------------
 
 
-def inner_words(message: object) -> str:
+def describe_actor_message(message: object) -> str:
     """What one actor tells another of the same replica."""
     match message:
         case ElectionTimeout() | Reset() | ResetShort() | Rang():
@@ -196,7 +196,7 @@ def inner_words(message: object) -> str:
         case HardStateSaved():
             return _hard_state(message.term, message.voted_for)
         case Restored():
-            return f"{_hard_state(message.term, message.voted_for)} {entries_words(message.entries, message.first)}"
+            return f"{_hard_state(message.term, message.voted_for)} {describe_entries(message.entries, message.first)}"
         case Appended():
             return f"t{message.term} durable up to {_position(message.last_log_index, message.last_log_term)}"
         case _:
@@ -210,15 +210,15 @@ def _log_words(message: object) -> str:  # noqa: PLR0911  # a case for each mess
         case SaveDisk():
             return f"{message.replica} has {message.disk}"
         case Append():
-            return f"t{message.term} {entries_words(message.entries, message.after + 1)}"
+            return f"t{message.term} {describe_entries(message.entries, message.after + 1)}"
         case Truncate():
             return f"after {message.after}"
         case Acknowledge():
-            return f"{message.reply.type} {sent_words(message.reply)}"
+            return f"{message.reply.type} {describe_sent(message.reply)}"
         case ReadEntries():
             return f"for {message.peer} from {message.first} on"
         case Apply() | EntriesRead():
-            return entries_words(message.entries, message.first)
+            return describe_entries(message.entries, message.first)
         case _:
             return _replicator_words(message)
 
@@ -229,7 +229,7 @@ def _replicator_words(message: object) -> str:
             return f"t{message.term} log {_position(message.last_log_index, message.last_log_term)}"
         case Replicate():
             sent = " (sent already)" if message.sent else ""
-            return f"{entries_words(message.entries, message.first)}{sent} commit {message.commit_index}"
+            return f"{describe_entries(message.entries, message.first)}{sent} commit {message.commit_index}"
         case Heartbeat():
             return f"log {message.last_log_index} commit {message.commit_index}"
         case Acknowledged():
@@ -238,7 +238,7 @@ def _replicator_words(message: object) -> str:
             next_prev = _position(message.next_prev_index, message.next_prev_term)
             return f"prev {message.prev_log_index}, next behind {next_prev}"
         case _:
-            return snapshot_words(message) or ""
+            return describe_snapshot_message(message) or ""
 
 
 def _hard_state(term: int, voted_for: str | None) -> str:

@@ -8,10 +8,10 @@ import pytest
 from audit.decoding.contents import content_of
 from audit.reading.directory import read
 from audit.reading.merge import merged
-from audit.timeline.story import Story
+from audit.timeline.request_trace import RequestTrace
 from tests.audit.facts import Json, chunk
 from tests.audit.small_run import ENTRY
-from tests.audit.test_timeline_story import last_place
+from tests.audit.test_request_trace import last_place
 from tests.audit.trails import Replica, replicas
 
 TERM: Final = ("t/0000000000000001", "1")
@@ -31,7 +31,7 @@ def told(directory: Path, *cluster: Replica, index: int = 1) -> list[str]:
     for replica in cluster:
         replica.write(directory)
     order = [(located, content_of(located.record)) for located in merged(read(directory))]
-    story = Story(indexes=[index])
+    story = RequestTrace(indexes=[index])
     for located, content in order:
         story.has(located, content)
     story = story.again()
@@ -155,7 +155,7 @@ def test_a_put_that_is_applied_again_belongs_to_its_request(tmp_path: Path, clus
     first.takes(1.0, "state_machine", "Apply", first=1, entries=[ENTRY])
     first.says(2.0, "write.repeated", "state_machine", mid="M1", client="0011", index=9)
     first.write(tmp_path)
-    story = Story(["M1"])
+    story = RequestTrace(["M1"])
     order = [(located, content_of(located.record)) for located in merged(read(tmp_path))]
     assert [located.place for located, content in order if story.has(located, content)] == [
         "0001.jsonl:2",

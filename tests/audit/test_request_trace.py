@@ -8,7 +8,7 @@ import pytest
 from audit.decoding.contents import content_of
 from audit.reading.directory import read
 from audit.reading.merge import merged
-from audit.timeline.story import Story
+from audit.timeline.request_trace import RequestTrace
 from tests.audit.small_run import ENTRY
 from tests.audit.trails import Replica, replicas
 
@@ -27,7 +27,7 @@ def told(directory: Path, *cluster: Replica, mid: str = "M1") -> list[str]:
     for replica in cluster:
         replica.write(directory)
     order = [(located, content_of(located.record)) for located in merged(read(directory))]
-    story = Story([mid])
+    story = RequestTrace([mid])
     for located, content in order:
         story.has(located, content)
     story = story.again()

@@ -15,7 +15,7 @@ from audit.reading.trails import Trails
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Watched:
+class NetworkInfo:
     """What is known of a run whose network was watched."""
 
     times: Times
@@ -30,17 +30,17 @@ class Watched:
         return content.lost or self.losses.reason(message.source, located.record.clock)
 
 
-def watched(trails: Trails) -> Watched | None:
+def read_network_info(trails: Trails) -> NetworkInfo | None:
     """What the network knows of the run; None where nobody watched it. Raises OSError."""
     network = trails.network
     if network is None:
         return None
     directory = trails.directory
-    return Watched(times=times_of(trails), losses=Losses(directory), firsts=firsts_in(directory))
+    return NetworkInfo(times=times_of(trails), losses=Losses(directory), firsts=firsts_in(directory))
 
 
-def reasons(
-    sent: Sequence[Message], located: Sequence[Located], contents: Sequence[Content], known: Watched | None
+def loss_reasons(
+    sent: Sequence[Message], located: Sequence[Located], contents: Sequence[Content], known: NetworkInfo | None
 ) -> list[str]:
     """Of each message, why it was lost."""
     if known is None:

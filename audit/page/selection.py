@@ -20,7 +20,7 @@ class TooLargeError(Exception):
     """There is more than a page can show."""
 
 
-def part_of(
+def select_records(
     trails: Trails, *, begin: float | None = None, end: float | None = None, events_only: bool = False
 ) -> list[Located]:
     """The records from `begin` to `end`, in seconds since the run began, in causal order; raises TooLargeError.
