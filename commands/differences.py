@@ -59,7 +59,11 @@ DIFFERENCES: Final = (
     ("`SCRIPT LOAD`", "is refused beyond a limit; scripts that came with `EVAL` make room, the oldest first"),
     ("in scripts", "the refusal of a command that there is not names it"),
     ("in scripts", "`BLPOP` and the other blocking commands are allowed and never block, as in Redis 7.2"),
-    ("in scripts", "a function that uses `...` has at most 3 named parameters, including `self` (`SECURITY.md`)"),
+    (
+        "in scripts",
+        "a function that uses `...` after more than 3 named parameters is rewritten (`SECURITY.md`), which takes one "
+        "of Lua's 200 local variables and one of its 60 upvalues",
+    ),
     ("in scripts", "`redis.log` writes nothing, and the flag `allow-oom` has no effect"),
     (
         "in scripts",

@@ -30,7 +30,7 @@ TEXT_BYTES_MAX: Final = 1_000_000
 """Nothing ends a compiler that is at work."""
 
 _UNBOUND: Final = 2**40
-_PARTS: Final = ("bounds", "guards", "replies", "redis", "patterns", "json", "sandbox")
+_PARTS: Final = ("bounds", "varargs", "guards", "replies", "redis", "patterns", "json", "sandbox")
 """Files of Lua beside this one; each adds to the table `house`, which no script sees."""
 
 

@@ -112,6 +112,10 @@ function house.loadstring(text, name) -- the only way from a script's text to a 
   end
   local line = chunk and find(text, "...", 1, true) and unsafe_line(chunk)
   if line then
+    chunk, problem = loadstring(house.rewrite_varargs(text, PARAMETERS_MAX), name)
+    line = chunk and unsafe_line(chunk) -- safety does not depend on the rewriting being correct
+  end
+  if line then
     return nil, "the function at line " .. line .. " uses '...' after more than " .. PARAMETERS_MAX
       .. " named parameters: pass the others in '...' or in a table"
   end

@@ -56,3 +56,45 @@ def test_scripts_answer_as_in_redis(
         assert mine[-len(LOOK) :] == mine[-2 * len(LOOK) - 1 : -len(LOOK) - 1], "a script that fails changes nothing"
     else:
         assert all(map(are_equal, LOOK, mine[-len(LOOK) :], theirs[-len(LOOK) :]))
+
+
+VARARG_SCRIPTS = [
+    "local function f(a, b, c, d, ...) return {d, select('#', ...), ...} end return {f(1, 2, 3), f(1, 2, 3, 4, 5, 6)}",
+    "local function f(a, b, c, d, ...) return select('#', ...) end return f(1, 2, 3, 4, nil, nil)",
+    "local function f(a, b, c, d, ...) d = 9 return {d, (...), ...,...} end return f(1, 2, 3, 4, 5, 6)",
+    "local t = {n = 7} function t:g(a, b, c, ...) return {self.n, a, c, ...} end return t:g(1, 2, 3, 4, 5)",
+    "local function f(select, select_1, _G, d, ...) return {select, select_1, ...} end return f(1, 2, 3, 4, 5)",
+    "local function f(a, b, c, d, ...) return {type(arg), ...} end return f(1, 2, 3, 4, 5)",
+    "local function f(a, b, c, arg, ...) return {type(arg), ...} end return f(1, 2, 3, 4, 5)",
+    """local function f(a, b, c, d, ...)
+         local function few(x, ...) if x then for _ = 1, 2 do x = x + 1 end end return {x, ...} end
+         local function old(p, q, r, s, ...) repeat s = s + 1 until true return {s, arg.n} end
+         local function more(p, q, r, s, t, ...) while not t do end return {t, ...} end
+         return {few(...), old(0, 0, 0, ...), more(0, 0, 0, ...), ...}
+       end
+       return {f(1, 2, 3, 4, 5, 6, 7), select('#', ...)}""",
+    r"""local function f(a, -- end ...
+           b, --[==[ ]] ) ]==] c, d --[[ , ]], --
+           ... --[[ ( ]]) -- '
+         return {'... \' end', "\\", "' ...", [=[ ]] ... end ]=], [[function(]], 1.5e+1, 0xA, ...}
+       end
+       return f(1, 2, 3, 4, 5) -- ...""",
+    "local function f(a, b, c, d, ...) -- comment\r return.....'x'.. ... end return f(1, 2, 3, 4, 5)",
+    "local function f(a, b, c, d, ...) local x =\n...\n(function() d = 8 end)() return {x, d} end return f(1,2,3,4,5)",
+    "local function f(a, b, c, d, ...) local x = ... (function() d = 8 end)() return {x, d} end return f(1,2,3,4,5)",
+    "local function f(a,\nb,\nc,\nd,\n...\n)\nlocal x = ...\nreturn d + x end return {select(2, pcall(f, 1, 2, 3, 4))}",
+    "local function f(a, b, c, d, ...) error(..., 2) end\nreturn {select(2, pcall(function() f(1,2,3,4,'x') end))}",
+    "return loadstring('return (function(a, b, c, d, ...) return {d, ...} end)(...)')(1, 2, 3, 4, 5)",
+    "return {select(2, pcall(loadstring('(function(a, b, c, d, ...) error(...) end)(1, 2, 3, 4, [[x]])')))}",
+]
+
+
+def test_rewritten_vararg_functions_behave_as_in_redis(real: Real) -> None:
+    """The guard against CVE-2014-5461 rewrites these functions. Line numbers in error messages are compared too."""
+    ours = Ours(together=1)
+    real.reset()
+    for script in VARARG_SCRIPTS:
+        data = request("EVAL", script, "0")
+        [expected] = replies(real.ask(data))
+        assert expected[0] != "-", script
+        assert replies(ours.ask(data)) == [expected], script

@@ -3,6 +3,7 @@
 from pathlib import Path
 
 import pytest
+from lupa import lua51
 
 import scripting
 from scripting.engine import TEXT_BYTES_MAX, sha1hex
@@ -47,9 +48,15 @@ def compile_errors(text: str) -> list[str | None]:
         "return function() return function(a, b, c, d, --[[ ) ]] ...) return {...} end end",
     ],
 )
-def test_a_vararg_function_with_many_parameters_is_not_compiled(function: str) -> None:
-    for error in compile_errors(BEFORE + function):
-        assert error.startswith("the function at line 2 uses '...' after more than 3 named parameters")
+def test_a_vararg_function_with_many_parameters_is_compiled_only_after_rewriting(function: str) -> None:
+    assert compile_errors(BEFORE + function) == [None] * 3
+
+    runtime = lua51.LuaRuntime()
+    house = runtime.eval("{text_max = 1000, rewrite_varargs = function(text) return text end}")
+    runtime.execute(Path(scripting.__file__).with_name("guards.lua").read_text("latin-1"), house)
+    chunk, error = house.loadstring(BEFORE + function)
+    assert chunk is None
+    assert error.startswith("the function at line 2 uses '...' after more than 3 named parameters")
 
 
 @pytest.mark.parametrize(
