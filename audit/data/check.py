@@ -5,7 +5,7 @@ import sqlite3
 from pathlib import Path
 from typing import Final
 
-from audit.data.directory import add_data_directory, of_each, replicas_of, unreadable
+from audit.data.directory import add_data_directory, for_each_replica, replicas_of, unreadable
 from audit.reading.files import ReadError
 from storage.checking import faults, misnaming
 from storage.errors import StorageError
@@ -34,7 +34,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(parsed: argparse.Namespace) -> int:
     """Check each replica; 1 when with any something is wrong, 2 when any cannot be read."""
-    return of_each(replicas_of(parsed), _check)
+    return for_each_replica(replicas_of(parsed), _check)
 
 
 def _check(directory: Path) -> int:

@@ -23,7 +23,7 @@ Gap: TypeAlias = tuple[int, int]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Shown:
+class StoredState:
     """What one replica keeps, as it lies there; None and rows may be damaged.
 
     `first` and `last` bound the entries that were asked for; `records` is None when they were not.
@@ -67,7 +67,7 @@ def replicas_of(parsed: argparse.Namespace) -> tuple[Path, ...]:
     return found
 
 
-def of_each(replicas: Iterable[Path], show: Callable[[Path], int]) -> int:
+def for_each_replica(replicas: Iterable[Path], show: Callable[[Path], int]) -> int:
     """Show one after another, and return the highest exit code: one that cannot be read is said, and hides no other."""
     return max([_of_one(directory, show) for directory in replicas])
 

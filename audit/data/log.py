@@ -8,8 +8,16 @@ from contextlib import closing
 from pathlib import Path
 from typing import Final
 
-from audit.data.directory import INDEX_MAX, Shown, add_data_directory, log_index, of_each, replicas_of, unreadable
-from audit.data.records import json_of
+from audit.data.directory import (
+    INDEX_MAX,
+    StoredState,
+    add_data_directory,
+    for_each_replica,
+    log_index,
+    replicas_of,
+    unreadable,
+)
+from audit.data.json_output import json_of
 from audit.data.table import table_of
 from audit.reading.files import ReadError
 from storage.checking import faults_of_end, faults_of_files
@@ -52,7 +60,7 @@ def run(parsed: argparse.Namespace) -> int:
     """Show each replica; 1 when anything that was looked at is damaged or missing, 2 when any cannot be read."""
     if parsed.first is not None and parsed.last is not None and parsed.first > parsed.last:
         raise ReadError(f"--first {parsed.first} is behind --last {parsed.last}: there is nothing between them.")
-    return of_each(replicas_of(parsed), lambda directory: _show(directory, parsed))
+    return for_each_replica(replicas_of(parsed), lambda directory: _show(directory, parsed))
 
 
 def _show(directory: Path, parsed: argparse.Namespace) -> int:
@@ -61,7 +69,7 @@ def _show(directory: Path, parsed: argparse.Namespace) -> int:
         found = list(faults_of_files(directory))
         if found and not _has_content(directory / DATABASE):
             raise ReadError(_damage(directory, found[0]))
-        _say(directory, found)
+        _print_faults(directory, found)
         at_least = acknowledged(directory)  # before a process that runs can write more
         shown = _read(directory, parsed)
     except StorageError as error:
@@ -73,11 +81,11 @@ def _show(directory: Path, parsed: argparse.Namespace) -> int:
     gone = list(faults_of_end(shown.state, at_least))
     is_asked = bool(parsed.first or parsed.last)
     print(json_of(shown, [*found, *gone]) if parsed.json else table_of(shown, asked=is_asked), flush=True)
-    _say(directory, gone)
+    _print_faults(directory, gone)
     return 1 if found or gone or _is_damaged(shown) else 0
 
 
-def _say(directory: Path, faults: Iterable[str]) -> None:
+def _print_faults(directory: Path, faults: Iterable[str]) -> None:
     for fault in faults:
         sys.stderr.write(f"{_damage(directory, fault)}\n")
 
@@ -90,13 +98,13 @@ def _has_content(database: Path) -> bool:
     return database.is_file() and database.stat().st_size > 0
 
 
-def _read(directory: Path, parsed: argparse.Namespace) -> Shown:
+def _read(directory: Path, parsed: argparse.Namespace) -> StoredState:
     """All of it as it is at one moment."""
     first, last = parsed.first or 1, parsed.last or INDEX_MAX
     with closing(read_only(directory)) as connection:
         check_version(connection, directory)
         connection.execute("BEGIN")
-        return Shown(
+        return StoredState(
             directory=directory,
             identity=identity_of(connection),
             state=state_of(connection),
@@ -107,7 +115,7 @@ def _read(directory: Path, parsed: argparse.Namespace) -> Shown:
         )
 
 
-def _is_damaged(shown: Shown) -> bool:
+def _is_damaged(shown: StoredState) -> bool:
     return (
         shown.identity is None
         or shown.state is None

@@ -6,7 +6,7 @@ from typing import Final
 import msgspec
 from msgspec import UNSET
 
-from audit.data.directory import Gap, Shown
+from audit.data.directory import Gap, StoredState
 from messages.entry import Entry
 from messages.members import Member
 from messages.snapshot import Change
@@ -19,17 +19,17 @@ _TITLES: Final = ("index", "term", "client", "MID", "key", "value")
 _TITLES_OF_RECORDS: Final = ("record", "content")
 
 
-def table_of(shown: Shown, *, asked: bool) -> str:
+def table_of(shown: StoredState, *, asked: bool) -> str:
     """Term, vote, snapshot and entries; `asked` when certain entries were."""
     lines = [*_heading(shown)]
     if shown.records is not None:
         lines += _records(shown, shown.records)
     if asked and shown.state is not None:
-        lines += _not_there(shown, shown.state)
+        lines += _out_of_range(shown, shown.state)
     return "\n".join([*lines, *_entries(shown)])
 
 
-def _heading(shown: Shown) -> Iterator[str]:
+def _heading(shown: StoredState) -> Iterator[str]:
     identity, state = shown.identity, shown.state
     if identity is None:
         yield f"{shown.directory}: identity {_DAMAGED}"
@@ -64,7 +64,7 @@ def _ends(state: State) -> str:
     return f"no entries behind {state.last_index}" if state.last_index else "no entries"
 
 
-def _not_there(shown: Shown, state: State) -> Iterator[str]:
+def _out_of_range(shown: StoredState, state: State) -> Iterator[str]:
     """Of the entries that were asked for, those that nobody need miss."""
     last = min(shown.last, state.first_index - 1)
     if shown.first <= last:
@@ -73,7 +73,7 @@ def _not_there(shown: Shown, state: State) -> Iterator[str]:
         yield f"  the log ends before entry {shown.first}"
 
 
-def _records(shown: Shown, rows: Sequence[RecordRow]) -> Iterator[str]:
+def _records(shown: StoredState, rows: Sequence[RecordRow]) -> Iterator[str]:
     """Names and contents as they are, each in one line."""
     cells = [(_plain(text_of(row[0])), _content(row)) for row in rows]
     if cells:
@@ -87,7 +87,7 @@ def _content(row: RecordRow) -> str:
     return _DAMAGED if record is None else _plain(record[1])
 
 
-def _entries(shown: Shown) -> Iterator[str]:
+def _entries(shown: StoredState) -> Iterator[str]:
     lines = [(row[0], (str(row[0]), *_cells(entry_from(row)))) for row in shown.entries]
     lines += [(first, (_numbers((first, last)), _MISSING, "", "", "", "")) for first, last in shown.gaps()]
     if lines:

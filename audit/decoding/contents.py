@@ -10,7 +10,7 @@ from typing import Final
 import msgspec
 
 from audit.decoding.messages import UndecodableError, decoded
-from audit.reading.network.carried import seen_in
+from audit.reading.network.carried import network_content
 from audit.reading.records import Did, Record, Took
 from messages.codec import Rejection, decode, stamp_of
 from messages.entry import Entry
@@ -162,7 +162,7 @@ CALLS: Final = frozenset({("datagrams", "send"), *_CALLS})
 def content_of(record: Record) -> object:
     """What `record` says, decoded: `opened` and events are what they are; Undecodable when it makes no sense."""
     try:
-        if (seen := seen_in(record)) is not None:
+        if (seen := network_content(record)) is not None:
             return seen
         if isinstance(record, Took):
             message = decoded(record.type, record.message)

@@ -46,7 +46,7 @@ class _Receipt(NamedTuple):
     kind: str
 
 
-class _Sendings:
+class _SendLog:
     """What one replica sent, by its clock: some 25 bytes each, for there may be millions."""
 
     def __init__(self) -> None:
@@ -78,7 +78,7 @@ class Matching:
 
     def __init__(self, replicas: Collection[str]) -> None:
         self._replicas: Final = frozenset(replicas)
-        self._sendings: Final[defaultdict[str, _Sendings]] = defaultdict(_Sendings)
+        self._sendings: Final[defaultdict[str, _SendLog]] = defaultdict(_SendLog)
         self._ways: Final[list[tuple[str, str]]] = []
         self._numbers: Final[dict[tuple[str, str], int]] = {}
         self._elsewhere: Final[set[tuple[str, int, str]]] = set()

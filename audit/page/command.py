@@ -10,10 +10,10 @@ from typing import Final
 from audit.page import write_page
 from audit.page.network import read_network_info
 from audit.page.selection import RECORDS_BYTES_MAX, TooLargeError, select_records
-from audit.reading.choice import add_directory, directory_of, read_aloud
 from audit.reading.files import ReadError, reason_of
 from audit.reading.memory import check_memory, size_of
 from audit.reading.records import Located
+from audit.reading.selection import add_directory, directory_of, read_and_warn
 from audit.reading.times import times_of
 from audit.reading.trails import Trails
 from audit.summary.collector import summary_of
@@ -60,7 +60,7 @@ def run(parsed: argparse.Namespace) -> int:
     check_span(parsed.begin, parsed.end)
     directory: Path = directory_of(parsed)
     out: Path = parsed.output or Path(f"{directory.resolve().name}.html")
-    trails = read_aloud(directory)
+    trails = read_and_warn(directory)
     try:
         remark = page_of(trails, out, title=directory.resolve().name, begin=parsed.begin, end=parsed.end)
     except OSError as error:

@@ -7,7 +7,7 @@ from typing import Final
 import msgspec
 
 from audit.decoding.wires import NOTHING, Span, Wire, wire_in, wires_in
-from audit.reading.network.carried import Carried, PrintedText, seen_in
+from audit.reading.network.carried import Carried, PrintedText, network_content
 from audit.reading.records import Did, Event, Fields, Record, Took
 
 
@@ -87,7 +87,7 @@ class Content:
 
 def content_of(record: Record) -> Content:  # noqa: PLR0911  # a case for each record
     """Look into `record`; what cannot be decoded (a hostile datagram, a damaged line) is about nothing."""
-    seen = seen_in(record)
+    seen = network_content(record)
     if seen is not None:
         return _of_seen(seen, is_sent=isinstance(record, Did))
     match record:

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 
 from audit.decoding.matching import NO_RECORD, Fate, Message
 from audit.page.content import Content
+from audit.reading.network.attempts import first_attempts
 from audit.reading.network.losses import Losses
-from audit.reading.network.wishes import firsts_in
 from audit.reading.records import Located
 from audit.reading.times import Times, times_of
 from audit.reading.trails import Trails
@@ -36,7 +36,7 @@ def read_network_info(trails: Trails) -> NetworkInfo | None:
     if network is None:
         return None
     directory = trails.directory
-    return NetworkInfo(times=times_of(trails), losses=Losses(directory), firsts=firsts_in(directory))
+    return NetworkInfo(times=times_of(trails), losses=Losses(directory), firsts=first_attempts(directory))
 
 
 def loss_reasons(

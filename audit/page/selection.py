@@ -8,7 +8,7 @@ import msgspec
 from audit.reading.records import Event, Located, Opened
 from audit.reading.times import times_of
 from audit.reading.trails import Trails
-from audit.reading.whole import whole_run
+from audit.reading.whole_run import whole_run
 
 RECORDS_BYTES_MAX: Final = 500_000_000
 """A browser holds all records as one text, and a text of at most 2^29 characters."""

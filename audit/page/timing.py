@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from audit.reading.records import Located
-from audit.reading.times import ONE_MACHINE_MAX_S, Incarnation, Times, apart_s, lives_in, offsets_of
+from audit.reading.times import ONE_MACHINE_MAX_S, Incarnation, Times, clock_spread_s, lifetimes_in, offsets_of
 
 STEP_BACK_S_MAX: Final = 1.0
 """Threads of one replica write a little out of order; a record further ahead of its successors is damaged."""
@@ -38,8 +38,8 @@ def timing(
     """
     if known is not None:
         return _placed([known.since_start(each.record) for each in located], 0.0, whose, causes, not known.is_one_clock)
-    offsets = offsets_of(lives_in(located, whose))
-    is_wall = apart_s(offsets) > ONE_MACHINE_MAX_S
+    offsets = offsets_of(lifetimes_in(located, whose))
+    is_wall = clock_spread_s(offsets) > ONE_MACHINE_MAX_S
     usual = min(offsets.values(), default=0.0)
     said = [
         each.record.at + (offsets.get(who, usual) if is_wall else 0.0) for each, who in zip(located, whose, strict=True)

@@ -68,7 +68,9 @@ class Continuity:
         if self._doubtful and (doubtful := self._doubtful.pop(record.actor, None)) is not None:
             last = self._decide(doubtful, last, record.n)
         if record.n != last + 1:
-            self._leap(Gap(place=located.place, actor=record.actor, first=last + 1, last=record.n - 1), damaged=damaged)
+            self._record_jump(
+                Gap(place=located.place, actor=record.actor, first=last + 1, last=record.n - 1), damaged=damaged
+            )
         self._last[record.actor] = record.n
 
     def _decide(self, doubtful: Gap, last: int, n: int) -> int:
@@ -79,7 +81,7 @@ class Continuity:
             self._problems.append(doubtful.problem)
         return last
 
-    def _leap(self, gap: Gap, *, damaged: bool) -> None:
+    def _record_jump(self, gap: Gap, *, damaged: bool) -> None:
         if damaged:
             self._doubtful[gap.actor] = gap
         elif gap.count > 0:

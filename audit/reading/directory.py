@@ -11,10 +11,10 @@ from itertools import groupby
 from pathlib import Path
 from typing import Final
 
-from audit.reading.collection import collection_paused
+from audit.reading.consistency import consistency_problems
 from audit.reading.files import ReadError, TrailFile, holds_a_trail, listing
-from audit.reading.fitting import fitting_problems
-from audit.reading.incarnation import IncarnationReading
+from audit.reading.gc_pause import collection_paused
+from audit.reading.incarnation import IncarnationReader
 from audit.reading.network.replicas import replicas_of
 from audit.reading.network.trail import network_in
 from audit.reading.problems import Problem, Severity, note
@@ -34,11 +34,11 @@ def read(directory: Path) -> Trails:
     """Read every trail in `directory`; raises ReadError when nothing at all can be shown."""
     found = listing(directory)
     if not found.files:
-        return _seen(directory, found.others)
+        return _read_network_only(directory, found.others)
     keeps = bytes_of(directory, found.files) <= KEPT_BYTES_MAX
     with collection_paused():
         readings = [
-            IncarnationReading(directory, tuple(files), keeps=keeps) for _, files in groupby(found.files, _incarnation)
+            IncarnationReader(directory, tuple(files), keeps=keeps) for _, files in groupby(found.files, _incarnation)
         ]
     nodes = tuple(trail for reading in readings if (trail := reading.trail()) is not None)
     problems = [problem for reading in readings for problem in reading.problems]
@@ -47,15 +47,15 @@ def read(directory: Path) -> Trails:
         problems += network.problems
     if not nodes:
         raise ReadError(f"{directory}: no trail in it can be read: {'; '.join(map(str, problems))}")
-    problems += [*_ignored(directory, found.others), *fitting_problems(nodes, str(directory))]
+    problems += [*_ignored(directory, found.others), *consistency_problems(nodes, str(directory))]
     return Trails(directory=directory, nodes=nodes, problems=tuple(problems), network=network)
 
 
-def _seen(directory: Path, others: Sequence[str]) -> Trails:
+def _read_network_only(directory: Path, others: Sequence[str]) -> Trails:
     """What the network saw of replicas that left no trail; raises ReadError when that is nothing."""
     network = network_in(directory, is_alone=True)
     if network is None:
-        raise ReadError(_nothing_there(directory))
+        raise ReadError(_no_trail_message(directory))
     nodes = replicas_of(network, keeps=_size(directory / FILE) <= KEPT_BYTES_MAX) if not network.is_empty else ()
     if not nodes:
         why = "; ".join(map(str, network.problems)) or f"{FILE} is empty"
@@ -79,7 +79,7 @@ def _incarnation(file: TrailFile) -> tuple[str, int]:
     return file.node, file.incarnation
 
 
-def _nothing_there(directory: Path) -> str:
+def _no_trail_message(directory: Path) -> str:
     """Perhaps one level above what was meant, or a data directory."""
     inside = [path for path in directory.iterdir() if holds_a_trail(path)]
     if not inside and replicas_in(directory):

@@ -34,11 +34,11 @@ def listing(directory: Path, wanted: str = "the directory that holds all trails 
     found = {name: trail_file(name) for name in names}
     return Listing(
         files=tuple(sorted(file for file in found.values() if file is not None)),
-        others=tuple(name for name, file in found.items() if file is None and not is_of_the_network(name)),
+        others=tuple(name for name, file in found.items() if file is None and not is_network_file(name)),
     )
 
 
-def is_of_the_network(name: str) -> bool:
+def is_network_file(name: str) -> bool:
     """Whether the simulator writes a file of this name beside the replicas' trails."""
     return name == FILE or name.endswith(PRINTED)
 

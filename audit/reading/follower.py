@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Final
 
 from audit.reading.files import ReadError, TrailFile, listing, reason_of
-from audit.reading.lines import Lines
+from audit.reading.lines import LineDecoder
 from audit.reading.problems import Problem
 from audit.reading.records import Located
 
@@ -14,7 +14,7 @@ from audit.reading.records import Located
 class _Place:
     """How far a file has been read; `rest` is a last line that was not finished yet."""
 
-    lines: Lines
+    lines: LineDecoder
     offset: int = 0
     rest: bytes = b""
 
@@ -44,10 +44,10 @@ class Follower:
 
         A part is begun when the one before it is whole, so what the directory lists is read in that order.
         """
-        return [located for file in listing(self._directory).files for located in self._news(file)]
+        return [located for file in listing(self._directory).files for located in self._new_records(file)]
 
-    def _news(self, file: TrailFile) -> list[Located]:
-        place = self._places.setdefault(file, _Place(lines=Lines(file.name)))
+    def _new_records(self, file: TrailFile) -> list[Located]:
+        place = self._places.setdefault(file, _Place(lines=LineDecoder(file.name)))
         new = self._new_bytes(file, place.offset)
         place.offset += len(new)
         *lines, place.rest = (place.rest + new).split(b"\n")
@@ -63,7 +63,7 @@ class Follower:
             raise ReadError(f"{self._directory / file.name} cannot be read: {reason_of(error)}.") from None
 
 
-def _located(lines: Lines, line: bytes, counter: _Counter) -> Located | None:
+def _located(lines: LineDecoder, line: bytes, counter: _Counter) -> Located | None:
     record = lines.take(line)
     if record is None:
         return None

@@ -8,11 +8,11 @@ from typing import Final
 import msgspec
 
 from audit.reading.continuity import Continuity
+from audit.reading.file_records import FileRecords
 from audit.reading.files import TrailFile, reason_of
-from audit.reading.lines import Lines, is_damaged_beginning
+from audit.reading.lines import LineDecoder, is_damaged_beginning
 from audit.reading.problems import Problem, damage, note
 from audit.reading.records import Located, Opened
-from audit.reading.stored import StoredRecords
 from audit.reading.trails import NodeTrail
 from trail.format import FORMAT
 
@@ -25,7 +25,7 @@ class _Opening(msgspec.Struct, tag_field="record", tag="opened"):
     format: int
 
 
-class IncarnationReading:
+class IncarnationReader:
     """Reads the parts in order; `problems` says what is wrong with them, `trail` gives what could be read.
 
     The records themselves stay in memory only if it `keeps` them; else they are read again when they are asked for.
@@ -35,7 +35,7 @@ class IncarnationReading:
         self._directory: Final = directory
         self._files: Final = files
         self._kept: Final[list[Located]] = []
-        self._stored: Final = None if keeps else StoredRecords(directory)
+        self._stored: Final = None if keeps else FileRecords(directory)
         self._count = 0
         self._first_of_part: Located | None = None
         self._damaged: set[int] = set()
@@ -117,7 +117,7 @@ class IncarnationReading:
 
     def _take_part(self, file: TrailFile, lines: Iterator[bytes], *, is_last: bool) -> None:
         first_line = next(lines, b"")
-        refusal = _refusal(first_line.removesuffix(b"\n"), file)
+        refusal = _format_problem(first_line.removesuffix(b"\n"), file)
         if not first_line:
             self._problems.append(note(file.name, "the file is empty: the replica ended before it wrote."))
         elif refusal is not None:
@@ -126,7 +126,7 @@ class IncarnationReading:
             self._take_lines(file, chain((first_line,), lines), is_last=is_last)
 
     def _take_lines(self, file: TrailFile, lines: Iterator[bytes], *, is_last: bool) -> None:
-        reading = Lines(file.name)
+        reading = LineDecoder(file.name)
         before, self._first_of_part, offset = self._count, None, 0
         for line in lines:
             if line.endswith(b"\n") or reading.is_whole(line):
@@ -141,7 +141,7 @@ class IncarnationReading:
         self._ended_with = None if reading.checksum is None else (file.part, reading.checksum)
         self._unreadable += reading.unreadable
 
-    def _take(self, reading: Lines, line: bytes, offset: int) -> None:
+    def _take(self, reading: LineDecoder, line: bytes, offset: int) -> None:
         state = None if self._stored is None else reading.state
         record = reading.take(line)
         if record is None:
@@ -177,10 +177,10 @@ class IncarnationReading:
         if located.position in self._damaged:
             return []
         if said == file:
-            return self._seam_problems(located, opened)
+            return self._boundary_problems(located, opened)
         return [damage(located.place, f"the file was written as {said.name}: it has been renamed or copied.")]
 
-    def _seam_problems(self, located: Located, opened: Opened) -> list[Problem]:
+    def _boundary_problems(self, located: Located, opened: Opened) -> list[Problem]:
         """A part names the last line of the one before."""
         if self._ended_with is None or not opened.before:
             return []
@@ -191,7 +191,7 @@ class IncarnationReading:
         return [damage(located.place, f"the end of part {part} is missing: this part went on from another last line.")]
 
 
-def _refusal(first_line: bytes, file: TrailFile) -> Problem | None:
+def _format_problem(first_line: bytes, file: TrailFile) -> Problem | None:
     """Why a part cannot be read at all: it is of another version, unless a damaged line only says so."""
     if is_damaged_beginning(first_line):
         return None

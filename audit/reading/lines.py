@@ -29,7 +29,7 @@ class LineState(NamedTuple):
     second_guess: int | None = None
 
 
-class Lines:
+class LineDecoder:
     """Takes the lines of one file in order, and gives the record of each; `problems` says what was wrong, and where.
 
     A line that was changed is told from those after it: the next one may go on from the checksum that is written in a

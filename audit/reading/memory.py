@@ -10,13 +10,13 @@ from audit.reading.files import ReadError
 from audit.reading.trails import Trails
 
 _GB: Final = 1e9
-_TOLD_BYTES: Final = 1_000_000_000
+_WARNING_BYTES: Final = 1_000_000_000
 _PROGRAM_BYTES: Final = 100_000_000
 _LIMIT: Final = Path("/sys/fs/cgroup/memory.max")
 _USED: Final = Path("/sys/fs/cgroup/memory.current")
 
 
-_SHARES: Final = {"verify": 0.75, "state": 0.4, "diff": 0.4, "extract": 0.5, "page": 5.6}
+_MEMORY_PER_BYTE: Final = {"verify": 0.75, "state": 0.4, "diff": 0.4, "extract": 0.5, "page": 5.6}
 """So many bytes a command remembers for each that it reads of a trail: the actors' state, logs, requests."""
 
 
@@ -29,8 +29,8 @@ def size_of(trails: Trails) -> int:
 def check_memory(command: str, trails: Trails, *, part: float = 1.0) -> None:
     """Say how much memory `command` needs for `part` of a trail, if that is much; raises ReadError if there is less."""
     size = size_of(trails)
-    needed = _PROGRAM_BYTES + _SHARES[command] * size * part
-    if size <= KEPT_BYTES_MAX or needed <= _TOLD_BYTES:
+    needed = _PROGRAM_BYTES + _MEMORY_PER_BYTE[command] * size * part
+    if size <= KEPT_BYTES_MAX or needed <= _WARNING_BYTES:
         return
     sentence = f"{command} needs some {needed / _GB:.1f} GB of memory for this trail of {size / _GB:.1f} GB"
     free = free_bytes()

@@ -48,7 +48,7 @@ _Rank: TypeAlias = tuple[int, str, int, int]
 """Where a record stands: logical clock, replica, incarnation, position."""
 
 
-class Settling:
+class ReorderBuffer:
     """Puts the records of a run that goes on into one order.
 
     Replicas write their files a moment after what they did, each at its own pace. So what has come is held back until
@@ -59,10 +59,10 @@ class Settling:
         self._clocks: Final[dict[tuple[str, int], int]] = {}
         self._waiting: list[tuple[_Rank, Located]] = []
 
-    def add(self, lot: Iterable[Located]) -> list[Located]:
+    def add(self, batch: Iterable[Located]) -> list[Located]:
         """Take what is new; what is settled by that, in order."""
         settled = max((rank for rank, _ in self._waiting), default=None)
-        for located in lot:
+        for located in batch:
             heapq.heappush(self._waiting, (self._rank(located), located))
         given: list[Located] = []
         while settled is not None and self._waiting and self._waiting[0][0] <= settled:

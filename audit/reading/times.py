@@ -21,7 +21,7 @@ SEEN: Final = 0
 PRINTED: Final = -1
 
 
-class Life(NamedTuple):
+class Lifetime(NamedTuple):
     """One process: from when to when it wrote, by the monotonic clock, and what that lacks to the time on the wall."""
 
     node: str
@@ -31,14 +31,14 @@ class Life(NamedTuple):
     offset_s: float
 
 
-def offsets_of(lives: Iterable[Life]) -> dict[Incarnation, float]:
+def offsets_of(lives: Iterable[Lifetime]) -> dict[Incarnation, float]:
     """What to add to the monotonic clock of each process to have the time on the wall.
 
     Where that clock went on from one process to the next, and the time on the wall went back, it is the same machine,
     and somebody has set the date: so what was true before stays so.
     """
     offsets: dict[Incarnation, float] = {}
-    before: Life | None = None
+    before: Lifetime | None = None
     for life in sorted(lives):
         offset_s = life.offset_s
         if before is not None and before.node == life.node and before.ends <= life.begins:
@@ -48,7 +48,7 @@ def offsets_of(lives: Iterable[Life]) -> dict[Incarnation, float]:
     return offsets
 
 
-def apart_s(offsets: Mapping[Incarnation, float]) -> float:
+def clock_spread_s(offsets: Mapping[Incarnation, float]) -> float:
     """By how much the clocks of processes differ; more than `ONE_MACHINE_MAX_S`, and they are of several machines."""
     return max(offsets.values()) - min(offsets.values()) if offsets else 0.0
 
@@ -61,11 +61,11 @@ class Times:
     """
 
     def __init__(
-        self, lives: Iterable[Life], first_records: Iterable[Record], network: NetworkTrail | None = None
+        self, lives: Iterable[Lifetime], first_records: Iterable[Record], network: NetworkTrail | None = None
     ) -> None:
         """With a `network` that says when the first request was due, that is the zero, as in the simulator's report."""
-        offsets = offsets_of(chain(lives, _life_of(network)))
-        self.is_one_clock: Final = apart_s(offsets) <= ONE_MACHINE_MAX_S
+        offsets = offsets_of(chain(lives, _network_lifetime(network)))
+        self.is_one_clock: Final = clock_spread_s(offsets) <= ONE_MACHINE_MAX_S
         self._offsets: Final = {} if self.is_one_clock else {node: offset for (node, _), offset in offsets.items()}
         zero = None if network is None else network.zero
         self.zero: Final = "the run began" if zero is None else "the first request was due"
@@ -103,23 +103,23 @@ def incarnation_of(located: Located) -> Incarnation:
     return file.node, file.incarnation
 
 
-def _life_of(network: NetworkTrail | None) -> Iterator[Life]:
+def _network_lifetime(network: NetworkTrail | None) -> Iterator[Lifetime]:
     """The simulator is one more process."""
     if network is not None and network.began is not None:
         began = network.began
-        yield Life(NETWORK, 1, began.at, began.at, began.wall - began.at)
+        yield Lifetime(NETWORK, 1, began.at, began.at, began.wall - began.at)
 
 
-def lives_of(trails: Iterable[NodeTrail]) -> list[Life]:
+def lifetimes_of(trails: Iterable[NodeTrail]) -> list[Lifetime]:
     """The processes whose trails say what their clocks were."""
     return [
-        _life((trail.node, trail.incarnation), trail.opened, trail.records[-1].record.at)
+        _lifetime((trail.node, trail.incarnation), trail.opened, trail.records[-1].record.at)
         for trail in trails
         if trail.opened is not None
     ]
 
 
-def lives_in(records: Iterable[Located], whose: Iterable[Incarnation]) -> list[Life]:
+def lifetimes_in(records: Iterable[Located], whose: Iterable[Incarnation]) -> list[Lifetime]:
     """The same of single records, each process's in their order; `whose` says of each in whose trail it stands."""
     opened: dict[Incarnation, Opened] = {}
     ends: dict[Incarnation, float] = {}
@@ -127,19 +127,19 @@ def lives_in(records: Iterable[Located], whose: Iterable[Incarnation]) -> list[L
         ends[who] = located.record.at
         if isinstance(located.record, Opened):
             opened.setdefault(who, located.record)
-    return [_life(who, each, ends[who]) for who, each in opened.items()]
+    return [_lifetime(who, each, ends[who]) for who, each in opened.items()]
 
 
-def _life(who: Incarnation, opened: Opened, ends: float) -> Life:
-    return Life(*who, opened.at, ends, opened.wall - opened.at)
+def _lifetime(who: Incarnation, opened: Opened, ends: float) -> Lifetime:
+    return Lifetime(*who, opened.at, ends, opened.wall - opened.at)
 
 
 def times_of(trails: Trails) -> Times:
     """The time line of what was read."""
-    return Times(lives_of(trails.nodes), [trail.records[0].record for trail in trails.nodes], trails.network)
+    return Times(lifetimes_of(trails.nodes), [trail.records[0].record for trail in trails.nodes], trails.network)
 
 
-def times_of_first(lot: Iterable[Located], network: NetworkTrail | None = None) -> Times:
+def times_of_first(batch: Iterable[Located], network: NetworkTrail | None = None) -> Times:
     """The time line of a run that goes on, by the first records of it that have come."""
-    records = list(lot)
-    return Times(lives_in(records, map(incarnation_of, records)), [located.record for located in records], network)
+    records = list(batch)
+    return Times(lifetimes_in(records, map(incarnation_of, records)), [located.record for located in records], network)

@@ -4,11 +4,11 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from audit.reading.network.of_replica import OfReplica
+from audit.reading.file_records import FileRecords
+from audit.reading.network.replica_records import ReplicaRecords
 from audit.reading.network.trail import NetworkTrail
 from audit.reading.problems import Problem, Severity
 from audit.reading.records import Located, Opened
-from audit.reading.stored import StoredRecords
 from capture.events import FILE
 
 
@@ -48,9 +48,9 @@ class NodeTrail:
     @property
     def files(self) -> tuple[str, ...]:
         """The names of the files that its records stand in."""
-        if isinstance(self.records, StoredRecords):
+        if isinstance(self.records, FileRecords):
             return self.records.files
-        if isinstance(self.records, OfReplica):
+        if isinstance(self.records, ReplicaRecords):
             return (FILE,)
         return tuple(dict.fromkeys(located.file for located in self.records))
 

@@ -9,9 +9,9 @@ from typing import Final
 
 import msgspec
 
-from audit.reading.choice import add_directory, directory_of, read_own_aloud
 from audit.reading.files import ReadError
 from audit.reading.memory import check_memory
+from audit.reading.selection import add_directory, directory_of, read_replica_trails
 from audit.reading.trails import Trails
 from audit.replaying.caveats import Caveats
 from audit.replaying.inspection import Plain
@@ -51,7 +51,7 @@ def run(parsed: argparse.Namespace) -> int:
     if parsed.other is not None and parsed.node is None:
         raise ReadError("Name the replica to compare with by --node.")
     directory: Path = directory_of(parsed)
-    trails = read_own_aloud(directory, "diff")
+    trails = read_replica_trails(directory, "diff")
     check_memory("diff", trails)
     moments = _pairs(trails, parsed)
     check_states([each for pair in moments for each in pair], parsed.actor or [])

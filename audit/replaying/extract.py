@@ -10,10 +10,10 @@ from typing import Final
 
 import msgspec
 
-from audit.reading.choice import add_directory, directory_of, read_own_aloud
 from audit.reading.files import ReadError, reason_of
 from audit.reading.memory import check_memory
 from audit.reading.records import Did, Opened, Took
+from audit.reading.selection import add_directory, directory_of, read_replica_trails
 from audit.reading.trails import NodeTrail
 from audit.replaying.points import find_trail
 from audit.replaying.replay import Replay
@@ -70,7 +70,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(parsed: argparse.Namespace) -> int:
     """Write the test, and say where it is."""
     directory: Path = directory_of(parsed)
-    trails = read_own_aloud(directory, "extract")
+    trails = read_replica_trails(directory, "extract")
     check_memory("extract", trails)
     stretch = extract_range(find_trail(trails, parsed.node), parsed.actor, parsed.first, parsed.last)
     path: Path = parsed.output or Path(f"test_{_identifier(stretch)}.py")

@@ -8,9 +8,9 @@ from typing import Final
 
 import msgspec
 
-from audit.reading.choice import add_directory, directory_of, read_own_aloud
 from audit.reading.members import Members
 from audit.reading.memory import check_memory
+from audit.reading.selection import add_directory, directory_of, read_replica_trails
 from audit.reading.trails import Trails
 from audit.replaying.caveats import Caveats
 from audit.replaying.inspection import Plain, leaves
@@ -46,7 +46,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(parsed: argparse.Namespace) -> int:
     """Show the states; 1 when some could not be reached."""
     directory: Path = directory_of(parsed)
-    trails = read_own_aloud(directory, "state")
+    trails = read_replica_trails(directory, "state")
     check_memory("state", trails)
     cut = cut_at(trails, parsed.at)
     chosen = [find_trail(trails, name) for name in parsed.node] if parsed.node else list(trails.nodes)

@@ -20,10 +20,10 @@ from audit.reading.times import Times
 from audit.reading.trails import NodeTrail
 from audit.rules.invariants import Rule, Violation
 from audit.rules.invariants.violations import Violations
-from audit.rules.sent import Sent
+from audit.rules.sent_index import SentIndex
 from messages.codec import Rejection, decode, stamp_of
 
-LAST_WORDS_MAX_S: Final = 1.0
+UNFLUSHED_MAX_S: Final = 1.0
 """What a replica sent just before it was killed may be missing in its trail, and be on its way for a while."""
 
 UNREAD_MAX_S: Final = 0.5
@@ -35,7 +35,7 @@ SHOWN_MAX: Final = 60
 _BEGINNING: Final = re.compile(r'\{"clock":(\d{1,16}),"crc":"[0-9a-f]{8}",(?="src":"([^"\\]*)")')
 _NEVER: Final = (-math.inf, -math.inf)
 _CLOCK_MAX: Final = 2**63 - 1
-_AROUND: Final = frozenset({"clock", "crc"})
+_SEAL_FIELDS: Final = frozenset({"clock", "crc"})
 
 
 class _Datagrams(msgspec.Struct, gc=False):
@@ -53,7 +53,7 @@ _object: Final = msgspec.json.Decoder(dict[str, object]).decode
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Unlike:
+class _Mismatch:
     """A datagram that is not, byte for byte, what any record says was sent; in seconds since the run began.
 
     It was sent after `since_s`, if it was not held up on its way, and taken at `taken_s`.
@@ -95,8 +95,8 @@ class Arrivals:
             self._incarnations[trail.node].append(_Incarnation(trail, times))
         self._trails: Final = tuple(trails)
         self._numbers: Final = {file: number for number, trail in enumerate(trails) for file in trail.files}
-        self._sent: Final[defaultdict[str, Sent]] = defaultdict(Sent)
-        self._unlike: Final[list[_Unlike]] = []
+        self._sent: Final[defaultdict[str, SentIndex]] = defaultdict(SentIndex)
+        self._mismatches: Final[list[_Mismatch]] = []
         self._awake: Final[dict[str, tuple[float, float]]] = {}
         """By file: two moments at which its replica wrote, `UNREAD_MAX_S` apart or more, the later one first."""
         self._violations: Final = Violations()
@@ -162,7 +162,7 @@ class Arrivals:
             last, before = self._awake.get(located.file, (at, at))
             since = last if at >= last + UNREAD_MAX_S else before
             taken_s = self._times.since_start(located.record)
-            unlike = _Unlike(
+            mismatch = _Mismatch(
                 src=seal.src,
                 clock=seal.clock,
                 payload=payload,
@@ -170,48 +170,48 @@ class Arrivals:
                 since_s=taken_s - (at - since),
                 taken_s=taken_s,
             )
-            self._unlike.append(unlike)
+            self._mismatches.append(mismatch)
 
     # --- judgement ---------------------------------------------------------------------------------------------
 
     def conclude(self) -> None:
         """Judge what did not arrive as it was sent: nothing more comes."""
-        for unlike in self._unlike:
-            said = _said(unlike.payload)
-            sent = self._sendings(unlike.src, unlike.clock)
-            if not any(_is_alike(bytes(_value(each)), unlike.payload) for each in sent):
-                self._judge(unlike, said, sent)
+        for mismatch in self._mismatches:
+            said = _fields(mismatch.payload)
+            sent = self._sendings(mismatch.src, mismatch.clock)
+            if not any(_is_alike(bytes(_value(each)), mismatch.payload) for each in sent):
+                self._check(mismatch, said, sent)
 
-    def _judge(self, unlike: _Unlike, said: dict[str, object], sent: Sequence[Located]) -> None:
-        incarnations = self._incarnations[unlike.src]
+    def _check(self, mismatch: _Mismatch, said: dict[str, object], sent: Sequence[Located]) -> None:
+        incarnations = self._incarnations[mismatch.src]
         alive = max(
-            (each for each in incarnations if each.begins_s <= unlike.taken_s),
+            (each for each in incarnations if each.begins_s <= mismatch.taken_s),
             key=lambda each: each.begins_s,
             default=incarnations[0],
         )
-        if unlike.since_s > alive.ends_s + LAST_WORDS_MAX_S:
+        if mismatch.since_s > alive.ends_s + UNFLUSHED_MAX_S:
             if alive.is_full:
-                heard_s = max(unlike.taken_s, self._heard_until_s.get(alive.name, 0.0))
+                heard_s = max(mismatch.taken_s, self._heard_until_s.get(alive.name, 0.0))
                 self._heard_until_s[alive.name] = heard_s
-        elif self._shows(incarnations, unlike, sent):
-            self._report(unlike, said, sent)
+        elif self._shows(incarnations, mismatch, sent):
+            self._report(mismatch, said, sent)
 
-    def _shows(self, incarnations: Sequence[_Incarnation], unlike: _Unlike, sent: Sequence[Located]) -> bool:
+    def _shows(self, incarnations: Sequence[_Incarnation], mismatch: _Mismatch, sent: Sequence[Located]) -> bool:
         """Whether the trails of the sender are known to hold this sending, if it was one."""
         if len(incarnations) == len(sent) == 1:
             return True
         all_there = max(each.number for each in incarnations) == len(incarnations)
-        return all_there and all(each.is_whole and unlike.clock <= each.clock for each in incarnations)
+        return all_there and all(each.is_whole and mismatch.clock <= each.clock for each in incarnations)
 
-    def _report(self, unlike: _Unlike, said: dict[str, object], sent: Sequence[Located]) -> None:
-        to, what = unlike.here.record.node, f"{said.get('type')} with clock {unlike.clock}"
+    def _report(self, mismatch: _Mismatch, said: dict[str, object], sent: Sequence[Located]) -> None:
+        to, what = mismatch.here.record.node, f"{said.get('type')} with clock {mismatch.clock}"
         if not sent:
-            sentence = f"{to} received the {what} in the name of {unlike.src}, which never sent it"
+            sentence = f"{to} received the {what} in the name of {mismatch.src}, which never sent it"
         else:
-            changes = _changes(_said(bytes(_value(sent[0]))), said)
-            sentence = f"{to} received the {what} of {unlike.src} otherwise than it was sent: {changes}; "
-            sentence += f"its seal fits, so it left {unlike.src} so"
-        self._violations.report(Rule.ARRIVES_AS_SENT, sentence, *sent[:1], unlike.here)
+            changes = _changes(_fields(bytes(_value(sent[0]))), said)
+            sentence = f"{to} received the {what} of {mismatch.src} otherwise than it was sent: {changes}; "
+            sentence += f"its seal fits, so it left {mismatch.src} so"
+        self._violations.report(Rule.ARRIVES_AS_SENT, sentence, *sent[:1], mismatch.here)
 
 
 def _value(located: Located) -> msgspec.Raw:
@@ -221,16 +221,16 @@ def _value(located: Located) -> msgspec.Raw:
 
 def _is_alike(sent: bytes, received: bytes) -> bool:
     """Whether both say the same, or are understood alike: of a field that nobody knows nothing is believed."""
-    if _said(sent) == _said(received):
+    if _fields(sent) == _fields(received):
         return True
     understood = decode(received)
     return not isinstance(understood, Rejection) and understood == decode(sent)
 
 
-def _said(datagram: bytes) -> dict[str, object]:
+def _fields(datagram: bytes) -> dict[str, object]:
     """What a datagram says, without what seals it; empty when it cannot be read."""
     try:
-        return {name: value for name, value in _object(datagram).items() if name not in _AROUND}
+        return {name: value for name, value in _object(datagram).items() if name not in _SEAL_FIELDS}
     except msgspec.MsgspecError:
         return {}
 

@@ -11,13 +11,13 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from audit.reading.choice import add_directory, check_own, directory_of, read_aloud
+from audit.reading.file_records import FileRecords
 from audit.reading.files import ReadError
 from audit.reading.memory import check_memory
 from audit.reading.merge import in_order
 from audit.reading.problems import Severity
 from audit.reading.records import Took
-from audit.reading.stored import StoredRecords
+from audit.reading.selection import add_directory, directory_of, read_and_warn, require_replica_trails
 from audit.reading.times import times_of
 from audit.reading.trails import NodeTrail, Trails
 from audit.replaying.comparison import ReplayResult, check_replay
@@ -25,10 +25,10 @@ from audit.replaying.divergence import Divergence
 from audit.replaying.failure import Failure
 from audit.replaying.forked_task import ForkedTask, can_fork_task
 from audit.rules.arrivals import Arrivals
-from audit.rules.carriage import Carriage
+from audit.rules.delivery import DeliveryCheck
+from audit.rules.excerpts import differing, shortened, surroundings
 from audit.rules.history import History
 from audit.rules.invariants import Invariants, Rule, Violation, feed_all, gaps
-from audit.rules.surroundings import beginning, differing, surroundings
 from recording import source_digest
 from util.json_output import to_json
 
@@ -36,7 +36,7 @@ HELD: Final = 0
 BROKEN: Final = 1
 INCOMPLETE: Final = 3
 
-SIDE_BY_SIDE: Final = 8_000
+PARALLEL_RECORDS_MIN: Final = 8_000
 """So many records are worth a second process."""
 
 _RULES_COST: Final = 0.75
@@ -99,19 +99,19 @@ def verify(trails: Trails) -> Verdict:
 
     The first and the others are asked side by side, where that is worth it.
     """
-    check_own(trails, "verify")
-    here, there = _divided(trails.nodes) if _is_much(trails) and can_fork_task() else (trails.nodes, ())
+    require_replica_trails(trails, "verify")
+    here, there = _divided(trails.nodes) if _is_worth_parallel(trails) and can_fork_task() else (trails.nodes, ())
     beside = ForkedTask(partial(_reruns, there)) if there else None
     members = _members(trails)
     invariants = Invariants(members, gaps(trails.nodes))
     history = History(members, gaps(trails.nodes))
     arrivals = Arrivals(trails.nodes, times_of(trails))
-    carriage = None if trails.network is None else Carriage(trails, trails.network)
-    feed_all(trails.nodes, in_order(trails), invariants, history, arrivals, *([] if carriage is None else [carriage]))
+    delivery = None if trails.network is None else DeliveryCheck(trails, trails.network)
+    feed_all(trails.nodes, in_order(trails), invariants, history, arrivals, *([] if delivery is None else [delivery]))
     history.conclude()
     arrivals.conclude()
-    if carriage is not None:
-        carriage.conclude()
+    if delivery is not None:
+        delivery.conclude()
     found = [*_reruns(here), *(beside.result() if beside is not None else ())]
     by_name = {each.trail.name: each for each in found}
     reruns = tuple(replace(by_name[trail.name], trail=trail) for trail in trails.nodes)
@@ -122,11 +122,11 @@ def verify(trails: Trails) -> Verdict:
         violations=(
             *invariants.violations,
             *arrivals.violations,
-            *(() if carriage is None else carriage.violations),
+            *(() if delivery is None else delivery.violations),
             *history.violations,
         ),
-        unasked=frozenset({Rule.CARRIED_AS_TOLD} if carriage is None or not carriage.can_judge else ()),
-        remarks=() if carriage is None else carriage.remarks,
+        unasked=frozenset({Rule.CARRIED_AS_TOLD} if delivery is None or not delivery.can_check else ()),
+        remarks=() if delivery is None else delivery.remarks,
         unchecked=tuple(dict.fromkeys((*invariants.unchecked, *arrivals.unchecked, *history.unchecked))),
         other_code=_other_code(trails),
     )
@@ -151,10 +151,10 @@ def _reruns(trails: Iterable[NodeTrail]) -> list[ReplayResult]:
     return [replace(check_replay(trail), trail=replace(trail, records=())) for trail in trails]
 
 
-def _is_much(trails: Trails) -> bool:
+def _is_worth_parallel(trails: Trails) -> bool:
     """Whether it takes long; trails that are read from their files again and again are not, for memory is short."""
-    is_kept = not any(isinstance(trail.records, StoredRecords) for trail in trails.nodes)
-    return is_kept and sum(len(trail.records) for trail in trails.nodes) >= SIDE_BY_SIDE
+    is_kept = not any(isinstance(trail.records, FileRecords) for trail in trails.nodes)
+    return is_kept and sum(len(trail.records) for trail in trails.nodes) >= PARALLEL_RECORDS_MIN
 
 
 def _members(trails: Trails) -> set[str]:
@@ -201,7 +201,7 @@ def run(parsed: argparse.Namespace) -> int:
     if around < 0:
         raise ReadError(f"--around {around}: no fewer than 0 records can be shown around one.")
     directory: Path = directory_of(parsed)
-    trails = read_aloud(directory)
+    trails = read_and_warn(directory)
     check_memory("verify", trails)
     verdict = verify(trails)
     print(_as_json(verdict) if parsed.json else "\n".join(_lines(verdict, around)))  # it is the product
@@ -241,7 +241,7 @@ def _divergence_lines(verdict: Verdict, divergence: Divergence, around: int) -> 
     lines = [f"First divergence: {divergence.guilty}"]
     handling = divergence.handling
     if handling is not None and isinstance(handling.record, Took):
-        lines.append(f"  handling  {handling.place}  {beginning(bytes(handling.record.message).decode())}")
+        lines.append(f"  handling  {handling.place}  {shortened(bytes(handling.record.message).decode())}")
     expected, got = differing(divergence.expected, divergence.got)
     lines += [
         f"  expected  {expected}",

@@ -10,7 +10,7 @@ from audit.reading.problems import Problem
 from audit.reading.records import Event, Took
 from audit.reading.times import times_of
 from audit.reading.trails import NodeTrail, Trails
-from audit.reading.whole import whole_run
+from audit.reading.whole_run import whole_run
 from audit.summary.losses import Loss, Losses
 from audit.summary.membership import Membership, Memberships
 from audit.summary.progress import Commits, Progress

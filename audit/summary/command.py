@@ -7,8 +7,8 @@ import time
 
 import msgspec
 
-from audit.reading.choice import add_directory, directory_of
 from audit.reading.directory import read
+from audit.reading.selection import add_directory, directory_of
 from audit.summary.anomalies import anomalies_of
 from audit.summary.collector import summary_of
 from audit.summary.network import summarize_network

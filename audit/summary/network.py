@@ -7,7 +7,7 @@ from collections import Counter, defaultdict
 from dataclasses import dataclass, field
 from typing import Final
 
-from audit.reading.network.carried import said_in, text_in
+from audit.reading.network.carried import common_fields, text_in
 from audit.reading.network.events import events_of
 from audit.reading.network.losses import LOST
 from audit.reading.network.trail import NetworkTrail
@@ -150,11 +150,11 @@ class _Collector:
     def _asked(self, seen: events.RequestSent) -> None:
         self.requests[seen.replica].requests += 1
         self.attempts[seen.first] += 1
-        self.open[text_in(said_in(seen.message).MID)] = seen.replica, seen.first
+        self.open[text_in(common_fields(seen.message).MID)] = seen.replica, seen.first
         self._began.setdefault(seen.first, seen.at)
 
     def _answered(self, seen: events.RequestAnswered) -> None:
-        said = said_in(seen.message)
+        said = common_fields(seen.message)
         mid, kind = text_in(said.MID), text_in(said.type)
         asked = self.requests[seen.replica]
         if seen.verdict:

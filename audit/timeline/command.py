@@ -9,18 +9,18 @@ from pathlib import Path
 from typing import Final
 
 from audit.decoding.contents import Sent, content_of
-from audit.reading.choice import add_directory, directory_of, read_aloud
 from audit.reading.files import ReadError, listing
 from audit.reading.follower import Follower
-from audit.reading.merge import Settling
+from audit.reading.merge import ReorderBuffer
+from audit.reading.network.attempts import attempts_of
 from audit.reading.network.carried import NETWORK
-from audit.reading.network.following import NetworkFollower
+from audit.reading.network.follower import NetworkFollower
 from audit.reading.network.losses import Losses
 from audit.reading.network.trail import network_in
-from audit.reading.network.wishes import attempts_of
 from audit.reading.records import Located
+from audit.reading.selection import add_directory, directory_of, read_and_warn
 from audit.reading.times import Times, times_of, times_of_first
-from audit.reading.whole import whole_run
+from audit.reading.whole_run import whole_run
 from audit.timeline.describe import Relevant
 from audit.timeline.filter import Filter
 from audit.timeline.kinds import check_patterns
@@ -213,7 +213,7 @@ class View:
 
 
 def _show(directory: Path, view: View) -> int:
-    trails = read_aloud(directory)
+    trails = read_and_warn(directory)
     network = trails.network
     _check_nodes(view.asked.nodes, sorted({trail.node for trail in trails.nodes}), is_watched=network is not None)
     if view.asked.kinds or view.asked.actors:
@@ -253,7 +253,7 @@ def _follow(directory: Path, view: View) -> int:
     check_patterns(view.asked, ())
     is_alone = not listing(directory).files and (directory / FILE).exists()
     follower = NetworkFollower(directory) if is_alone else Follower(directory)
-    settling = Settling()
+    settling = ReorderBuffer()
     times: Times | None = None
     try:
         while not view.is_over:

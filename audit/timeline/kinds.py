@@ -8,7 +8,7 @@ from typing import Final, get_args
 from audit.decoding.contents import CALLS
 from audit.decoding.messages import TAKEN
 from audit.reading.files import ReadError
-from audit.reading.network.carried import Carried, seen_in
+from audit.reading.network.carried import Carried, network_content
 from audit.reading.records import Opened, Record
 from audit.timeline.filter import Filter, actor_of, matches_pattern, own_kinds_of
 from messages.wire import Inbound, Outbound
@@ -131,7 +131,7 @@ def check_patterns(asked: Filter, records: Iterable[Record]) -> None:
     kinds, actors, peers = set(KINDS), set(ACTORS), set[str]()
     for record in records:
         kinds.update(own_kinds_of(record))
-        seen = seen_in(record)
+        seen = network_content(record)
         if isinstance(seen, Carried):
             kinds.add(seen.type)
         actors.add(actor_of(record))

@@ -11,7 +11,7 @@ from audit.rules.invariants.replica import Replica
 from audit.rules.invariants.rules import Rules
 from audit.rules.invariants.violations import Rule, Violations
 from audit.rules.model.facts import Applied, HardState, LoggedEntry, LoggedWrite
-from audit.rules.model.witness import Witnesses
+from audit.rules.model.processes import ObservedProcesses
 from messages.entry import Entry, Write
 from messages.ids import ClientId, LogIndex, RequestId, Term
 from messages.snapshot import Change, Record
@@ -68,7 +68,7 @@ class Snapshotting:
     def __init__(self, log: tuple[LoggedEntry, ...] = LOG) -> None:
         self.log: Final = log
         self.violations: Final = Violations()
-        self._witnesses: Final = Witnesses(Replica, NAMES, sees_all=True)
+        self._witnesses: Final = ObservedProcesses(Replica, NAMES, sees_all=True)
         self.rules: Final = Rules(self._witnesses, self.violations)
         self.replicas: Final = {name: self._begun(name, 1) for name in NAMES}
         for name in (ONE, NAMES[2]):

@@ -49,7 +49,7 @@ def test_a_repetition_that_has_an_effect_is_noticed() -> None:
 
 
 def test_a_put_that_is_not_remembered_any_more_has_another_effect(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(effects, "REMEMBERED", 2)
+    monkeypatch.setattr(effects, "DEDUPLICATION_WINDOW", 2)
     facts = Facts()
     put(facts, 0, "p1", 1, "one")
     put(facts, 0, "p2", 2, "two")
@@ -62,7 +62,7 @@ def test_a_put_that_is_not_remembered_any_more_has_another_effect(monkeypatch: p
 
 
 def test_it_is_remembered_for_so_many_entries_and_no_more(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(effects, "REMEMBERED", 2)
+    monkeypatch.setattr(effects, "DEDUPLICATION_WINDOW", 2)
     facts = Facts()
     put(facts, 0, "p1", 1, "one")
     put(facts, 0, "p2", 2, "two")
@@ -72,7 +72,7 @@ def test_it_is_remembered_for_so_many_entries_and_no_more(monkeypatch: pytest.Mo
 
 
 def test_who_applies_later_brings_no_other_effect(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(effects, "REMEMBERED", 2)
+    monkeypatch.setattr(effects, "DEDUPLICATION_WINDOW", 2)
     facts = Facts()
     facts.asks(0, "put", "p1", "p1")
     put(facts, 0, "p1", 1, "p1")

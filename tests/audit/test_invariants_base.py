@@ -16,7 +16,7 @@ from audit.rules.invariants.violations import Violations
 from audit.rules.model import state_model
 from audit.rules.model.facts import Applied, HardState, LoggedEntry
 from audit.rules.model.log_terms import LogTerms
-from audit.rules.model.witness import Witnesses
+from audit.rules.model.processes import ObservedProcesses
 from tests.audit.facts import CLIENT, Facts, Json, chunk, entry
 from tests.audit.snapshot_facts import HERE, NAMES, changes, instead, records, without, written
 from tests.audit.snapshot_facts import LOG as SHORTER
@@ -41,7 +41,7 @@ class Begun:
         self.log: Final = log
         self.bases: Final = bases
         self.violations: Final = Violations()
-        self._witnesses: Final = Witnesses(Replica, (*NAMES, *missing))
+        self._witnesses: Final = ObservedProcesses(Replica, (*NAMES, *missing))
         self.rules: Final = Rules(self._witnesses, self.violations)
         self.replicas: Final = [self._witnesses.enter(name, 1) for name in NAMES]
         for number, (replica, base) in enumerate(zip(self.replicas, bases, strict=True)):
@@ -235,7 +235,7 @@ def test_a_trail_shows_it() -> None:
 
 
 def test_writes_that_were_forgotten_at_the_base_may_stand_in_a_snapshot(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(state_model, "REMEMBERED", 2)
+    monkeypatch.setattr(state_model, "DEDUPLICATION_WINDOW", 2)
     model = state_model.StateModel()
     model.begin(5, {"x": "3"}, {5: 77}, {})
     assert [model.has_write(index, 77) for index in (2, 3, 4, 5, 6)] == [True, True, False, True, False]

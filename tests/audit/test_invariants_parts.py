@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 from audit.reading.records import Event, Located
 from audit.reading.trails import NodeTrail
 from audit.rules.invariants import feed, gaps
-from audit.rules.invariants.ledger import Ledger, PlaceBook
+from audit.rules.invariants.ledger import Ledger, PlaceTable
 from audit.rules.model.log_terms import LogTerms
 
 terms = st.lists(st.integers(1, 3), max_size=12)
@@ -57,7 +57,7 @@ def test_the_ledger_knows_the_first_entry_of_each_index_and_term(
     writes: list[tuple[int, int, int, int]],
 ) -> None:
     """Indexes are written without gaps, as logs are."""
-    ledger, plain, last = Ledger(PlaceBook()), dict[tuple[int, int], tuple[int, int]](), 0
+    ledger, plain, last = Ledger(PlaceTable()), dict[tuple[int, int], tuple[int, int]](), 0
     ledger._places._names.append("0001.jsonl")
     for wanted, term, previous, fingerprint in writes:
         index = min(wanted, last + 1)

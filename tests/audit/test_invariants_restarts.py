@@ -11,7 +11,7 @@ from audit.rules.invariants.replica import Replica
 from audit.rules.invariants.rules import Rules
 from audit.rules.invariants.violations import Rule, Violations
 from audit.rules.model.facts import Applied, HardState, LoggedEntry, Sent
-from audit.rules.model.witness import Witnesses
+from audit.rules.model.processes import ObservedProcesses
 from simulator.virtual.world.watch import Step
 from tests.audit.facts import Facts, entry
 
@@ -24,7 +24,7 @@ class Restarting:
 
     def __init__(self) -> None:
         self.violations = Violations()
-        self.witnesses = Witnesses(Replica, NAMES, sees_all=True)
+        self.witnesses = ObservedProcesses(Replica, NAMES, sees_all=True)
         self.rules = Rules(self.witnesses, self.violations)
         self.replicas = {name: self.begun(name, 1) for name in NAMES}
 

@@ -103,7 +103,7 @@ def test_writes_that_could_be_repeated_stay_in_the_snapshot(cluster: Snapshottin
 def test_writes_that_cannot_be_repeated_any_more_need_not(
     cluster: Snapshotting, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(snapshots, "REMEMBERED", 2)
+    monkeypatch.setattr(snapshots, "DEDUPLICATION_WINDOW", 2)
     cluster.saves(4)
     cluster.saves(5, (*changes(LOG, 4, 5), (WRITES, None)), after=4)
     assert cluster.broken == []

@@ -12,9 +12,9 @@ from audit.page import selection
 from audit.page.picture import picture
 from audit.page.selection import select_records
 from audit.reading import directory as reading
-from audit.reading import memory, stored
+from audit.reading import file_records, memory
 from audit.reading.directory import read
-from audit.reading.stored import StoredRecords
+from audit.reading.file_records import FileRecords
 from audit.summary.collector import summary_of
 from simulator.scenarios.config import Config, Virtual
 from simulator.scenarios.events import Duplicate, Heal, KillLeader, PartHard, PartStar, Restart
@@ -53,7 +53,7 @@ def run(tmp_path_factory) -> Path:
 def large(monkeypatch) -> None:
     """Every trail is too large for memory."""
     monkeypatch.setattr(reading, "KEPT_BYTES_MAX", 0)
-    monkeypatch.setattr(stored, "BLOCK_RECORDS", 7)
+    monkeypatch.setattr(file_records, "BLOCK_RECORDS", 7)
 
 
 def damaged(run: Path, to: Path) -> Path:
@@ -99,7 +99,7 @@ def test_records_that_are_not_kept_look_like_a_list(run, monkeypatch, large) -> 
     there = [trail.records for trail in read(run).nodes]
     monkeypatch.setattr(reading, "KEPT_BYTES_MAX", 10**9)
     for records, kept in zip(there, [trail.records for trail in read(run).nodes], strict=True):
-        assert isinstance(records, StoredRecords)
+        assert isinstance(records, FileRecords)
         assert [*records] == kept
         assert [*reversed(records)] == kept[::-1]
         assert (records[0], records[-1], records[9]) == (kept[0], kept[-1], kept[9])
@@ -154,7 +154,7 @@ def test_of_a_run_that_no_browser_would_open_the_page_has_the_named_events(run, 
 
 def test_verify_says_how_much_memory_it_needs_before_the_work(run, capsys, monkeypatch, large) -> None:
     monkeypatch.setattr(memory, "KEPT_BYTES_MAX", 0)
-    monkeypatch.setattr(memory, "_TOLD_BYTES", 0)
+    monkeypatch.setattr(memory, "_WARNING_BYTES", 0)
     assert main(["verify", str(run)]) == 0
     assert capsys.readouterr().err == "verify needs some 0.1 GB of memory for this trail of 0.0 GB.\n"
     monkeypatch.setattr(memory, "free_bytes", lambda: 50_000_000)

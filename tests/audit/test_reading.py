@@ -6,7 +6,7 @@ import pytest
 
 from audit.reading.directory import Severity, Trails, read
 from audit.reading.files import trail_file
-from audit.reading.lines import Lines
+from audit.reading.lines import LineDecoder
 from audit.reading.records import Did, Event, Opened, Took
 from tests.audit.readings import damage, notes, trail_of, write
 from tests.audit.trails import chatter, did, encoded, event, opened, took
@@ -199,7 +199,7 @@ def test_what_a_decoder_complains_of_stands_in_a_sentence(tmp_path: Path) -> Non
 
 
 def test_of_very_many_damaged_lines_the_first_are_named_and_the_others_counted() -> None:
-    lines = Lines("0001.jsonl")
+    lines = LineDecoder("0001.jsonl")
     for _ in range(1000):
         lines.take(b"nonsense")
     assert len(lines.problems) == 21

@@ -8,7 +8,7 @@ import pytest
 from audit.reading.directory import read
 from audit.reading.files import ReadError
 from audit.reading.follower import Follower
-from audit.reading.merge import Settling, merged
+from audit.reading.merge import ReorderBuffer, merged
 from tests.audit.small_run import small_run
 from tests.audit.trails import chatter, encoded, opened, took
 
@@ -70,7 +70,7 @@ def test_a_cause_that_is_written_a_little_late_still_goes_first(tmp_path: Path) 
     order = merged(read(tmp_path))
     early = [located for located in order if located.file == "0002.jsonl"]
     late = [located for located in order if located.file != "0002.jsonl"]
-    settling = Settling()
+    settling = ReorderBuffer()
     given = [*settling.add(early), *settling.add(late), *settling.add([]), *settling.rest()]
     assert given == order
 
@@ -78,7 +78,7 @@ def test_a_cause_that_is_written_a_little_late_still_goes_first(tmp_path: Path) 
 def test_what_came_with_the_last_lot_waits_for_the_next(tmp_path: Path) -> None:
     small_run(tmp_path)
     order = merged(read(tmp_path))
-    settling = Settling()
+    settling = ReorderBuffer()
     assert settling.add(order[:10]) == []
     assert settling.add([]) == order[:10]
     assert settling.add(order[10:]) == []
@@ -89,7 +89,7 @@ def test_what_is_later_than_all_that_is_settled_goes_on_waiting(tmp_path: Path) 
     """Records of one lot reach their order together; a cause of the newest may still be on its way."""
     small_run(tmp_path)
     order = merged(read(tmp_path))
-    settling = Settling()
+    settling = ReorderBuffer()
     early = [located for located in order[:20] if located.file == "0002.jsonl"]
     settled = order.index(early[-1]) + 1
     settling.add(early)

@@ -7,7 +7,7 @@ import pytest
 
 from audit.__main__ import main
 from audit.reading.directory import read
-from audit.reading.whole import whole_run
+from audit.reading.whole_run import whole_run
 from capture.events import FILE, RequestSent
 from capture.reading import lines_of
 from simulator.scenarios.config import Config, Virtual

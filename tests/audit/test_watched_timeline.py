@@ -10,9 +10,9 @@ import pytest
 
 from audit.__main__ import main
 from audit.reading.directory import read
-from audit.reading.network.following import NetworkFollower
+from audit.reading.network.follower import NetworkFollower
 from audit.reading.records import Located
-from audit.reading.whole import whole_run
+from audit.reading.whole_run import whole_run
 from capture.events import FILE
 from tests.audit.watched_run import FIRST, SECOND, staged, watched_run
 

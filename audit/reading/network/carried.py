@@ -54,12 +54,12 @@ class Carried(msgspec.Struct, kw_only=True, frozen=True, gc=False):
     @property
     def mid(self) -> str:
         """Of a client's request, or of the answer to one."""
-        return text_in(said_in(self.message).MID) if self.is_of_client else ""
+        return text_in(common_fields(self.message).MID) if self.is_of_client else ""
 
     @property
     def term(self) -> int | None:
         """The term that it names, by whatever field says so."""
-        return said_in(self.message).term
+        return common_fields(self.message).term
 
 
 class PrintedText(msgspec.Struct, kw_only=True, frozen=True, gc=False):
@@ -68,7 +68,7 @@ class PrintedText(msgspec.Struct, kw_only=True, frozen=True, gc=False):
     text: str
 
 
-class Said(msgspec.Struct, gc=False):
+class CommonFields(msgspec.Struct, gc=False):
     """What any message may say that is understood here, not decoded: strangers may mean anything by a name."""
 
     type: msgspec.Raw = _NOTHING
@@ -102,20 +102,20 @@ def text_in(raw: msgspec.Raw) -> str:
         return ""
 
 
-_said: Final = msgspec.json.Decoder(Said).decode
+_common_fields: Final = msgspec.json.Decoder(CommonFields).decode
 _carried: Final = msgspec.json.Decoder(Carried).decode
 _text: Final = msgspec.json.Decoder(PrintedText).decode
 
 
-def said_in(message: msgspec.Raw) -> Said:
+def common_fields(message: msgspec.Raw) -> CommonFields:
     """What a message says; nothing where it cannot be understood."""
     try:
-        return _said(message)
+        return _common_fields(message)
     except (msgspec.MsgspecError, ValueError, RecursionError):
-        return Said()
+        return CommonFields()
 
 
-def seen_in(record: Record) -> Carried | PrintedText | None:
+def network_content(record: Record) -> Carried | PrintedText | None:
     """What a record of the network's holds; None where it is none of these."""
     if isinstance(record, Took) and record.type == CARRIED:
         return _carried(record.message)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Final
 
-from audit.reading.network.carried import number_in, said_in
+from audit.reading.network.carried import common_fields, number_in
 from audit.reading.network.events import events_of
 from capture.events import DatagramArrived, DatagramSent
 
@@ -19,16 +19,16 @@ class Losses:
     def __init__(self, directory: Path) -> None:
         """Raises OSError."""
         self._reasons: Final[dict[tuple[str, int], str]] = {}
-        under_way: dict[int, tuple[str, int]] = {}
+        in_flight: dict[int, tuple[str, int]] = {}
         for _, seen in events_of(directory):
             if isinstance(seen, DatagramSent) and seen.fate != "delivered":
-                name = seen.src, number_in(said_in(seen.message).clock) or 0
+                name = seen.src, number_in(common_fields(seen.message).clock) or 0
                 if seen.fate in LOST:
                     self._reasons[name] = seen.fate
                 else:
-                    under_way[seen.number] = name
+                    in_flight[seen.number] = name
             elif isinstance(seen, DatagramArrived):
-                sent = under_way.pop(seen.number, None)
+                sent = in_flight.pop(seen.number, None)
                 if sent is not None and not seen.is_received:
                     self._reasons[sent] = "to nobody"
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from audit.reading.network.carried import NETWORK
-from audit.reading.network.of_replica import OfReplica
+from audit.reading.network.replica_records import ReplicaRecords
 from audit.reading.network.trail import NetworkTrail
 from audit.reading.records import Located
 from audit.reading.trails import NodeTrail
@@ -13,7 +13,7 @@ from audit.reading.trails import NodeTrail
 
 def replicas_of(network: NetworkTrail, *, keeps: bool) -> tuple[NodeTrail, ...]:
     """A trail for each replica that anything is known of; the records stay in memory if `keeps`."""
-    found: dict[str, list[Located] | OfReplica] = {}
+    found: dict[str, list[Located] | ReplicaRecords] = {}
     kept = list[Located]()
     for located in network.records():
         node = located.record.node
@@ -21,7 +21,7 @@ def replicas_of(network: NetworkTrail, *, keeps: bool) -> tuple[NodeTrail, ...]:
             kept.append(located)
         if node != NETWORK:
             if node not in found:
-                found[node] = [] if keeps else OfReplica(network, node)
+                found[node] = [] if keeps else ReplicaRecords(network, node)
             found[node].append(located)
     if keeps:
         network.kept = kept

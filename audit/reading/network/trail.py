@@ -11,11 +11,11 @@ from typing import Final
 import msgspec
 
 from audit.reading.files import reason_of
-from audit.reading.network.alone import Alone
-from audit.reading.network.beside import Beside
 from audit.reading.network.events import events_of
-from audit.reading.network.noted import printed_record
+from audit.reading.network.network_only import NetworkOnlyConverter
 from audit.reading.network.printed import Printed, PrintedLine
+from audit.reading.network.run_events import printed_record
+from audit.reading.network.supplement import SupplementConverter
 from audit.reading.problems import Problem, Severity, damage
 from audit.reading.records import Located, Record
 from capture.events import FILE, Event, ReplicaEnded, RequestsBegan, RunBegan, RunJudged
@@ -86,17 +86,17 @@ class NetworkTrail:
         if self.kept is not None:
             yield from self.kept
             return
-        telling = Alone() if self.is_alone else Beside()
+        converter = NetworkOnlyConverter() if self.is_alone else SupplementConverter()
         printed = deque(self._printed_at())
         for number, seen in events_of(self.directory):
             if isinstance(seen, RunJudged):
                 continue
             while printed and printed[0][0] + _ROUNDED_S < seen.at:
-                yield _printed(*printed.popleft(), telling, clock_of)
-            for record in telling.tell(seen):
+                yield _printed(*printed.popleft(), converter, clock_of)
+            for record in converter.convert(seen):
                 yield Located(record=_moved(record, clock_of), file=FILE, line=number, position=number)
         while printed:
-            yield _printed(*printed.popleft(), telling, clock_of)
+            yield _printed(*printed.popleft(), converter, clock_of)
 
     def _printed_at(self) -> Iterator[tuple[float, PrintedLine]]:
         """The lines with their times by the network's clock; without its zero, nobody knows them."""
@@ -105,8 +105,10 @@ class NetworkTrail:
             yield from ((zero + line.at_s, line) for line in self.printed)
 
 
-def _printed(at: float, line: PrintedLine, telling: Alone | Beside, clock_of: ClockOf) -> Located:
-    record = printed_record(line, clock_of(line.node, at), telling.clock())
+def _printed(
+    at: float, line: PrintedLine, converter: NetworkOnlyConverter | SupplementConverter, clock_of: ClockOf
+) -> Located:
+    record = printed_record(line, clock_of(line.node, at), converter.clock())
     return Located(record=record, file=line.file, line=line.number, position=line.number)
 
 

@@ -7,21 +7,21 @@ from dataclasses import dataclass
 from typing import Final
 
 from audit.reading.records import Did, Located, Took
-from audit.rules.history.requests import Asked, Requests, name_of
+from audit.rules.history.requests import ClientRequest, Requests, name_of
 from audit.rules.invariants.violations import Rule, Violations
 from audit.rules.model.facts import Applied, LoggedEntry, LoggedWrite
-from audit.rules.model.state_model import REMEMBERED
-from audit.rules.model.witness import Witness, Witnesses
+from audit.rules.model.processes import ObservedProcess, ObservedProcesses
+from audit.rules.model.state_model import DEDUPLICATION_WINDOW
 
 LAST_REQUESTS_S: Final = 10.0
 """A replica's last requests may be missing in its trail; who has no answer asks again within less, if it can be."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Promise:
+class _PendingOk:
     """A put that was answered `ok` in the delivery `n` of Consensus, before its entry was seen to be applied."""
 
-    put: Asked
+    put: ClientRequest
     n: int
     place: Located
 
@@ -33,7 +33,9 @@ class Effects:
     first is not remembered any more (Raft §8).
     """
 
-    def __init__(self, requests: Requests, replicas: Witnesses[Witness], violations: Violations) -> None:
+    def __init__(
+        self, requests: Requests, replicas: ObservedProcesses[ObservedProcess], violations: Violations
+    ) -> None:
         self._requests: Final = requests
         self._replicas: Final = replicas
         self._violations: Final = violations
@@ -50,7 +52,7 @@ class Effects:
         """Puts that have no effect, where that was said, and whether the same put may have come before."""
         self._doubtful: Final[list[tuple[str, str, tuple[Located, ...]]]] = []
         """Clients, and what is wrong if they never send anything again."""
-        self._promises: Final[defaultdict[str, list[_Promise]]] = defaultdict(list)
+        self._promises: Final[defaultdict[str, list[_PendingOk]]] = defaultdict(list)
         self._latest_end = -math.inf
         """When a trail ended last, by its clock."""
         self._installed_in: Final[dict[str, int]] = {}
@@ -62,7 +64,7 @@ class Effects:
 
     # --- what clients are told ---------------------------------------------------------------------------------
 
-    def deny(self, replica: Witness, put: Asked, answer: str, here: Located) -> None:
+    def deny(self, replica: ObservedProcess, put: ClientRequest, answer: str, here: Located) -> None:
         """A put was answered `redirect` or `fail`: it has no effect, and never will; another of its name might."""
         name = name_of(put.src, put.MID)
         if self._requests.times_asked(name) > 1:
@@ -70,16 +72,20 @@ class Effects:
         is_doubtful = self._may_have_come_before(put, here)
         if name in self._applied:
             sentence = f"{replica.node} answers {answer} to the put {put.MID} of {put.src}, which is applied"
-            self._lied(put.src, sentence, here, is_doubtful=is_doubtful)
+            self._report_denied_write(put.src, sentence, here, is_doubtful=is_doubtful)
         self._denied[name] = (here, is_doubtful)
 
-    def _may_have_come_before(self, put: Asked, here: Located) -> bool:
+    def _may_have_come_before(self, put: ClientRequest, here: Located) -> bool:
         """Whether a replica may hide that the same put came to it; who sends `since` may have waited for long."""
-        if put.since is not None or self._replicas.unseen or any(each.blind is not None for each in self._replicas):
-            return not self._replicas.show_everything
+        if (
+            put.since is not None
+            or self._replicas.unseen
+            or any(each.gap_reason is not None for each in self._replicas)
+        ):
+            return not self._replicas.are_fully_observed
         return here.record.at < self._latest_end + LAST_REQUESTS_S
 
-    def _lied(self, client: str, sentence: str, *places: Located, is_doubtful: bool) -> None:
+    def _report_denied_write(self, client: str, sentence: str, *places: Located, is_doubtful: bool) -> None:
         if is_doubtful:
             self._doubtful.append((client, sentence, places))
         else:
@@ -95,11 +101,11 @@ class Effects:
         """Nothing more is known of a replica."""
         self._latest_end = here.record.at
 
-    def confirm(self, replica: Witness, put: Asked, did: Did, here: Located) -> None:
+    def confirm(self, replica: ObservedProcess, put: ClientRequest, did: Did, here: Located) -> None:
         """A put was answered `ok`: it is committed, though perhaps not applied yet."""
-        if replica.blind is None and name_of(put.src, put.MID) not in self._applied:
+        if replica.gap_reason is None and name_of(put.src, put.MID) not in self._applied:
             n = did.n if did.actor == "consensus" else 0
-            self._promises[replica.name].append(_Promise(put=put, n=n, place=here))
+            self._promises[replica.name].append(_PendingOk(put=put, n=n, place=here))
 
     # --- what happens ------------------------------------------------------------------------------------------
 
@@ -108,13 +114,13 @@ class Effects:
         writes = (entry.write for entry in entries if entry.write is not None)
         self._brought.update(name_of(write.client, write.MID) for write in writes)
 
-    def applied(self, replica: Witness, batch: Applied, here: Located) -> None:
+    def applied(self, replica: ObservedProcess, batch: Applied, here: Located) -> None:
         """A state machine takes committed entries."""
         for index, entry in enumerate(batch.entries, start=batch.first):
             if entry.write is not None:
                 self._applied_one(replica, index, entry.write, here)
 
-    def _applied_one(self, replica: Witness, index: int, write: LoggedWrite, here: Located) -> None:
+    def _applied_one(self, replica: ObservedProcess, index: int, write: LoggedWrite, here: Located) -> None:
         """A put is applied: nobody was told that it has no effect, and somebody asked for it."""
         name = name_of(write.client, write.MID)
         if name in self._denied and self._requests.times_asked(name) == 1:
@@ -122,17 +128,17 @@ class Effects:
             sentence = (
                 f"{replica.node} applies the put {write.MID} of {write.client}, who was told that it has no effect"
             )
-            self._lied(write.client, sentence, denied, here, is_doubtful=is_doubtful)
+            self._report_denied_write(write.client, sentence, denied, here, is_doubtful=is_doubtful)
         if index > self._last_index:
             self._take_effect(index, name)
         if name not in self._applied:
             self._applied.add(name)
-            self._look_for_request(replica, name, write, here)
+            self._check_requested(replica, name, write, here)
 
     def _take_effect(self, index: int, name: int) -> None:
         """The log goes on with a put, which has an effect unless it is remembered."""
         self._last_index = index
-        while self._in_order and self._in_order[0][0] + REMEMBERED < index:
+        while self._in_order and self._in_order[0][0] + DEDUPLICATION_WINDOW < index:
             self._remembered.remove(self._in_order.popleft()[1])
         if name in self._remembered:
             return
@@ -141,17 +147,17 @@ class Effects:
         if name in self._applied:
             self._again[name] += 1
 
-    def _look_for_request(self, replica: Witness, name: int, write: LoggedWrite, here: Located) -> None:
+    def _check_requested(self, replica: ObservedProcess, name: int, write: LoggedWrite, here: Located) -> None:
         if self._requests.times_asked(name) > 0:
             return
         self._requests.unseen(write)
-        if self._replicas.show_everything and name not in self._brought:
+        if self._replicas.are_fully_observed and name not in self._brought:
             sentence = f"{replica.node} applies the put {write.MID} of {write.client}, who never asked for it"
             self._violations.report(Rule.ASKED_FOR, sentence, here)
 
     # --- what was promised -------------------------------------------------------------------------------------
 
-    def look_for_promised(self, replica: Witness, took: Took) -> None:
+    def check_pending_oks(self, replica: ObservedProcess, took: Took) -> None:
         """Behind what the state machine takes: Consensus answers `ok` and has the entry applied in one go.
 
         So whatever the state machine is told in a later delivery of Consensus comes behind that entry; or behind a
@@ -170,8 +176,8 @@ class Effects:
                 self._violations.report(Rule.OK_MEANS_COMMITTED, sentence, promise.place)
         self._promises[replica.name] = [promise for promise in promised if promise.n > told_in]
 
-    def _is_broken(self, replica: Witness, promise: _Promise) -> bool:
-        if replica.blind is not None or name_of(promise.put.src, promise.put.MID) in self._applied:
+    def _is_broken(self, replica: ObservedProcess, promise: _PendingOk) -> bool:
+        if replica.gap_reason is not None or name_of(promise.put.src, promise.put.MID) in self._applied:
             return False
         is_in_snapshot = promise.n <= self._installed_in.get(replica.name, -1)
-        return not is_in_snapshot or self._replicas.show_everything
+        return not is_in_snapshot or self._replicas.are_fully_observed

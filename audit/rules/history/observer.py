@@ -6,14 +6,14 @@ from typing import Final
 import msgspec
 
 from audit.reading.records import Did, Event, Located, Took
-from audit.reading.times import ONE_MACHINE_MAX_S, Life, apart_s, offsets_of
+from audit.reading.times import ONE_MACHINE_MAX_S, Lifetime, clock_spread_s, offsets_of
 from audit.rules.history.effects import Effects
 from audit.rules.history.operations import operations_of
 from audit.rules.history.requests import Request, Requests
-from audit.rules.invariants.ledger import PlaceBook
+from audit.rules.invariants.ledger import PlaceTable
 from audit.rules.invariants.violations import Rule, Violation, Violations
 from audit.rules.model import facts
-from audit.rules.model.witness import Witness, Witnesses
+from audit.rules.model.processes import ObservedProcess, ObservedProcesses
 from linearizability import Operation, check
 
 _ANSWERS: Final = frozenset({"ok", "redirect", "fail"})
@@ -39,9 +39,9 @@ class History:
     """
 
     def __init__(self, cluster: Collection[str], gaps: Mapping[str, str] | None = None) -> None:
-        self._replicas: Final = Witnesses(Witness, cluster, gaps)
+        self._replicas: Final = ObservedProcesses(ObservedProcess, cluster, gaps)
         self._violations: Final = Violations()
-        self._lines: Final = PlaceBook()
+        self._lines: Final = PlaceTable()
         self._requests: Final = Requests(self._lines)
         self._effects: Final = Effects(self._requests, self._replicas, self._violations)
         self._reading: Final[dict[str, int]] = {}
@@ -66,12 +66,12 @@ class History:
         silent = (
             f"{name} left no trail: what its clients were answered was not checked." for name in self._replicas.silent
         )
-        blind = (
-            f"Of {replica.name}, {replica.blind}: what its clients were answered was not checked in full."
+        gap_reason = (
+            f"Of {replica.name}, {replica.gap_reason}: what its clients were answered was not checked in full."
             for replica in self._replicas
-            if replica.blind is not None
+            if replica.gap_reason is not None
         )
-        return (*silent, *blind, *self._unchecked)
+        return (*silent, *gap_reason, *self._unchecked)
 
     def ended(self, located: Located, /) -> None:
         """Nothing more is known of the replica that wrote `located`, though it may have gone on."""
@@ -93,9 +93,9 @@ class History:
             else:
                 replica.open(record)
         except msgspec.MsgspecError:
-            replica.go_blind(f"the record at {located.place} cannot be understood")
+            replica.mark_gap(f"the record at {located.place} cannot be understood")
 
-    def _took(self, replica: Witness, record: Took, here: Located) -> None:
+    def _took(self, replica: ObservedProcess, record: Took, here: Located) -> None:
         if record.actor == "consensus":
             self._consensus_took(replica, record, here)
         elif record.type == "Datagrams":
@@ -104,11 +104,11 @@ class History:
             self._reading[replica.name] = 0 if record.by is None else record.by[1]
             if record.type == "Apply":
                 self._effects.applied(replica, facts.applied(record.message), here)
-            elif record.type == "TakeChunk" and self._hides_something:
+            elif record.type == "TakeChunk" and self._has_gaps:
                 self._requests.bring(facts.with_chunk(record.message).chunk.records)
-            self._effects.look_for_promised(replica, record)
+            self._effects.check_pending_oks(replica, record)
 
-    def _consensus_took(self, replica: Witness, record: Took, here: Located) -> None:
+    def _consensus_took(self, replica: ObservedProcess, record: Took, here: Located) -> None:
         """Requests; and what a replica begins with, of which no trail shows who asked for it, if none came before."""
         if record.type == "Inbound":
             self._requests.came(replica.name, record, here)
@@ -118,7 +118,7 @@ class History:
             else:
                 self._requests.bring(facts.with_chunk(record.message).chunk.records)
 
-    def _did(self, replica: Witness, record: Did, here: Located) -> None:
+    def _did(self, replica: ObservedProcess, record: Did, here: Located) -> None:
         if record.port != "datagrams":
             return
         answer = _answer(record.value)
@@ -130,9 +130,9 @@ class History:
         else:
             self._answered(replica, request, answer, record, here)
 
-    def _unexpected(self, replica: Witness, request: Request | None, answer: _Answer, here: Located) -> None:
+    def _unexpected(self, replica: ObservedProcess, request: Request | None, answer: _Answer, here: Located) -> None:
         """An answer to nobody, or a second one; the request for it may hide in a gap."""
-        if replica.blind is not None:
+        if replica.gap_reason is not None:
             return
         sentence = f"{replica.node} answers {answer.type} to {answer.MID} of {answer.dst}, "
         if request is None or request.answered_in is None:
@@ -142,11 +142,13 @@ class History:
             sentence += f"which it has answered {request.answer} before"
             self._violations.report(Rule.ANSWERED_ONCE, sentence, before, here)
 
-    def _answered(self, replica: Witness, request: Request, answer: _Answer, record: Did, here: Located) -> None:
+    def _answered(
+        self, replica: ObservedProcess, request: Request, answer: _Answer, record: Did, here: Located
+    ) -> None:
         request.answer, request.value = answer.type, answer.value
         request.answered_in = self._lines.number(here)
         is_get = request.asked.type == "get"
-        if not is_get or replica.blind is None:  # a blind replica may read what no trail shows
+        if not is_get or replica.gap_reason is None:  # a blind replica may read what no trail shows
             request.answered_at = max(record.at, request.came.at)
         told_in = self._reading.get(replica.name, 0) if record.actor == "state_machine" else record.n
         self._requests.answered(replica.name, request, told_in)
@@ -162,7 +164,7 @@ class History:
     def conclude(self) -> None:
         """Judge the history as a whole: nothing more comes."""
         self._effects.conclude()
-        spread_s = apart_s(offsets_of(self._lives()))
+        spread_s = clock_spread_s(offsets_of(self._lives()))
         if spread_s > ONE_MACHINE_MAX_S:
             sentence = f"The replicas' clocks differ by {spread_s:.3f} s: what clients saw was not checked as a whole."
             self._unchecked.append(sentence)
@@ -172,17 +174,17 @@ class History:
             places = self._requests.places(found.operations)
             self._violations.report(Rule.LINEARIZABLE, found.explanation, *places)
 
-    def _lives(self) -> Iterator[Life]:
+    def _lives(self) -> Iterator[Lifetime]:
         for each in self._replicas:
             if (opened := each.opened) is not None:
                 ends = self._seen_at.get(each.name, opened.at)
-                yield Life(each.node, each.incarnation, opened.at, ends, opened.wall - opened.at)
+                yield Lifetime(each.node, each.incarnation, opened.at, ends, opened.wall - opened.at)
 
     def operations(self) -> list[Operation]:
         """What clients saw, as far as the trails show it."""
-        return operations_of(self._requests, self._effects, all_shown=not self._hides_something)
+        return operations_of(self._requests, self._effects, all_shown=not self._has_gaps)
 
     @property
-    def _hides_something(self) -> bool:
+    def _has_gaps(self) -> bool:
         """Whether any trail, or a part of one, is missing; the very end of a killed replica's is not looked for."""
-        return bool(self._replicas.unseen) or any(each.blind is not None for each in self._replicas)
+        return bool(self._replicas.unseen) or any(each.gap_reason is not None for each in self._replicas)

@@ -8,7 +8,7 @@ from typing import Final, Literal
 import msgspec
 
 from audit.reading.records import Located, Took
-from audit.rules.invariants.ledger import PlaceBook
+from audit.rules.invariants.ledger import PlaceTable
 from audit.rules.model.facts import LoggedWrite
 from linearizability import Operation
 
@@ -16,7 +16,7 @@ DENIALS: Final = frozenset({"redirect", "fail"})
 """What is answered to a request that has no effect."""
 
 
-class Asked(msgspec.Struct, frozen=True, gc=False):
+class ClientRequest(msgspec.Struct, frozen=True, gc=False):
     """A client's request, as Consensus took it."""
 
     type: Literal["get", "put"]
@@ -28,7 +28,7 @@ class Asked(msgspec.Struct, frozen=True, gc=False):
 
 
 class _Inbound(msgspec.Struct, frozen=True):
-    requests: tuple[Asked, ...]
+    requests: tuple[ClientRequest, ...]
 
 
 _inbound: Final = msgspec.json.Decoder(_Inbound).decode
@@ -52,7 +52,7 @@ class Arrival:
 class Request:
     """A request to one replica, and its answer; lines are numbers of the place book, times the replica's clock's."""
 
-    asked: Asked
+    asked: ClientRequest
     came: Arrival
     again: tuple[Arrival, ...] = ()
     """Later ones of the same request, before an answer was seen."""
@@ -81,7 +81,7 @@ class Request:
 class Requests:
     """Every request, in the order in which they came, and by the replica that was asked, the client and the MID."""
 
-    def __init__(self, places: PlaceBook) -> None:
+    def __init__(self, places: PlaceTable) -> None:
         self._places: Final = places
         self.all: Final[list[Request]] = []
         self.unasked: Final[list[LoggedWrite]] = []

@@ -3,26 +3,26 @@
 from array import array
 from typing import Final, NamedTuple
 
-from audit.rules.invariants.ledger import Ledger, PlaceBook
+from audit.rules.invariants.ledger import Ledger, PlaceTable
 from audit.rules.invariants.members import Members
 from audit.rules.invariants.replica import Replica
 from audit.rules.invariants.violations import Rule, Violations
 from audit.rules.model.facts import Batch, LogEntry
-from audit.rules.model.image import Told
 from audit.rules.model.log_terms import LogTerms
+from audit.rules.model.membership import Membership, MembershipLog, membership_of
 from audit.rules.model.place import Place
-from audit.rules.model.rolls import Roll, Rolls, roll_of
+from audit.rules.model.processes import ObservedProcesses
+from audit.rules.model.snapshot_content import SnapshotContent
 from audit.rules.model.state_model import StateModel
-from audit.rules.model.witness import Witnesses
 
 
-class _Doubt(NamedTuple):
+class _SuspectCommit(NamedTuple):
     """So many stored an entry when it was applied."""
 
     holders: frozenset[str]
     sentence: str
     here: Place
-    patience: int = 2
+    entries_left: int = 2
     """So many entries may come before the one that says why: a store has one under way at a time."""
 
 
@@ -31,16 +31,16 @@ class Commits:
 
     def __init__(
         self,
-        replicas: Witnesses[Replica],
+        replicas: ObservedProcesses[Replica],
         members: Members,
         ledger: Ledger,
-        places: PlaceBook,
+        places: PlaceTable,
         violations: Violations,
     ) -> None:
         self._replicas: Final = replicas
         self._members: Final = members
-        self._rolls: Final = Rolls()
-        self._doubts: Final[dict[int, list[_Doubt]]] = {}
+        self._rolls: Final = MembershipLog()
+        self._suspects: Final[dict[int, list[_SuspectCommit]]] = {}
         """By the term of who has decided so: what seems to have been committed by too few."""
         self._ledger: Final = ledger
         self._places: Final = places
@@ -57,21 +57,21 @@ class Commits:
     @property
     def are_all_shown(self) -> bool:
         """Whether nothing can have been committed that was not shown."""
-        return self._replicas.show_everything
+        return self._replicas.are_fully_observed
 
     @property
     def may_be_hidden(self) -> bool:
         """Whether there are replicas that may have committed entries out of sight."""
-        return bool(self._replicas.unseen) or any(each.blind is not None for each in self._replicas)
+        return bool(self._replicas.unseen) or any(each.gap_reason is not None for each in self._replicas)
 
     def is_first(self, replica: Replica) -> bool:
         """Whether what a process begins with was there before anything was shown."""
         return self._replicas.before(replica) is None
 
-    def begin(self, last: int, read: Told) -> None:
+    def begin(self, last: int, read: SnapshotContent) -> None:
         """The committed log begins with what a snapshot up to `last` says: that is believed."""
         self.log.begin(last, read.terms)
-        self._rolls.begin(last, read.roll)
+        self._rolls.begin(last, read.membership)
         writes = {index: name for record in read.writes.values() for index, name in record.items()}
         self.model.begin(last, read.values, writes, read.records)
         del self._terms[:], self._fingerprints[:], self._lines[:]
@@ -90,7 +90,7 @@ class Commits:
         self._in_order(replica, batch, here)
         self._own_term(replica, batch, led, here)
         self._safe(replica, batch, here)
-        replica.last_applied = batch.first + len(batch.entries) - 1 if replica.blind is None else None
+        replica.last_applied = batch.first + len(batch.entries) - 1 if replica.gap_reason is None else None
         replica.applied_in = replica.term
 
     def taken(self, replica: Replica, last_included: int, here: Place) -> None:
@@ -99,7 +99,7 @@ class Commits:
         if last is not None and last_included <= last:
             sentence = f"{replica.node} begins with a snapshot up to {last_included}, and has applied {last}"
             self._violations.report(Rule.APPLIED_IN_ORDER, sentence, here)
-        replica.last_applied = last_included if replica.blind is None else None
+        replica.last_applied = last_included if replica.gap_reason is None else None
         replica.taken.add(last_included)
 
     def _in_order(self, replica: Replica, batch: Batch, here: Place) -> None:
@@ -114,7 +114,7 @@ class Commits:
         if led is None or not batch.entries:
             return
         term, last = batch.entries[-1].term, batch.first + len(batch.entries) - 1
-        if replica.blind is None and term != led:
+        if replica.gap_reason is None and term != led:
             sentence = f"{replica.node}, leading term {led}, commits up to {last}, an entry of term {term}"
             self._violations.report(Rule.COMMIT_OWN_TERM, sentence, here)
 
@@ -139,8 +139,8 @@ class Commits:
     def _commit(self, replica: Replica, index: int, entry: LogEntry, here: Place) -> None:
         fingerprint = hash(entry)
         self.log.append(entry.term)
-        if (roll := roll_of(entry)) is not None:
-            self._rolls.append(index, roll)
+        if (membership := membership_of(entry)) is not None:
+            self._rolls.append(index, membership)
         self.model.commit(entry)
         self._terms.append(max(replica.term, replica.hard_state[0], entry.term))
         self._fingerprints.append(fingerprint)
@@ -154,32 +154,32 @@ class Commits:
         """Whoever stores the last entry stores all before it (log matching). What was not shown may store it, too."""
         index, term = self.log.last_index, self.log.last_term
         holders = {each.node for each in self._replicas if each.holds(index, term)}
-        unseen = {each.node for each in self._replicas if each.may_hide}.union(self._replicas.unseen) - holders
-        said = self._rolls.at(index) or replica.rolls.at(index)
-        rolls = list(self._members.may_have_committed(said))
-        if any(len(roll.voters & (holders | unseen)) >= roll.majority for roll in rolls):
+        unseen = {each.node for each in self._replicas if each.may_hold_unseen}.union(self._replicas.unseen) - holders
+        said = self._rolls.at(index) or replica.memberships.at(index)
+        memberships = list(self._members.may_have_committed(said))
+        if any(len(membership.voters & (holders | unseen)) >= membership.majority for membership in memberships):
             return
         sentence = (
             f"{replica.node} applies up to {index}, an entry of term {term}, which is stored by "
-            f"{', '.join(sorted(holders)) or 'nobody'}, and needs {rolls[0].majority}"
+            f"{', '.join(sorted(holders)) or 'nobody'}, and needs {memberships[0].majority}"
         )
         if said is None or said[0] == index:  # behind a change that is not committed, there is no other one
             self._violations.report(Rule.COMMIT_BY_MAJORITY, sentence, here)
         else:
-            self._doubts.setdefault(term, []).append(_Doubt(frozenset(holders | unseen), sentence, here))
+            self._suspects.setdefault(term, []).append(_SuspectCommit(frozenset(holders | unseen), sentence, here))
 
-    def appended(self, term: int, roll: Roll | None) -> None:
+    def appended(self, term: int, membership: Membership | None) -> None:
         """The storage of who leads `term` gets another entry, which may say why fewer were enough before.
 
         A leader counts by other members as soon as it has told its storage of them, which may not have come to that.
         """
         left = []
-        for doubt in self._doubts.pop(term, ()):
-            if roll is not None and len(roll.voters & doubt.holders) >= roll.majority:
+        for doubt in self._suspects.pop(term, ()):
+            if membership is not None and len(membership.voters & doubt.holders) >= membership.majority:
                 continue
-            if doubt.patience:
-                left.append(doubt._replace(patience=doubt.patience - 1))
+            if doubt.entries_left:
+                left.append(doubt._replace(entries_left=doubt.entries_left - 1))
             else:
                 self._violations.report(Rule.COMMIT_BY_MAJORITY, doubt.sentence, doubt.here)
         if left:
-            self._doubts[term] = left
+            self._suspects[term] = left

@@ -38,7 +38,7 @@ class Completeness:
 
     def elected(self, replica: Replica, term: int, here: Place) -> None:
         """A leader's first sign; before it leads, its storage has its own vote, and before that all of its log."""
-        if replica.blind is not None:
+        if replica.gap_reason is not None:
             return
         election = _Election(term=term, leader=replica.node, log=replica.log.copy(), place=here)
         self._elections.append(election)
@@ -49,7 +49,7 @@ class Completeness:
 
     def applied(self, replica: Replica, here: Place) -> None:
         """A state machine has applied the log up to `last_applied`, its replica being in its term."""
-        if replica.blind is not None or replica.last_applied is None:
+        if replica.gap_reason is not None or replica.last_applied is None:
             return
         index = replica.last_applied
         term = max(replica.term, replica.hard_state[0], self._committed.term_at(index))

@@ -18,7 +18,7 @@ class Known:
     place: str
 
 
-class PlaceBook:
+class PlaceTable:
     """Lines of trails as numbers."""
 
     def __init__(self) -> None:
@@ -48,7 +48,7 @@ class Ledger:
     be neglected.
     """
 
-    def __init__(self, places: PlaceBook) -> None:
+    def __init__(self, places: PlaceTable) -> None:
         self._places: Final = places
         self._base = 0
         """The columns begin behind this index."""

@@ -3,20 +3,20 @@
 from typing import Final
 
 from audit.rules.invariants.commits import Commits
-from audit.rules.invariants.ledger import Known, Ledger, PlaceBook
+from audit.rules.invariants.ledger import Known, Ledger, PlaceTable
 from audit.rules.invariants.members import Members
 from audit.rules.invariants.replica import Replica
 from audit.rules.invariants.violations import Rule, Violations
 from audit.rules.model.facts import LogEntry
+from audit.rules.model.membership import membership_of
 from audit.rules.model.place import Place
-from audit.rules.model.rolls import roll_of
 
 
 class Logs:
     """Enters what each replica writes into one ledger; looks at what is truncated, beside the log that is committed."""
 
     def __init__(
-        self, ledger: Ledger, commits: Commits, members: Members, places: PlaceBook, violations: Violations
+        self, ledger: Ledger, commits: Commits, members: Members, places: PlaceTable, violations: Violations
     ) -> None:
         self._members: Final = members
         self._ledger: Final = ledger
@@ -34,12 +34,12 @@ class Logs:
         for entry in entries:
             term, before = entry.term, log.last_term
             log.append(term)
-            roll = roll_of(entry)
-            if replica.reign.term == term:
-                self._commits.appended(term, roll)
-            if roll is not None:
-                self._members.changed(replica, log.last_index, roll, here)
-                replica.rolls.append(log.last_index, roll)
+            membership = membership_of(entry)
+            if replica.leadership.term == term:
+                self._commits.appended(term, membership)
+            if membership is not None:
+                self._members.changed(replica, log.last_index, membership, here)
+                replica.memberships.append(log.last_index, membership)
             known = self._ledger.write(log.last_index, term, before, hash(entry), line)
             if known is not None:
                 self._differs(replica, log.last_index, entry, before, known, here)
@@ -81,7 +81,7 @@ class Logs:
         and may lag so much that what it does in an older term was decided before the replica applied anything.
         """
         if replica.is_leading:
-            sentence = f"{replica.node} truncates its log behind {after} while it leads term {replica.reign.term}"
+            sentence = f"{replica.node} truncates its log behind {after} while it leads term {replica.leadership.term}"
             self._violations.report(Rule.LEADER_APPEND_ONLY, sentence, here)
         term, committed = replica.log.term_at(after + 1), self._commits.log
         if term == 0 or term != committed.term_at(after + 1):

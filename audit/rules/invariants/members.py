@@ -5,26 +5,26 @@ from typing import Final
 
 from audit.rules.invariants.replica import Replica
 from audit.rules.invariants.violations import Rule, Violations
+from audit.rules.model.membership import Membership
 from audit.rules.model.place import Place
-from audit.rules.model.rolls import Roll
-from audit.rules.model.witness import Witnesses
+from audit.rules.model.processes import ObservedProcesses
 
 
 class Members:
     """Knows whose votes and whose logs count; where no log says it, those of all that there are."""
 
-    def __init__(self, replicas: Witnesses[Replica], violations: Violations) -> None:
+    def __init__(self, replicas: ObservedProcesses[Replica], violations: Violations) -> None:
         self._replicas: Final = replicas
         self._violations: Final = violations
         everybody = replicas.cluster
-        self._everybody: Final = Roll(voters=everybody, names=everybody, next=0)
+        self._everybody: Final = Membership(voters=everybody, names=everybody, next=0)
 
-    def of(self, replica: Replica) -> Roll:
+    def of(self, replica: Replica) -> Membership:
         """Who counts for a replica: what its own log says last."""
-        latest = replica.rolls.latest
+        latest = replica.memberships.latest
         return self._everybody if latest is None else latest[1]
 
-    def may_have_committed(self, said: tuple[int, Roll] | None) -> Iterator[Roll]:
+    def may_have_committed(self, said: tuple[int, Membership] | None) -> Iterator[Membership]:
         """By whose logs an entry may have been committed, where the committed log `said` last who belongs.
 
         A leader counts by a later change as soon as it has appended it.
@@ -33,15 +33,15 @@ class Members:
             yield self._everybody
             return
         yield said[1]
-        latest = (replica.rolls.latest for replica in self._replicas)
+        latest = (replica.memberships.latest for replica in self._replicas)
         yield from {each[1] for each in latest if each is not None and each[0] > said[0]}
 
-    def changed(self, replica: Replica, index: int, new: Roll, here: Place) -> None:
+    def changed(self, replica: Replica, index: int, new: Membership, here: Place) -> None:
         """An entry is appended that says who belongs from now on; whoever leads has decided that."""
-        before = replica.rolls.latest
-        if before is None or not replica.is_leading or replica.blind is not None:
+        before = replica.memberships.latest
+        if before is None or not replica.is_leading or replica.gap_reason is not None:
             return
-        if replica.log.last_term != replica.reign.term:
+        if replica.log.last_term != replica.leadership.term:
             return  # it was decided in an earlier reign, and the storage lags
         stands_at, old = before
         if len(old.voters ^ new.voters) > 1:
@@ -56,13 +56,13 @@ class Members:
         if stands_at and not self._is_stored(stands_at, replica.log.term_at(stands_at), old):
             sentence = f"{replica.node} changes the members at {index}, and the change at {stands_at} is not committed"
             self._violations.report(Rule.MEMBERS_AFTER_COMMITS, sentence, here)
-        term = replica.reign.term
+        term = replica.leadership.term
         first = next((first for first, begun in replica.log.runs(0, index) if begun == term), index)
         if first == index or not self._is_stored(first, term, old):
             sentence = f"{replica.node} changes the members at {index}, and no entry of term {term} is committed"
             self._violations.report(Rule.MEMBERS_AFTER_COMMITS, sentence, here)
 
-    def _name(self, replica: Replica, old: Roll, new: Roll, here: Place) -> None:
+    def _name(self, replica: Replica, old: Membership, new: Membership, here: Place) -> None:
         """A name is for one directory, and a directory has one name."""
         again = sorted(name for name in new.names - old.names if int(name, 16) < old.next)
         if new.next < old.next:
@@ -76,21 +76,23 @@ class Members:
 
     def _votes(self, replica: Replica, newcomer: str, here: Place) -> None:
         """It has the entry at least that made it a member; what was not shown may be so."""
-        since = replica.rolls.newcomer_since(newcomer)
+        since = replica.memberships.newcomer_since(newcomer)
         if since is None or newcomer in self._replicas.unseen:
             return
         term = replica.log.term_at(since)
-        if not any(each.node == newcomer and (each.holds(since, term) or each.may_hide) for each in self._replicas):
+        if not any(
+            each.node == newcomer and (each.holds(since, term) or each.may_hold_unseen) for each in self._replicas
+        ):
             sentence = (
                 f"{replica.node} gives {newcomer} a vote, which does not have the entry at {since} by which it came"
             )
             self._violations.report(Rule.VOTES_BEHIND_THE_LOG, sentence, here)
 
-    def _is_stored(self, index: int, term: int, roll: Roll) -> bool:
+    def _is_stored(self, index: int, term: int, membership: Membership) -> bool:
         """Whether a majority may have it; what was not shown may be so."""
-        there = {each.node for each in self._replicas if each.holds(index, term) or each.may_hide}
-        return len(roll.voters & there.union(self._replicas.unseen)) >= roll.majority
+        there = {each.node for each in self._replicas if each.holds(index, term) or each.may_hold_unseen}
+        return len(membership.voters & there.union(self._replicas.unseen)) >= membership.majority
 
 
-def _listed(roll: Roll) -> str:
-    return ", ".join(sorted(roll.voters)) or "nobody"
+def _listed(membership: Membership) -> str:
+    return ", ".join(sorted(membership.voters)) or "nobody"

@@ -10,7 +10,7 @@ from audit.rules.invariants.replica import Replica
 from audit.rules.invariants.rules import Rules
 from audit.rules.invariants.violations import Rule, Violation, Violations
 from audit.rules.model import facts
-from audit.rules.model.witness import Witnesses
+from audit.rules.model.processes import ObservedProcesses
 
 _MACHINES: Final = frozenset({"state_machine", "store"})
 """What applies the log: one of them."""
@@ -24,7 +24,7 @@ class Invariants:
     """
 
     def __init__(self, cluster: Collection[str], gaps: Mapping[str, str] | None = None) -> None:
-        self._replicas: Final = Witnesses(Replica, cluster, gaps)
+        self._replicas: Final = ObservedProcesses(Replica, cluster, gaps)
         self._violations: Final = Violations()
         self._rules: Final = Rules(self._replicas, self._violations)
 
@@ -46,13 +46,14 @@ class Invariants:
             "be part of it."
             for name in self._replicas.silent
         )
-        blind = (
-            f"Of {replica.name}, {replica.blind}: from there on its log, what it promised, and what it had when it was "
+        gap_reason = (
+            f"Of {replica.name}, {replica.gap_reason}: from there on its log, what it promised, and what it had "
+            "when it was "
             "elected were not checked, and wherever a majority was needed it was believed to be part of it."
             for replica in self._replicas
-            if replica.blind is not None
+            if replica.gap_reason is not None
         )
-        return (*silent, *blind)
+        return (*silent, *gap_reason)
 
     def ended(self, located: Located, /) -> None:
         """Nothing more is known of the replica that wrote `located`, though it may have gone on."""
@@ -72,7 +73,7 @@ class Invariants:
             else:
                 replica.open(record)
         except msgspec.MsgspecError:
-            replica.go_blind(f"the record at {located.place} cannot be understood")
+            replica.mark_gap(f"the record at {located.place} cannot be understood")
 
     # --- what is taken -----------------------------------------------------------------------------------------
 
@@ -91,11 +92,11 @@ class Invariants:
         """What comes first: what its storage held, and the start."""
         if record.type == "Founded":
             self._rules.founded(replica, facts.founded(record.message).configuration)
-        elif record.type == "RestoredChunk" and replica.blind is None:
+        elif record.type == "RestoredChunk" and replica.gap_reason is None:
             chunk = facts.with_chunk(record.message).chunk
             last, term = chunk.last_included_index, chunk.last_included_term
             self._rules.restored_snapshot(replica, last, term, chunk.records, chunk.done, here)
-        elif record.type == "Restored" and replica.blind is None:
+        elif record.type == "Restored" and replica.gap_reason is None:
             restored = facts.restored(record.message)
             state = facts.HardState(restored.term, restored.voted_for)
             self._rules.restored(replica, state, restored.first, restored.entries, restored.disk, here)
@@ -114,14 +115,14 @@ class Invariants:
         match record.call:
             case "save_hard_state":
                 self._rules.saved(replica, facts.hard_state(record.value), here)
-            case "append" if replica.blind is None:
+            case "append" if replica.gap_reason is None:
                 self._rules.appended(replica, facts.entries(record.value).entries, here)
-            case "truncate" if replica.blind is None:
+            case "truncate" if replica.gap_reason is None:
                 self._rules.truncated(replica, facts.truncation(record.value).after, here)
-            case "save_snapshot" if replica.blind is None:
+            case "save_snapshot" if replica.gap_reason is None:
                 saved = facts.snapshot_saved(record.value)
                 self._rules.snapshot_saved(replica, saved.last_included, saved.changes, saved.first, here)
-            case "install_snapshot" if replica.blind is None:
+            case "install_snapshot" if replica.gap_reason is None:
                 new = facts.snapshot_installed(record.value)
                 self._rules.snapshot_installed(replica, new.last_included, new.term, new.records, here)
             case "sync":
@@ -137,7 +138,7 @@ class Invariants:
             case "role.changed" if record.fields.get("role") == "leader" and isinstance(term, int):
                 self._rules.led(replica, term, here)
             case "role.changed":
-                replica.leads_no_more()
+                replica.step_down()
             case "term.advanced" if isinstance(term, int):
                 self._rules.entered(replica, term, here)
             case "trail.shed":
@@ -152,5 +153,5 @@ def _led(replica: Replica, apply: Took) -> int | None:
     A commit is applied in one batch, told in the handling of the delivery that completed the majority: whether the
     replica led is asked of that delivery, for it may have stepped down before the state machine came to it.
     """
-    is_told = apply.by is not None and apply.by[0] == "consensus" and replica.reign.covers(apply.by[1])
-    return replica.reign.term if is_told else None
+    is_told = apply.by is not None and apply.by[0] == "consensus" and replica.leadership.covers(apply.by[1])
+    return replica.leadership.term if is_told else None

@@ -3,14 +3,14 @@
 from typing import Final
 
 from audit.reading.records import MEMORY
-from audit.rules.model.image import Told
 from audit.rules.model.log_terms import LogTerms
+from audit.rules.model.membership import MembershipLog
 from audit.rules.model.place import Place
-from audit.rules.model.rolls import Rolls
-from audit.rules.model.witness import Witness
+from audit.rules.model.processes import ObservedProcess
+from audit.rules.model.snapshot_content import SnapshotContent
 
 
-class Reign:
+class Leadership:
     """The last time that a replica led: its term, and which deliveries of its Consensus began and ended that."""
 
     __slots__ = ("began_in", "ended_in", "term")
@@ -25,14 +25,14 @@ class Reign:
         return self.began_in < delivery and (self.ended_in is None or delivery < self.ended_in)
 
 
-class Replica(Witness):
+class Replica(ObservedProcess):
     """The storage, the term and the role of one incarnation of a replica."""
 
     def __init__(self, name: str, incarnation: int) -> None:
         super().__init__(name, incarnation)
         self.log = LogTerms()
         """All of it since the first entry, whether the storage keeps it or not."""
-        self.rolls: Final = Rolls()
+        self.memberships: Final = MembershipLog()
         """Who belongs to the cluster, by what that log says."""
         self.first_index = 1
         """From there on the storage keeps entries."""
@@ -47,7 +47,7 @@ class Replica(Witness):
         self.hard_state: tuple[int, str | None] = (0, None)
         self.term = 0
         """The latest that Consensus entered; the storage may not know of it yet."""
-        self.reign = Reign(term=0, began_in=0, ended_in=0)
+        self.leadership = Leadership(term=0, began_in=0, ended_in=0)
         self.consensus_took = 0
         """The number of the delivery that Consensus handles."""
         self.last_applied: int | None = 0
@@ -68,11 +68,11 @@ class Replica(Witness):
     @property
     def is_leading(self) -> bool:
         """Whether it leads now."""
-        return self.reign.ended_in is None
+        return self.leadership.ended_in is None
 
-    def go_blind(self, reason: str) -> None:
+    def mark_gap(self, reason: str) -> None:
         """Entries that were applied meanwhile were perhaps not shown either."""
-        super().go_blind(reason)
+        super().mark_gap(reason)
         self.last_applied = None
 
     # --- the storage -------------------------------------------------------------------------------------------
@@ -118,17 +118,17 @@ class Replica(Witness):
     def truncated(self, after: int) -> None:
         """Everything behind `after` is gone."""
         self.log.truncate(after)
-        self.rolls.truncate(after)
+        self.memberships.truncate(after)
         self._synced_index = min(self._synced_index, after)
 
-    def snapshot_saved(self, last_included: int, first: int, read: Told) -> None:
+    def snapshot_saved(self, last_included: int, first: int, read: SnapshotContent) -> None:
         """Its snapshot includes more, and its log begins later."""
         self.snapshot_index, self.first_index = last_included, first
         for name in read.gone:
             self.writes.pop(name, None)
         self.writes.update({name: max(writes, default=0) for name, writes in read.writes.items()})
 
-    def snapshot_replaced(self, last_included: int, term: int, read: Told) -> None:
+    def snapshot_replaced(self, last_included: int, term: int, read: SnapshotContent) -> None:
         """Its snapshot is another, and its log is empty behind that; what is durable is still what was."""
         log = LogTerms.of(last_included, read.terms)
         if log.last_term != term:
@@ -137,7 +137,7 @@ class Replica(Witness):
         differs = log.first_difference(self.log, self._synced_index)
         self._synced_index = self._synced_index if differs is None else differs - 1
         self.log = log
-        self.rolls.begin(last_included, read.roll)
+        self.memberships.begin(last_included, read.membership)
         self.first_index = last_included + 1
         self.writes.clear()
         self.snapshot_saved(last_included, self.first_index, read)
@@ -151,9 +151,9 @@ class Replica(Witness):
 
     def led(self, term: int) -> None:
         """It leads `term` from the delivery on that Consensus handles."""
-        self.reign = Reign(term=term, began_in=self.consensus_took)
+        self.leadership = Leadership(term=term, began_in=self.consensus_took)
 
-    def leads_no_more(self) -> None:
+    def step_down(self) -> None:
         """It gave up in the delivery that Consensus handles."""
         if self.is_leading:
-            self.reign.ended_in = self.consensus_took
+            self.leadership.ended_in = self.consensus_took

@@ -8,7 +8,7 @@ from audit.rules.invariants.replica import Replica
 from audit.rules.invariants.violations import Rule, Violations
 from audit.rules.model.facts import HardState, LogEntry
 from audit.rules.model.place import Place
-from audit.rules.model.witness import Witnesses
+from audit.rules.model.processes import ObservedProcesses
 
 
 class Restarts:
@@ -19,7 +19,7 @@ class Restarts:
     Of one with another disk nothing is expected.
     """
 
-    def __init__(self, replicas: Witnesses[Replica], logs: Logs, violations: Violations) -> None:
+    def __init__(self, replicas: ObservedProcesses[Replica], logs: Logs, violations: Violations) -> None:
         self._replicas: Final = replicas
         self._logs: Final = logs
         self._violations: Final = violations
@@ -50,7 +50,7 @@ class Restarts:
         if before is None or replica.is_volatile:
             return
         is_lost = before.disk != replica.disk
-        if before.is_clear and not is_lost:
+        if before.is_fully_observed and not is_lost:
             self._compare_log(before, replica, here)
         before.replaced(is_lost=is_lost)
 

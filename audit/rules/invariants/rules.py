@@ -4,20 +4,20 @@ from typing import Final
 
 from audit.rules.invariants.commits import Commits
 from audit.rules.invariants.completeness import Completeness
-from audit.rules.invariants.ledger import Ledger, PlaceBook
+from audit.rules.invariants.durability import Durability
+from audit.rules.invariants.ledger import Ledger, PlaceTable
 from audit.rules.invariants.logs import Logs
 from audit.rules.invariants.members import Members
-from audit.rules.invariants.progress import Progress
-from audit.rules.invariants.promises import Promises
+from audit.rules.invariants.monotonicity import Monotonicity
 from audit.rules.invariants.replica import Replica
 from audit.rules.invariants.restarts import Restarts
 from audit.rules.invariants.snapshots import Snapshots
 from audit.rules.invariants.violations import Violations
 from audit.rules.invariants.votes import Votes
 from audit.rules.model.facts import Batch, HardState, LogEntry, LoggedConfiguration, Sent
+from audit.rules.model.membership import to_membership
 from audit.rules.model.place import Place
-from audit.rules.model.rolls import roll
-from audit.rules.model.witness import Witnesses
+from audit.rules.model.processes import ObservedProcesses
 
 
 class Rules:
@@ -26,22 +26,22 @@ class Rules:
     It believes no actor: facts are what was written to the storages, what was sent, and what was committed.
     """
 
-    def __init__(self, replicas: Witnesses[Replica], violations: Violations) -> None:
-        places = PlaceBook()
+    def __init__(self, replicas: ObservedProcesses[Replica], violations: Violations) -> None:
+        places = PlaceTable()
         ledger = Ledger(places)
         members = Members(replicas, violations)
         self._votes: Final = Votes(replicas, members, violations)
         self._commits: Final = Commits(replicas, members, ledger, places, violations)
         self._logs: Final = Logs(ledger, self._commits, members, places, violations)
         self._completeness: Final = Completeness(self._commits.log, violations)
-        self._promises: Final = Promises(violations)
+        self._promises: Final = Durability(violations)
         self._restarts: Final = Restarts(replicas, self._logs, violations)
         self._snapshots: Final = Snapshots(self._commits, violations)
-        self._progress: Final = Progress(violations)
+        self._progress: Final = Monotonicity(violations)
 
     def founded(self, replica: Replica, configuration: LoggedConfiguration) -> None:
         """A process begins where the log says who belongs to the cluster; until it does, these do."""
-        replica.rolls.begin(0, roll(configuration))
+        replica.memberships.begin(0, to_membership(configuration))
 
     def restored_snapshot(
         self,
@@ -144,7 +144,7 @@ class Rules:
 
     def _leads(self, replica: Replica, term: int, here: Place) -> None:
         """A reign begins with its first sign: a replica need not say that it leads."""
-        if term > replica.reign.term:
+        if term > replica.leadership.term:
             replica.led(term)
         if self._votes.leads(replica, term, here):
             self._completeness.elected(replica, term, here)

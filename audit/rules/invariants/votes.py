@@ -8,13 +8,13 @@ from audit.rules.invariants.replica import Replica
 from audit.rules.invariants.violations import Rule, Violations
 from audit.rules.model.facts import HardState, Sent
 from audit.rules.model.place import Place
-from audit.rules.model.witness import Witnesses
+from audit.rules.model.processes import ObservedProcesses
 
 
 class Votes:
     """Remembers who led each term, and whom each replica voted for, in its storage and in what it sent."""
 
-    def __init__(self, replicas: Witnesses[Replica], members: Members, violations: Violations) -> None:
+    def __init__(self, replicas: ObservedProcesses[Replica], members: Members, violations: Violations) -> None:
         self._replicas: Final = replicas
         self._members: Final = members
         self._violations: Final = violations
@@ -105,15 +105,17 @@ class Votes:
 
     def _elected(self, replica: Replica, term: int, here: Place) -> None:
         """A vote is saved before it is given, so the voters of whoever leads are known by then."""
-        roll = self._members.of(replica)
-        voters = self._voters[term, replica.node] & roll.voters
-        unseen = {each.node for each in self._replicas if not each.is_clear}.union(self._replicas.unseen) - voters
-        if replica.blind is not None and replica.rolls.latest is not None:
+        membership = self._members.of(replica)
+        voters = self._voters[term, replica.node] & membership.voters
+        unseen = {each.node for each in self._replicas if not each.is_fully_observed}.union(
+            self._replicas.unseen
+        ) - voters
+        if replica.gap_reason is not None and replica.memberships.latest is not None:
             return
-        may_be_needed = replica.rolls.is_taking_vote_of(replica.node, replica.last_applied or 0)
-        if replica.node not in roll.voters and not may_be_needed:
+        may_be_needed = replica.memberships.is_taking_vote_of(replica.node, replica.last_applied or 0)
+        if replica.node not in membership.voters and not may_be_needed:
             self._violations.report(Rule.LEADER_VOTES, f"{replica.node} leads term {term}, and has no vote", here)
-        if len(voters) + len(unseen & roll.voters) < roll.majority:
+        if len(voters) + len(unseen & membership.voters) < membership.majority:
             names = ", ".join(sorted(voters)) or "nobody"
-            sentence = f"{replica.node} leads term {term} with the votes of {names}, and needs {roll.majority}"
+            sentence = f"{replica.node} leads term {term} with the votes of {names}, and needs {membership.majority}"
             self._violations.report(Rule.ELECTED_BY_A_MAJORITY, sentence, here)

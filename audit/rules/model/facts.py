@@ -26,7 +26,7 @@ class Put(Protocol):
         """What it will be."""
 
 
-class Changing(Protocol):
+class ChangeBatch(Protocol):
     """What the commands of Redis clients have changed, whatever its class."""
 
     @property
@@ -78,7 +78,7 @@ class LogEntry(Protocol):
         """What it does; None where it does nothing."""
 
     @property
-    def batch(self) -> Changing | UnsetType:
+    def batch(self) -> ChangeBatch | UnsetType:
         """The same, where nodes serve Redis clients."""
 
     @property

@@ -22,7 +22,7 @@ SETTING: Final = "o/"
 MESSAGE: Final = "p/"
 """What is said to whoever listens, and not kept."""
 
-_OWNING: Final = ("h", "u", "z", "l")
+_COLLECTION_TYPES: Final = ("h", "u", "z", "l")
 _GONE: Final = 0
 
 
@@ -33,7 +33,7 @@ class RecordModel:
         self._written: Final[dict[str, tuple[array[int], array[int]]]] = {}
         self._generations: Final[dict[str, tuple[array[int], list[str]]]] = {}
         self._changed: Final[list[tuple[int, str]]] = []
-        self._owners: Final = Owners()
+        self._owners: Final = CollectionIds()
 
     def begin(self, base: int, records: Mapping[str, str | None]) -> None:
         """All that is known is what a snapshot up to `base` says."""
@@ -92,7 +92,7 @@ class RecordModel:
         return generation != (generations[count - 1] if count else "0")
 
 
-class Owners:
+class CollectionIds:
     """Which owners a key's record named, behind each entry."""
 
     def __init__(self) -> None:
@@ -114,7 +114,7 @@ class Owners:
         if before is not None:
             self._keys[before] -= 1
             self._doubtful.add(before)
-        if content is not None and content.startswith(_OWNING):
+        if content is not None and content.startswith(_COLLECTION_TYPES):
             owner = self._named[name] = content.rpartition(":")[2]
             self._keys[owner] += 1
             self._doubtful.add(owner)

@@ -10,10 +10,10 @@ from typing import Final
 from msgspec import UNSET
 
 from audit.rules.model.facts import LogEntry
+from audit.rules.model.membership import CONFIGURATION, content_of
 from audit.rules.model.record_model import RecordModel
-from audit.rules.model.rolls import CONFIGURATION, content_of
 
-REMEMBERED: Final = 10_000
+DEDUPLICATION_WINDOW: Final = 10_000
 """A write is repeated by one that stands at most so many entries behind it (`docs/architecture.md`)."""
 
 _MID_SHOWN_MAX: Final = 32
@@ -79,9 +79,9 @@ class StateModel:
     def commit(self, entry: LogEntry) -> None:
         """The next entry is committed; a write that is repeated has no effect (Raft §8)."""
         index = self.last_index + 1
-        while self._in_order and self._in_order[0][0] + REMEMBERED < index:
+        while self._in_order and self._in_order[0][0] + DEDUPLICATION_WINDOW < index:
             _, name = self._in_order.popleft()
-            if self._recent.get(name, index) < index - REMEMBERED:
+            if self._recent.get(name, index) < index - DEDUPLICATION_WINDOW:
                 del self._recent[name]
         if entry.batch is not UNSET:
             self.records.commit(index, entry.batch.changes)
@@ -111,7 +111,7 @@ class StateModel:
     def has_write(self, index: int, name: int) -> bool:
         """Whether a write of that name takes effect there, as far as is known."""
         if 0 < index <= self.base:
-            is_forgotten = index + REMEMBERED <= self.base
+            is_forgotten = index + DEDUPLICATION_WINDOW <= self.base
             return self._names_at_base.get(index) == name or (is_forgotten and index not in self._names_at_base)
         return 0 < index <= self.last_index and self.key_at(index) is not None and self._name_at(index) == name
 

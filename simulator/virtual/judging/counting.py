@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from audit.rules.model.rolls import roll
+from audit.rules.model.membership import to_membership
 from simulator.virtual.world.node import Node
 from simulator.virtual.world.world import World
 
@@ -27,10 +27,10 @@ class Counting:
     def _look_at(self, node: Node) -> None:
         assert self._world.operator is not None
         counted = self._world.operator.counted_by.get(node.name)
-        latest = self._world.watch.replicas[node.name].rolls.latest
+        latest = self._world.watch.replicas[node.name].memberships.latest
         if counted is None or latest is None:
             return
-        found, (index, due) = roll(counted), latest
+        found, (index, due) = to_membership(counted), latest
         if found != due:
             voters = " ".join(sorted(found.voters)), " ".join(sorted(due.voters))
             sentence = f"{node.name} counts the votes of {voters[0]}, and entry {index} of its log names {voters[1]}"

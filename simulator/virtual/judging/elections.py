@@ -55,5 +55,5 @@ class Elections:
         terms = {replica.hard_state[0] for replica in replicas.values()} - {0}  # 0: it has not joined
         if self._established is None and len(terms) > 1:
             return None
-        leaders = ((name, replica.reign.term) for name, replica in replicas.items() if replica.is_leading)
+        leaders = ((name, replica.leadership.term) for name, replica in replicas.items() if replica.is_leading)
         return next((leader for leader in leaders if leader[1] >= max(terms, default=0)), None)

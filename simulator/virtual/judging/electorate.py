@@ -28,7 +28,7 @@ class Electorate:
     def can_agree(self, reached: Mapping[RunId, frozenset[RunId]]) -> bool:
         """Whether a majority can talk to one another: also of those who count by an entry that is not committed yet."""
         shown, since = self._world.watch.replicas, self._world.watch.configured_at
-        latest = (shown[NodeId(name)].rolls.latest for name in reached)
+        latest = (shown[NodeId(name)].memberships.latest for name in reached)
         return has_core(among(reached, self.votes), self.majority) and all(
             has_core(among(reached, roll.voters.__contains__), roll.majority)
             for roll in {each[1] for each in latest if each is not None and each[0] > since}
@@ -48,7 +48,7 @@ class Electorate:
 
     def follows(self, leader: NodeId, name: NodeId) -> bool:
         """Whether a leader has to send anything to a replica: it counts by the latest entry, committed or not."""
-        latest = self._world.watch.replicas[leader].rolls.latest
+        latest = self._world.watch.replicas[leader].memberships.latest
         return latest is None or name in latest[1].names
 
     def unfinished(self, reached: frozenset[RunId]) -> str | None:

@@ -65,7 +65,7 @@ class StableLeader:
     def _leading(self) -> tuple[str, int] | None:
         """The only leader, and its term, when all nodes have heard of it, and applied an entry of that term."""
         shown = self._world.watch.replicas.items()
-        leaders = [(name, replica.reign.term) for name, replica in shown if replica.is_leading]
+        leaders = [(name, replica.leadership.term) for name, replica in shown if replica.is_leading]
         nodes = self._world.machines.nodes
         if len(leaders) != 1 or not all(_serves(nodes[name], *leaders[0]) for name in self._voters()):
             return None

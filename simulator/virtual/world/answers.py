@@ -9,7 +9,7 @@ from operator import itemgetter
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from audit.rules.invariants.violations import Rule
-from audit.rules.model.state_model import REMEMBERED
+from audit.rules.model.state_model import DEDUPLICATION_WINDOW
 from messages.entry import Entry, Write
 from messages.ids import LogIndex
 from messages.wire import Fail, GetOk, PutOk, Redirect
@@ -75,7 +75,7 @@ class Answers:
     def _apply(self, write: Write, index: int) -> None:
         """A write that is repeated has no effect, unless it was forgotten meanwhile (Raft §8)."""
         before = self._effective.get(write.MID)
-        if before is None or index - before > REMEMBERED:
+        if before is None or index - before > DEDUPLICATION_WINDOW:
             self._effective[write.MID] = index
             self._writes[write.key].append((index, write.value))
             self.values[write.key] = write.value

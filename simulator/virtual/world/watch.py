@@ -13,7 +13,7 @@ from audit.rules.invariants.replica import Replica
 from audit.rules.invariants.rules import Rules
 from audit.rules.invariants.violations import Violations
 from audit.rules.model.facts import HardState, Sent
-from audit.rules.model.witness import Witnesses
+from audit.rules.model.processes import ObservedProcesses
 from messages.consensus import Restored, RestoredChunk
 from messages.entry import Entry
 from messages.ids import LogIndex, NodeId, Term
@@ -89,7 +89,7 @@ class Watch:
     def __init__(self, run: Run, names: Iterable[NodeId], *, open_max: int) -> None:
         self._run: Final = run
         self._violations: Final = Violations()
-        self._witnesses: Final = Witnesses(Replica, tuple(names), sees_all=True)
+        self._witnesses: Final = ObservedProcesses(Replica, tuple(names), sees_all=True)
         self._rules: Final = Rules(self._witnesses, self._violations)
         self._answers: Final = Answers(
             run, lambda rule, sentence: self.report(rule, sentence, "answers"), open_max=open_max
@@ -186,7 +186,7 @@ class Watch:
         """Consensus tells the state machine what is committed."""
         if isinstance(message, Apply):
             replica = self.replicas[node.name]
-            led = replica.reign.term if replica.is_leading else None
+            led = replica.leadership.term if replica.is_leading else None
             self._rules.applied(replica, message, led, self.step)
             self._commit(message)
         elif isinstance(message, TakeChunk) and message.chunk.done:
@@ -231,7 +231,7 @@ class Watch:
         elif fields["role"] == "leader":
             self._rules.led(replica, term, self.step)
         else:
-            replica.leads_no_more()
+            replica.step_down()
 
     # --- what was found ----------------------------------------------------------------------------------------
 

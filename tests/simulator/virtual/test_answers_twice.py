@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from audit.rules.invariants import Rule
-from audit.rules.model.state_model import REMEMBERED
+from audit.rules.model.state_model import DEDUPLICATION_WINDOW
 from messages.entry import no_op
 from messages.ids import Term
 from simulator.clients.requests import Attempt, Sending
@@ -54,7 +54,7 @@ def test_the_second_entry_has_no_effect() -> None:
     assert stage.found == [READS_SEE_COMMITS]
 
 
-@pytest.mark.parametrize(("behind", "is_again"), [(REMEMBERED, False), (REMEMBERED + 1, True)])
+@pytest.mark.parametrize(("behind", "is_again"), [(DEDUPLICATION_WINDOW, False), (DEDUPLICATION_WINDOW + 1, True)])
 def test_unless_the_first_is_forgotten_by_then(behind: int, *, is_again: bool) -> None:
     stage = Stage()
     put = twice(stage, stage.asks("put"))

@@ -5,9 +5,9 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from audit.reading.lines import Lines, LineState
+from audit.reading.lazy_records import LazyRecords
+from audit.reading.lines import LineDecoder, LineState
 from audit.reading.records import Located
-from audit.reading.reread import Reread
 
 BLOCK_RECORDS: Final = 1024
 _BLOCK_BYTES: Final = 1_000_000
@@ -26,7 +26,7 @@ class _Block(NamedTuple):
     state: LineState
 
 
-class StoredRecords(Reread):
+class FileRecords(LazyRecords):
     """Looks like a list of all records, and holds a few at a time.
 
     Built by `append`, in order. What a replica has written since then is not in it.
@@ -84,7 +84,7 @@ class StoredRecords(Reread):
         """Read a block again; raises OSError when its file cannot be read any more."""
         block = self._blocks[number]
         end = self._blocks[number + 1].position if number + 1 < len(self._blocks) else self._count
-        lines, records = Lines(block.file, block.state), list[Located]()
+        lines, records = LineDecoder(block.file, block.state), list[Located]()
         with (self._directory / block.file).open("rb") as file:
             file.seek(block.offset)
             for line in file:

@@ -52,6 +52,6 @@ def _from(text: str, begin: int) -> str:
     return f"{before}{text[begin : begin + _SHOWN_MAX]}{after}"
 
 
-def beginning(text: str) -> str:
+def shortened(text: str) -> str:
     """A text, or as much of a long one."""
     return text if len(text) <= _SHOWN_MAX else f"{text[:_SHOWN_MAX]} ..."

@@ -18,7 +18,7 @@ _encode: Final = msgspec.json.Encoder().encode
 _decode: Final = msgspec.json.Decoder(Configuration).decode
 
 
-class Roll(NamedTuple):
+class Membership(NamedTuple):
     """One configuration: whose votes count, who is there, whose directory belongs to several, what the next is called.
 
     `next` is the number of the next name, and `version` that of the data, 0 for the first.
@@ -36,14 +36,14 @@ class Roll(NamedTuple):
         return len(self.voters) // 2 + 1
 
 
-def roll_of(entry: LogEntry) -> Roll | None:
+def membership_of(entry: LogEntry) -> Membership | None:
     """What an entry says; None where it says nothing of members."""
-    return None if entry.configuration is UNSET else roll(entry.configuration)
+    return None if entry.configuration is UNSET else to_membership(entry.configuration)
 
 
-def roll_in(content: str) -> Roll:
+def parse_membership(content: str) -> Membership:
     """What the record of a snapshot says; raises ValueError."""
-    return roll(_decode(content.removesuffix(_GUARD)))
+    return to_membership(_decode(content.removesuffix(_GUARD)))
 
 
 def content_of(configuration: LoggedConfiguration) -> str:
@@ -51,11 +51,11 @@ def content_of(configuration: LoggedConfiguration) -> str:
     return _encode(configuration).decode() + ("" if configuration.version is UNSET else _GUARD)
 
 
-def roll(configuration: LoggedConfiguration) -> Roll:
+def to_membership(configuration: LoggedConfiguration) -> Membership:
     """The same, as the rules look at it."""
     members = configuration.members
     directories = Counter(each.disk for each in members)
-    return Roll(
+    return Membership(
         voters=frozenset(each.node for each in members if each.standing == "voter"),
         names=frozenset(each.node for each in members),
         next=configuration.next,
@@ -64,19 +64,19 @@ def roll(configuration: LoggedConfiguration) -> Roll:
     )
 
 
-class Rolls:
+class MembershipLog:
     """By index, all that a log says; the latest one counts, committed or not (thesis §4.1)."""
 
     def __init__(self) -> None:
-        self._known: Final[list[tuple[int, Roll]]] = []
+        self._known: Final[list[tuple[int, Membership]]] = []
 
-    def begin(self, index: int, roll: Roll | None) -> None:
+    def begin(self, index: int, membership: Membership | None) -> None:
         """Up to `index` only this is known; where it is None, what was said at first stands."""
-        self._known[:] = [(index, roll)] if roll is not None else self._known[:1]
+        self._known[:] = [(index, membership)] if membership is not None else self._known[:1]
 
-    def append(self, index: int, roll: Roll) -> None:
+    def append(self, index: int, membership: Membership) -> None:
         """The entry at `index` says so."""
-        self._known.append((index, roll))
+        self._known.append((index, membership))
 
     def truncate(self, after: int) -> None:
         """What is behind `after` is gone."""
@@ -93,10 +93,10 @@ class Rolls:
         return len(self._known) > 1 and self._known[-1][0] > applied and name in self._known[-2][1].voters
 
     @property
-    def latest(self) -> tuple[int, Roll] | None:
+    def latest(self) -> tuple[int, Membership] | None:
         """The one that counts, and where it stands; None where the log is not asked who belongs."""
         return self._known[-1] if self._known else None
 
-    def at(self, index: int) -> tuple[int, Roll] | None:
+    def at(self, index: int) -> tuple[int, Membership] | None:
         """The latest one up to `index`."""
         return next((known for known in reversed(self._known) if known[0] <= index), self.latest)

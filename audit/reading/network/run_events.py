@@ -7,7 +7,7 @@ from typing import Final, Protocol
 
 import msgspec
 
-from audit.reading.network.carried import NETWORK, STREAMS, event, said_in, text_in
+from audit.reading.network.carried import NETWORK, STREAMS, common_fields, event, text_in
 from audit.reading.network.printed import PrintedLine
 from audit.reading.records import Did, Record
 from audit.reading.records import Event as EventRecord
@@ -25,7 +25,7 @@ class Clock(Protocol):
         """The logical time of what is told now."""
 
 
-def noted_event(seen: Event, clock: Clock) -> Iterator[EventRecord]:
+def run_events(seen: Event, clock: Clock) -> Iterator[EventRecord]:
     """What concerns the run as a whole."""
     match seen:
         case events.RunBegan(at=at, scenario=scenario, program=program, seed=seed):
@@ -40,7 +40,7 @@ def noted_event(seen: Event, clock: Clock) -> Iterator[EventRecord]:
 
 def answer_event(seen: events.RequestAnswered, clock: int) -> EventRecord:
     """A client objects to an answer: it had been answered already, or the answer is wrong."""
-    mid, node = text_in(said_in(seen.message).MID), seen.replica
+    mid, node = text_in(common_fields(seen.message).MID), seen.replica
     name = "answer.repeated" if seen.verdict == "duplicate" else "answer.incorrect"
     return event(seen.at, clock, node, name, is_bad=True, mid=mid, verdict=seen.verdict)
 

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from audit.reading.network.carried import event, number_in, said_in
-from audit.reading.network.noted import answer_event, incorrect_event, noted_event
+from audit.reading.network.carried import common_fields, event, number_in
+from audit.reading.network.run_events import answer_event, incorrect_event, run_events
 from audit.reading.records import Record
 from capture import events
 from capture.events import Event
 
 
-class Beside:
+class SupplementConverter:
     """Makes records of events that no replica writes down.
 
     The network hears all messages, so its logical clock is the highest that it has heard (Lamport 1978): what it tells
@@ -25,11 +25,11 @@ class Beside:
         """The logical time of the next record."""
         return self._clock
 
-    def tell(self, seen: Event) -> Iterator[Record]:
+    def convert(self, seen: Event) -> Iterator[Record]:
         """What is to be said of an event."""
         match seen:
             case events.DatagramSent():
-                self._clock = max(self._clock, number_in(said_in(seen.message).clock) or 0)
+                self._clock = max(self._clock, number_in(common_fields(seen.message).clock) or 0)
             case events.RequestAnswered() if seen.verdict:
                 yield answer_event(seen, self._clock)
             case events.ReplicaEnded(at=at, replica=node, how=how, code=code) if how != "ended":
@@ -37,4 +37,4 @@ class Beside:
             case events.DatagramIncorrect():
                 yield incorrect_event(seen, self._clock)
             case _:
-                yield from noted_event(seen, self)
+                yield from run_events(seen, self)

@@ -17,11 +17,11 @@ from audit.reading.network.trail import NetworkTrail
 from audit.reading.records import Event, Located, Took
 from audit.reading.times import Times
 from audit.reading.trails import Trails
-from audit.rules.carriage.tally import Datagram, payloads_in, told_by_network, told_by_replica
+from audit.rules.delivery.fingerprints import Datagram, payloads_in, recorded_by_network, recorded_by_replica
 from capture.events import FILE, RunJudged
 from messages.codec import stamp_of
 
-LAST_WORDS_S: Final = 1.0
+SHUTDOWN_MARGIN_S: Final = 1.0
 """What a replica sends so shortly before its end, or that of the run, may be read by nobody."""
 
 FLIGHT_S: Final = 0.001
@@ -31,7 +31,7 @@ DAMAGED: Final = "damaged"
 """Why something was taken as nobody sent it: its seal does not fit."""
 
 _AT_ITS_END: Final = "its process ended, or stood still until then"
-_NO_ROOM: Final = "its socket had no room"
+_BUFFER_FULL: Final = "its socket had no room"
 
 Side: TypeAlias = tuple[str, bool]
 """A replica, and whether it is the sender."""
@@ -63,18 +63,18 @@ class _Socket:
         if taken == len(self.taken_s) or self.taken_s[taken] > end_s:
             return _AT_ITS_END
         given = bisect_right(self.given_s, at_s + FLIGHT_S) - 1
-        return _NO_ROOM if given - self.lost > taken else ""
+        return _BUFFER_FULL if given - self.lost > taken else ""
 
 
-class Doubts:
+class Discrepancies:
     """Both trails read again, to find what `balance` says is told by one side more often than by the other.
 
     What explains itself at the sender's side is left out; what was delivered and never taken is there with its reason.
     """
 
     def __init__(self, trails: Trails, network: NetworkTrail, times: Times, balance: Counter[int]) -> None:
-        self.untold_by_network: Final[defaultdict[Side, list[Sighting]]] = defaultdict(list)
-        self.untold_by_replica: Final[defaultdict[Side, list[Sighting]]] = defaultdict(list)
+        self.missing_from_network: Final[defaultdict[Side, list[Sighting]]] = defaultdict(list)
+        self.missing_from_replica: Final[defaultdict[Side, list[Sighting]]] = defaultdict(list)
         self._unread: Final[list[tuple[float, str, Datagram]]] = []
         self._sightings: Final[defaultdict[Datagram, list[Sighting]]] = defaultdict(list)
         self._times: Final = times
@@ -89,7 +89,7 @@ class Doubts:
         over_at = network.last_at if network.over_at is None else network.over_at
         self._over_s: Final = math.inf if over_at is None else times.when_seen(over_at)
         for located in in_order(trails):
-            self._look(located)
+            self._add_replica_record(located)
         self._read_network(trails)
         for at_s, place, datagram in sorted(self._unread):
             self._explain(at_s, place, datagram)
@@ -97,7 +97,7 @@ class Doubts:
             self._sort(datagram, sightings)
         for node, count in self._unsent.items():
             # The system refused to send these: the replica's trail has both, the sending and the refusal.
-            del self.untold_by_network[node, True][:count]
+            del self.missing_from_network[node, True][:count]
 
     def _explain(self, at_s: float, place: str, datagram: Datagram) -> None:
         """Say why a datagram was not taken, now that all are known that came at the same time."""
@@ -109,7 +109,7 @@ class Doubts:
     def _sort(self, datagram: Datagram, sightings: list[Sighting]) -> None:
         """Of one that came several times, as many are in doubt as one side tells of more, those first with a reason."""
         surplus = self._balance[hash(datagram)]
-        untold = self.untold_by_network if surplus > 0 else self.untold_by_replica
+        untold = self.missing_from_network if surplus > 0 else self.missing_from_replica
         found = sorted(sightings, key=lambda each: not each.reason)[: abs(surplus)]
         untold[datagram.node, datagram.is_sent] += found
 
@@ -119,14 +119,14 @@ class Doubts:
 
     # --- what replicas tell ----------------------------------------------------------------------------------------
 
-    def _look(self, located: Located) -> None:
+    def _add_replica_record(self, located: Located) -> None:
         record = located.record
         node, at_s = record.node, self._times.since_start(record)
         if isinstance(record, Event):
             self._unsent[node] += record.event == "datagram.unsent"
             return
         try:
-            told = list(told_by_replica(located))
+            told = list(recorded_by_replica(located))
         except (msgspec.MsgspecError, ValueError):
             return
         if isinstance(record, Took) and told:
@@ -140,20 +140,20 @@ class Doubts:
             if not datagram.is_sent:
                 reason = "" if stamp_of(payloads[place]) else DAMAGED
                 self._sightings[datagram].append(Sighting(at_s=at_s, place=located.place, reason=reason))
-            elif at_s < self._end_of(node, at_s) - LAST_WORDS_S:
+            elif at_s < self._end_of(node, at_s) - SHUTDOWN_MARGIN_S:
                 self._sightings[datagram].append(Sighting(at_s=at_s, place=located.place))
 
     # --- what the network tells ------------------------------------------------------------------------------------
 
     def _read_network(self, trails: Trails) -> None:
-        under_way: dict[int, Datagram] = {}
+        in_flight: dict[int, Datagram] = {}
         for number, seen in events_of(trails.directory):
             if isinstance(seen, RunJudged):
                 continue
-            for datagram in told_by_network(seen, under_way):
-                self._hear(datagram, self._times.when_seen(seen.at), f"{FILE}:{number}")
+            for datagram in recorded_by_network(seen, in_flight):
+                self._add_network_datagram(datagram, self._times.when_seen(seen.at), f"{FILE}:{number}")
 
-    def _hear(self, datagram: Datagram, at_s: float, place: str) -> None:
+    def _add_network_datagram(self, datagram: Datagram, at_s: float, place: str) -> None:
         node, is_untold = datagram.node, self._balance[hash(datagram)] < 0
         if datagram.is_sent:
             if is_untold and at_s < self._end_of(node, at_s):

@@ -14,13 +14,13 @@ from audit.reading.network.trail import NetworkTrail
 from audit.reading.records import Located
 from audit.reading.times import times_of
 from audit.reading.trails import Trails
-from audit.rules.carriage.doubts import DAMAGED, Doubts, Sighting
-from audit.rules.carriage.tally import Datagram, told_by_network, told_by_replica
+from audit.rules.delivery.discrepancies import DAMAGED, Discrepancies, Sighting
+from audit.rules.delivery.fingerprints import Datagram, recorded_by_network, recorded_by_replica
 from audit.rules.invariants import Rule, Violation
 from audit.rules.invariants.violations import Violations
 
 
-class Carriage:
+class DeliveryCheck:
     """Is told of all records of the replicas' own, and then holds them against the trail of their network."""
 
     def __init__(self, trails: Trails, network: NetworkTrail) -> None:
@@ -39,7 +39,7 @@ class Carriage:
         """The replicas of which all is known: only what these sent and took can be held against the network."""
 
     @property
-    def can_judge(self) -> bool:
+    def can_check(self) -> bool:
         """Whether there is anything that both sides tell of; of a damaged trail of the network nothing is believed."""
         return bool(self._whole) and not self._network.is_damaged
 
@@ -65,34 +65,36 @@ class Carriage:
         if located.record.node not in self._whole:
             return
         try:
-            for datagram in map(hash, told_by_replica(located)):
+            for datagram in map(hash, recorded_by_replica(located)):
                 self._balance[datagram] = self._balance.get(datagram, 0) + 1
         except (msgspec.MsgspecError, ValueError):
             pass  # no datagram of ours; running it again says so
 
     def conclude(self) -> None:
         """Hold all that against what the network tells."""
-        if not self.can_judge:
+        if not self.can_check:
             return
-        under_way: dict[int, Datagram] = {}
+        in_flight: dict[int, Datagram] = {}
         for _, seen in events_of(self._trails.directory):
-            for datagram in told_by_network(seen, under_way):
+            for datagram in recorded_by_network(seen, in_flight):
                 if datagram.node in self._whole:
                     self._count_down(hash(datagram))
         if self._balance:
-            self._judge(Doubts(self._trails, self._network, self._times, self._balance))
+            self._check(Discrepancies(self._trails, self._network, self._times, self._balance))
 
     def _count_down(self, datagram: int) -> None:
         self._balance[datagram] -= 1
         if not self._balance[datagram]:
             self._balance.pop(datagram)
 
-    def _judge(self, doubts: Doubts) -> None:
+    def _check(self, doubts: Discrepancies) -> None:
         for node in sorted(self._whole):
-            self._judge_sent(node, doubts.untold_by_network[node, True], doubts.untold_by_replica[node, True])
-            self._judge_taken(node, doubts.untold_by_network[node, False], doubts.untold_by_replica[node, False])
+            self._check_sent(node, doubts.missing_from_network[node, True], doubts.missing_from_replica[node, True])
+            self._check_received(
+                node, doubts.missing_from_network[node, False], doubts.missing_from_replica[node, False]
+            )
 
-    def _judge_sent(self, node: str, by_replica: Sequence[Sighting], by_network: Sequence[Sighting]) -> None:
+    def _check_sent(self, node: str, by_replica: Sequence[Sighting], by_network: Sequence[Sighting]) -> None:
         """What one side alone tells of what a replica sent; where both do, they tell the same one differently."""
         for mine, seen in zip_longest(by_replica, by_network):
             if mine is not None and seen is not None:
@@ -103,7 +105,7 @@ class Carriage:
                 what = f"the network carried a datagram of {node} at {seen.at_s:.3f} s"
                 self._report(f"{what}, of which the trail of that knows nothing", seen)
 
-    def _judge_taken(self, node: str, taken: Sequence[Sighting], delivered: Sequence[Sighting]) -> None:
+    def _check_received(self, node: str, taken: Sequence[Sighting], delivered: Sequence[Sighting]) -> None:
         """What was damaged on its way was taken as nobody sent it; anything else must have been delivered as it is."""
         unread = deque(sorted(delivered, key=lambda each: (bool(each.reason), each.at_s)))
         for mine in sorted(taken, key=lambda each: each.reason != DAMAGED):

@@ -8,7 +8,7 @@ from typing import overload
 from audit.reading.records import Located
 
 
-class Reread(Sequence[Located]):
+class LazyRecords(Sequence[Located]):
     """Reads again what is asked for; where records stand, and what is kept at hand, is known to who derives from it."""
 
     @abstractmethod

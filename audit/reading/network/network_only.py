@@ -9,40 +9,40 @@ from typing import Final
 
 import msgspec
 
-from audit.reading.network.carried import ACTOR, CARRIED, PORT, Carried, event, said_in, text_in
+from audit.reading.network.carried import ACTOR, CARRIED, PORT, Carried, common_fields, event, text_in
 from audit.reading.network.losses import LOST
-from audit.reading.network.noted import answer_event, incorrect_event, noted_event
+from audit.reading.network.run_events import answer_event, incorrect_event, run_events
 from audit.reading.records import Did, Record, Took
 from capture import events
 from capture.events import Event
 
-UNDER_WAY_MAX: Final = 20_000
+IN_FLIGHT_MAX: Final = 20_000
 """So many messages are remembered until they come; of one that takes longer, nobody knows what it was."""
 
 
 @dataclass(slots=True)
-class _Standing:
+class _RaftStatus:
     """What a replica has let show of itself."""
 
     leads: bool = False
     term: int = 0
 
 
-class Alone:
+class NetworkOnlyConverter:
     """Makes records of events, in their order, which is that of cause and effect: the network is one process."""
 
     def __init__(self) -> None:
         self._clock = 0
         self._taken: Final[Counter[str]] = Counter()
-        self._standing: Final[dict[str, _Standing]] = {}
-        self._under_way: Final[OrderedDict[int, Carried]] = OrderedDict()
+        self._statuses: Final[dict[str, _RaftStatus]] = {}
+        self._in_flight: Final[OrderedDict[int, Carried]] = OrderedDict()
 
     def clock(self) -> int:
         """The logical time of the next record."""
         self._clock += 1
         return self._clock
 
-    def tell(self, seen: Event) -> Iterator[Record]:
+    def convert(self, seen: Event) -> Iterator[Record]:
         """What is to be said of an event."""
         match seen:
             case events.DatagramSent():
@@ -65,14 +65,14 @@ class Alone:
             case events.DatagramIncorrect():
                 yield incorrect_event(seen, self.clock())
             case _:
-                yield from noted_event(seen, self)
+                yield from run_events(seen, self)
 
     # --- messages --------------------------------------------------------------------------------------------------
 
     def _sent(self, seen: events.DatagramSent) -> Iterator[Record]:
-        said = said_in(seen.message)
+        said = common_fields(seen.message)
         leader = text_in(said.leader)
-        yield from self._stands(seen.at, seen.src, leads=leader == seen.src, leader=leader, term=said.term)
+        yield from self._role_events(seen.at, seen.src, leads=leader == seen.src, leader=leader, term=said.term)
         lost = seen.fate if seen.fate in LOST else ""
         message = Carried(
             number=seen.number, src=seen.src, dst=seen.dst, type=seen.type, lost=lost, message=seen.message
@@ -81,12 +81,12 @@ class Alone:
         if seen.fate == "delivered":
             yield self._took(seen.at, message)
         elif not lost:
-            self._under_way[seen.number] = message
-            if len(self._under_way) > UNDER_WAY_MAX:
-                self._under_way.popitem(last=False)
+            self._in_flight[seen.number] = message
+            if len(self._in_flight) > IN_FLIGHT_MAX:
+                self._in_flight.popitem(last=False)
 
     def _arrived(self, seen: events.DatagramArrived) -> Iterator[Record]:
-        message = self._under_way.get(seen.number)
+        message = self._in_flight.get(seen.number)
         if message is None:
             return
         if seen.is_received:
@@ -118,24 +118,24 @@ class Alone:
 
     # --- replicas --------------------------------------------------------------------------------------------------
 
-    def _stands(self, at: float, node: str, *, leads: bool, leader: str, term: int | None) -> Iterator[Record]:
+    def _role_events(self, at: float, node: str, *, leads: bool, leader: str, term: int | None) -> Iterator[Record]:
         """Whether a replica leads, and in which term, is what it says itself."""
-        standing = self._standing.setdefault(node, _Standing())
-        term = max(term or 0, standing.term)
-        if leads != standing.leads or (leads and term > standing.term):
+        status = self._statuses.setdefault(node, _RaftStatus())
+        term = max(term or 0, status.term)
+        if leads != status.leads or (leads and term > status.term):
             role = "leader" if leads else "follower"
             reason = "it names itself" if leads else f"it names {leader if leader != 'FFFF' else 'nobody'}"
             yield event(at, self.clock(), node, "role.changed", role=role, term=term, reason=reason)
-        elif term > standing.term:
+        elif term > status.term:
             yield event(at, self.clock(), node, "term.advanced", term=term)
-        standing.leads, standing.term = leads, term
+        status.leads, status.term = leads, term
 
     def _begins_or_ends(self, seen: events.ReplicaStarted | events.ReplicaEnded) -> Iterator[Record]:
         node = seen.replica
         if isinstance(seen, events.ReplicaStarted):
             yield event(seen.at, self.clock(), node, "node.started", process=seen.process)
             if seen.process > 1:
-                self._standing[node] = _Standing()
+                self._statuses[node] = _RaftStatus()
                 yield event(
                     seen.at,
                     self.clock(),

@@ -5,7 +5,7 @@ from typing import Final
 
 import msgspec
 
-from audit.data.directory import Shown
+from audit.data.directory import StoredState
 from messages.entry import Write
 from storage.rows import EntryRow, RecordRow, State, entry_from, record_from, text_of
 
@@ -37,7 +37,7 @@ class _Snapshot(msgspec.Struct):
     record_count: int
 
 
-def json_of(shown: Shown, faults: Sequence[str]) -> str:
+def json_of(shown: StoredState, faults: Sequence[str]) -> str:
     """A line with one object; what is damaged is null in it, or says so; `faults` are those of the files, in words."""
     identity, state = shown.identity, shown.state
     said = {

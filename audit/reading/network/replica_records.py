@@ -7,14 +7,14 @@ from collections.abc import Iterator
 from itertools import islice
 from typing import Final
 
+from audit.reading.lazy_records import LazyRecords
 from audit.reading.network.trail import NetworkTrail
 from audit.reading.records import Located
-from audit.reading.reread import Reread
 
 _LAST: Final = 100
 
 
-class OfReplica(Reread):
+class ReplicaRecords(LazyRecords):
     """Looks like a list of all records of `node`; the first and the last are at hand, the others are read again.
 
     Built by `append`, in order.

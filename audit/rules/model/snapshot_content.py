@@ -6,8 +6,8 @@ from typing import Final, TypeAlias
 
 import msgspec
 
+from audit.rules.model.membership import CONFIGURATION, Membership, parse_membership
 from audit.rules.model.record_model import GENERATION, KEY, MEMBER, SCRIPT, SETTING, USER
-from audit.rules.model.rolls import CONFIGURATION, Roll, roll_in
 from audit.rules.model.state_model import name_of
 
 Change: TypeAlias = tuple[str, str | None]
@@ -20,8 +20,8 @@ _writes: Final = msgspec.json.Decoder(tuple[tuple[int, str, str], ...]).decode
 
 
 @dataclass(slots=True)
-class Told:
-    """What some records say, by their kind; those that say nothing stand under `senseless`."""
+class SnapshotContent:
+    """What some records say, by their kind; those that say nothing stand under `invalid`."""
 
     values: dict[str, str | None] = field(default_factory=dict)
     terms: dict[int, int] = field(default_factory=dict)
@@ -31,23 +31,23 @@ class Told:
     """Records of writes that are there no more."""
     records: dict[str, str | None] = field(default_factory=dict)
     """Those of a store for Redis clients, whatever they say."""
-    roll: Roll | None = None
+    membership: Membership | None = None
     """Who belongs to the cluster, if a record says it."""
-    senseless: list[str] = field(default_factory=list)
+    invalid: list[str] = field(default_factory=list)
 
 
-def told(records: Iterable[Change]) -> Told:
+def parse_records(records: Iterable[Change]) -> SnapshotContent:
     """Read records, or changes of records."""
-    read = Told()
+    read = SnapshotContent()
     for name, content in records:
         try:
             _read(read, name, content)
         except ValueError:
-            read.senseless.append(name)
+            read.invalid.append(name)
     return read
 
 
-def _read(read: Told, name: str, content: str | None) -> None:
+def _read(read: SnapshotContent, name: str, content: str | None) -> None:
     if name.startswith(_VALUE):
         read.values[name.removeprefix(_VALUE)] = content
     elif name.startswith(_WRITES) and content is None:
@@ -59,6 +59,6 @@ def _read(read: Told, name: str, content: str | None) -> None:
     elif name.startswith((KEY, MEMBER, GENERATION, SCRIPT, USER, SETTING)):
         read.records[name] = content
     elif name == CONFIGURATION and content is not None:
-        read.records[name], read.roll = content, roll_in(content)
+        read.records[name], read.membership = content, parse_membership(content)
     else:
-        read.senseless.append(name)
+        read.invalid.append(name)

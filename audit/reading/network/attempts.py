@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from pathlib import Path
 
-from audit.reading.network.carried import said_in, text_in
+from audit.reading.network.carried import common_fields, text_in
 from audit.reading.network.events import events_of
 from capture.events import RequestSent
 
@@ -18,7 +18,7 @@ def attempts_of(directory: Path, mids: Collection[str]) -> frozenset[str]:
     return frozenset(mids).union(mid for mid, first in _asked(directory) if first in firsts)
 
 
-def firsts_in(directory: Path) -> dict[str, str]:
+def first_attempts(directory: Path) -> dict[str, str]:
     """Of each attempt that was not the first at something, the MID of that; raises OSError."""
     return {mid: first for mid, first in _asked(directory) if mid != first}
 
@@ -27,4 +27,4 @@ def _asked(directory: Path) -> Iterator[tuple[str, str]]:
     """Each request's MID, and the one under which its client asked for the same thing first."""
     for _, seen in events_of(directory):
         if isinstance(seen, RequestSent):
-            yield text_in(said_in(seen.message).MID), seen.first
+            yield text_in(common_fields(seen.message).MID), seen.first

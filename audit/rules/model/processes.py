@@ -7,17 +7,17 @@ from audit.reading.files import trail_file
 from audit.reading.records import MEMORY, VOLATILE, Event, Located, Opened
 
 
-class Witness:
+class ObservedProcess:
     """One incarnation of a replica, as its trail shows it.
 
-    `blind` says why its trail no longer shows all that it did: None while it does. `has_ended` is set behind its last
+    `gap_reason` says why its trail is incomplete: None while it does. `has_ended` is set behind its last
     record: it may have gone on, and its last records may be lost.
     """
 
     def __init__(self, name: str, incarnation: int) -> None:
         self.node: Final = name
         self.incarnation: Final = incarnation
-        self.blind: str | None = None
+        self.gap_reason: str | None = None
         self.has_ended = False
         self.is_replaced = False
         """Whether another incarnation has taken over what it had stored."""
@@ -38,26 +38,26 @@ class Witness:
         return self.storage in VOLATILE
 
     @property
-    def is_clear(self) -> bool:
+    def is_fully_observed(self) -> bool:
         """Whether all that it has done so far was shown."""
-        return self.blind is None and not self.has_ended
+        return self.gap_reason is None and not self.has_ended
 
     @property
-    def may_hide(self) -> bool:
+    def may_hold_unseen(self) -> bool:
         """Whether it may hold entries now that were not shown: not when another has taken over all that it had."""
-        return not self.is_clear and not self.is_replaced
+        return not self.is_fully_observed and not self.is_replaced
 
-    def go_blind(self, reason: str) -> None:
+    def mark_gap(self, reason: str) -> None:
         """From here on something may be missing; the first reason stands."""
-        if self.blind is None:
-            self.blind = reason
+        if self.gap_reason is None:
+            self.gap_reason = reason
 
     def open(self, opened: Opened) -> None:
         """A part of its trail begins."""
         if opened.part != self._part + 1:
-            self.go_blind(f"part {self._part + 1} of its trail is missing")
+            self.mark_gap(f"part {self._part + 1} of its trail is missing")
         if opened.level != "full":
-            self.go_blind(f"its trail was written at level {opened.level}, without messages")
+            self.mark_gap(f"its trail was written at level {opened.level}, without messages")
         self._part = opened.part
         self.storage = opened.storage
         self.opened = self.opened or opened
@@ -65,13 +65,13 @@ class Witness:
     def note(self, event: Event) -> None:
         """Records were left out where the replica says so."""
         if event.event == "trail.shed":
-            self.go_blind("it left out records that it could not write fast enough")
+            self.mark_gap("it left out records that it could not write fast enough")
 
 
-W = TypeVar("W", bound=Witness)
+W = TypeVar("W", bound=ObservedProcess)
 
 
-class Witnesses(Generic[W]):
+class ObservedProcesses(Generic[W]):
     """Finds the witness of each record, by the file in which it stands."""
 
     def __init__(
@@ -97,8 +97,8 @@ class Witnesses(Generic[W]):
 
     def of(self, located: Located) -> W:
         """Whoever wrote this record."""
-        witness = self._by_file.get(located.file)
-        return self._meet(located) if witness is None else witness
+        observed = self._by_file.get(located.file)
+        return self._meet(located) if observed is None else observed
 
     def _meet(self, located: Located) -> W:
         """A file that was not seen before: another part of a trail, or another trail."""
@@ -106,17 +106,17 @@ class Witnesses(Generic[W]):
         named = trail_file(located.file)
         incarnation = record.incarnation if isinstance(record, Opened) else (named.incarnation if named else 1)
         made = self._make(record.node, incarnation)
-        witness = self._by_name.setdefault(made.name, made)
-        self._by_file[located.file] = witness
+        observed = self._by_name.setdefault(made.name, made)
+        self._by_file[located.file] = observed
         if not isinstance(record, Opened):
-            witness.go_blind("the beginning of its trail is missing")
-            witness.storage = None if witness is made else witness.storage
+            observed.mark_gap("the beginning of its trail is missing")
+            observed.storage = None if observed is made else observed.storage
         if made.name in self._gaps:
-            witness.go_blind(self._gaps[made.name])
+            observed.mark_gap(self._gaps[made.name])
         met = {(each.node, each.incarnation) for each in self}
         earlier = ((node, number) for node, last in met for number in range(1, last))
         self._missing = frozenset(earlier) - met
-        return witness
+        return observed
 
     def enter(self, node: str, incarnation: int) -> W:
         """Take in one that shows itself directly, without a trail."""
@@ -126,9 +126,9 @@ class Witnesses(Generic[W]):
         self._by_name[made.name] = made
         return made
 
-    def before(self, witness: W) -> W | None:
+    def before(self, observed: W) -> W | None:
         """The incarnation of the same replica before this one, if it was met."""
-        earlier = (each for each in self if each.node == witness.node and each.incarnation < witness.incarnation)
+        earlier = (each for each in self if each.node == observed.node and each.incarnation < observed.incarnation)
         return max(earlier, key=lambda each: each.incarnation, default=None)
 
     @property
@@ -139,7 +139,7 @@ class Witnesses(Generic[W]):
     @property
     def silent(self) -> list[str]:
         """Who left no trail: members of the cluster, and earlier incarnations of some."""
-        missing = {Witness(node, number).name for node, number in self._missing}
+        missing = {ObservedProcess(node, number).name for node, number in self._missing}
         return sorted(missing | self._never_met)
 
     @property
@@ -150,9 +150,9 @@ class Witnesses(Generic[W]):
     @property
     def _never_met(self) -> set[str]:
         """Nobody, where who has not entered has done nothing yet."""
-        return set() if self._sees_all else set(self.cluster) - {witness.node for witness in self}
+        return set() if self._sees_all else set(self.cluster) - {observed.node for observed in self}
 
     @property
-    def show_everything(self) -> bool:
+    def are_fully_observed(self) -> bool:
         """Whether nothing that any member of the cluster has done so far can have gone unseen."""
-        return all(witness.is_clear for witness in self) and not self.unseen
+        return all(observed.is_fully_observed for observed in self) and not self.unseen

@@ -10,9 +10,9 @@ from typing import Final
 import msgspec
 
 from audit.reading.files import ReadError, reason_of
-from audit.reading.network.alone import Alone
-from audit.reading.network.noted import printed_record
+from audit.reading.network.network_only import NetworkOnlyConverter
 from audit.reading.network.printed import printed_line
+from audit.reading.network.run_events import printed_record
 from audit.reading.network.trail import network_in
 from audit.reading.problems import Problem, damage
 from audit.reading.records import Located
@@ -26,7 +26,7 @@ class NetworkFollower:
 
     def __init__(self, directory: Path) -> None:
         self._directory: Final = directory
-        self._telling: Final = Alone()
+        self._converter: Final = NetworkOnlyConverter()
         self._offsets: Final[defaultdict[str, int]] = defaultdict(int)
         self._numbers: Final[defaultdict[str, int]] = defaultdict(int)
         self._problems: Final[list[Problem]] = []
@@ -66,7 +66,7 @@ class NetworkFollower:
                 self._problems.append(damage(f"{FILE}:{number}", "this line is no event of a network."))
                 continue
             if not isinstance(seen, RunJudged):
-                for record in self._telling.tell(seen):
+                for record in self._converter.convert(seen):
                     yield Located(record=record, file=FILE, line=number, position=0)
 
     def _printed(self, name: str) -> Iterator[Located]:

@@ -8,7 +8,7 @@ from audit.rules.model.facts import HardState, Sent
 from audit.rules.model.place import Place
 
 
-class Progress:
+class Monotonicity:
     """Follows the term that a replica saves, the term that it enters, and what each of its actors sends.
 
     Actors are followed one by one: a replicator, or an acknowledgement that waits for the storage, may lag behind what

@@ -2,14 +2,14 @@
 
 import pytest
 
-from audit.rules.surroundings import beginning, differing
+from audit.rules.excerpts import differing, shortened
 
 LONG = "x" * 50_000
 
 
 def test_short_texts_are_shown_as_they_are() -> None:
     assert differing("tells b", "tells c") == ("tells b", "tells c")
-    assert beginning("tells b") == "tells b"
+    assert shortened("tells b") == "tells b"
 
 
 @pytest.mark.parametrize("before", [0, 30, 100, 390, 700, 40_000])
@@ -29,4 +29,4 @@ def test_a_text_that_goes_on_where_the_other_ends_differs_there() -> None:
 
 
 def test_of_a_long_text_alone_the_beginning_is_shown() -> None:
-    assert beginning(LONG) == f"{LONG[:400]} ..."
+    assert shortened(LONG) == f"{LONG[:400]} ..."

@@ -3,6 +3,6 @@
 `tally` counts what both say; `judging` explains what one of them does not say, or finds that nothing explains it.
 """
 
-from audit.rules.carriage.judging import Carriage
+from audit.rules.delivery.check import DeliveryCheck
 
-__all__ = ["Carriage"]
+__all__ = ["DeliveryCheck"]

@@ -5,7 +5,7 @@ from bisect import bisect_left, bisect_right
 from typing import Final
 
 
-class Sent:
+class SentIndex:
     """What one replica sent, by its clock: where its record stands and a hash of what it says, some 30 bytes each."""
 
     def __init__(self) -> None:

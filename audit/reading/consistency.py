@@ -10,7 +10,7 @@ from msgspec import UNSET
 from audit.reading.files import TrailFile
 from audit.reading.problems import Problem, damage, note
 from audit.reading.records import VOLATILE, Opened
-from audit.reading.times import lives_of, offsets_of
+from audit.reading.times import lifetimes_of, offsets_of
 from audit.reading.trails import NodeTrail
 
 _APART_MAX_S: Final = 60.0
@@ -26,9 +26,9 @@ class _Span(NamedTuple):
     opened: Opened
 
 
-def fitting_problems(trails: Sequence[NodeTrail], place: str) -> list[Problem]:
+def consistency_problems(trails: Sequence[NodeTrail], place: str) -> list[Problem]:
     """What shows that trails of different runs are mixed, or that some are missing; about the directory `place`."""
-    offsets = offsets_of(lives_of(trails))
+    offsets = offsets_of(lifetimes_of(trails))
     spans = [
         _span(trail, trail.opened, offsets[trail.node, trail.incarnation])
         for trail in trails

@@ -41,7 +41,7 @@ _datagrams: Final = msgspec.json.Decoder(_Datagrams).decode
 _sent: Final = msgspec.json.Decoder(_Sent).decode
 
 
-def told_by_replica(located: Located) -> Iterator[Datagram]:
+def recorded_by_replica(located: Located) -> Iterator[Datagram]:
     """What a record of a replica's own says that it sent or took; what is for everybody, only the network hears."""
     record = located.record
     if isinstance(record, Did):
@@ -58,8 +58,8 @@ def payloads_in(took: Took) -> Iterator[bytes]:
         yield payload.encode() if isinstance(payload, str) else b64decode(payload.get("base64", ""))
 
 
-def told_by_network(seen: Event, under_way: dict[int, Datagram]) -> Iterator[Datagram]:
-    """What an event of the network's says that a replica sent, or was given; `under_way` is remembered between them.
+def recorded_by_network(seen: Event, in_flight: dict[int, Datagram]) -> Iterator[Datagram]:
+    """What an event of the network's says that a replica sent, or was given; `in_flight` is remembered between them.
 
     What is under way may come more than once.
     """
@@ -69,9 +69,9 @@ def told_by_network(seen: Event, under_way: dict[int, Datagram]) -> Iterator[Dat
             if fate == "delivered":
                 yield Datagram(dst, False, hash(bytes(message)))
             elif fate == "under way":
-                under_way[number] = Datagram(dst, False, hash(bytes(message)))
-        case events.DatagramArrived(number=number, is_received=True) if number in under_way:
-            yield under_way[number]
+                in_flight[number] = Datagram(dst, False, hash(bytes(message)))
+        case events.DatagramArrived(number=number, is_received=True) if number in in_flight:
+            yield in_flight[number]
         case events.RequestAnswered(replica=replica, message=message):
             ends = _sent(message)
             yield Datagram(replica, True, _sealed(message, ends.dst, ends.type))

@@ -5,14 +5,14 @@ from __future__ import annotations
 import pytest
 
 from audit.rules.invariants.replica import Replica
-from audit.rules.model.witness import Witnesses
+from audit.rules.model.processes import ObservedProcesses
 
 CLUSTER = ("0000", "0001", "0002")
 
 
-def witnesses(count: int = 3) -> Witnesses[Replica]:
+def witnesses(count: int = 3) -> ObservedProcesses[Replica]:
     """Those of a cluster of so many, of whom nothing is known yet."""
-    return Witnesses(Replica, [f"{number:04X}" for number in range(count)])
+    return ObservedProcesses(Replica, [f"{number:04X}" for number in range(count)])
 
 
 @pytest.mark.parametrize(("members", "majority"), [(1, 1), (2, 2), (3, 2), (4, 3), (5, 3), (21, 11)])

@@ -54,14 +54,14 @@ def _last_written(directory: Path) -> float:
     return max(path.stat().st_mtime for path in directory.iterdir() if trail_file(path.name) or path.name == FILE)
 
 
-def read_own_aloud(directory: Path, command: str) -> Trails:
+def read_replica_trails(directory: Path, command: str) -> Trails:
     """The same for a command that runs replicas again; raises ReadError where these left no trails of their own."""
-    trails = read_aloud(directory)
-    check_own(trails, command)
+    trails = read_and_warn(directory)
+    require_replica_trails(trails, command)
     return trails
 
 
-def check_own(trails: Trails, command: str) -> None:
+def require_replica_trails(trails: Trails, command: str) -> None:
     """Raise ReadError when only what the network saw of the replicas is known."""
     if trails.is_seen_only:
         raise ReadError(
@@ -70,7 +70,7 @@ def check_own(trails: Trails, command: str) -> None:
         )
 
 
-def read_aloud(directory: Path) -> Trails:
+def read_and_warn(directory: Path) -> Trails:
     """Read the trail, and say on stderr what is wrong with it; raises ReadError."""
     trails = read(directory)
     for problem in trails.problems:
