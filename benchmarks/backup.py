@@ -22,35 +22,35 @@ from typing import Final
 
 import redis
 
-from benchmarks.real_nodes import ROOT, Node, Nodes, Place, free_ports
+from benchmarks.support.nodes import ROOT, Endpoint, Node, Nodes, free_ports
 
 VALUE_BYTES: Final = 10_000
-TOGETHER: Final = 100
+BATCH_SIZE: Final = 100
 QUIET_S: Final = 10.0
-TURNS: Final = 3
-TOOK_S: Final = 30.0
-LONGER: Final = 0.2
+ROUNDS: Final = 3
+DURATION_MAX_S: Final = 30.0
+SLOWDOWN_MAX: Final = 0.2
 """What is asked for, for a gigabyte."""
 
 
 def fill(node: Node, megabytes: int) -> None:
     """Keys `0`, `1`, ... with values that do not shrink."""
     random = Random(1)
-    with node.place.connect() as client:
-        for first in range(0, megabytes * 1_000_000 // VALUE_BYTES, TOGETHER):
+    with node.endpoint.connect() as client:
+        for first in range(0, megabytes * 1_000_000 // VALUE_BYTES, BATCH_SIZE):
             pipeline = client.pipeline(transaction=False)
-            for number in range(first, first + TOGETHER):
+            for number in range(first, first + BATCH_SIZE):
                 pipeline.set(str(number), random.randbytes(VALUE_BYTES))
             pipeline.execute()
 
 
-def waits(nodes: Iterable[Node], is_over: Callable[[], bool]) -> list[float]:
+def measure_latencies(nodes: Iterable[Node], is_over: Callable[[], bool]) -> list[float]:
     """How long each request took, in milliseconds, until it is over."""
     found: list[float] = []
 
     def ask(node: Node) -> None:
         random = Random(node.name)
-        with node.place.connect() as client:
+        with node.endpoint.connect() as client:
             while not is_over():
                 begun = time.perf_counter()
                 if random.random() < 0.5:
@@ -68,7 +68,7 @@ def waits(nodes: Iterable[Node], is_over: Callable[[], bool]) -> list[float]:
     return found
 
 
-def told(what: str, found: list[float]) -> float:
+def print_latencies(what: str, found: list[float]) -> float:
     """Say it; the median."""
     last = quantiles(found, n=100)[98]
     sys.stdout.write(f"{what:24}median {median(found):.2f} ms, 99 % {last:.2f} ms, {len(found)} requests\n")
@@ -83,10 +83,10 @@ def run(*words: object) -> None:
 def digest(node: Node) -> str:
     """Of all keys and their values, in order, but for the one that went on changing."""
     found = hashlib.sha256()
-    with redis.Redis(port=node.place.port) as client:
+    with redis.Redis(port=node.endpoint.port) as client:
         keys = sorted(key for key in client.scan_iter(count=1000) if key != b"count")
-        for first in range(0, len(keys), TOGETHER):
-            some = keys[first : first + TOGETHER]
+        for first in range(0, len(keys), BATCH_SIZE):
+            some = keys[first : first + BATCH_SIZE]
             for key, value in zip(some, client.mget(some), strict=True):
                 found.update(b"%d %b %d %b" % (len(key), key, len(value), value))
     return found.hexdigest()
@@ -95,13 +95,13 @@ def digest(node: Node) -> str:
 def back_up(nodes: Nodes, follower: Node, file: Path) -> tuple[float, float]:
     """Take one, in seconds; and by which share clients waited longer than just before."""
     until = time.monotonic() + QUIET_S
-    before = told("without a backup", waits(nodes.all, lambda: time.monotonic() > until))
+    before = print_latencies("without a backup", measure_latencies(nodes.all, lambda: time.monotonic() > until))
     begun = time.monotonic()
     taking = threading.Thread(target=run, args=("backup", follower.name, file))
     taking.start()
-    during = waits(nodes.all, lambda: not taking.is_alive())
+    during = measure_latencies(nodes.all, lambda: not taking.is_alive())
     took = time.monotonic() - begun
-    longer = told("while it was made", during) / before - 1
+    longer = print_latencies("while it was made", during) / before - 1
     sys.stdout.write(f"the backup took {took:.1f} s, and clients waited {100 * longer:.0f} % longer\n")
     sys.stdout.flush()
     return took, longer
@@ -113,10 +113,10 @@ def is_restored(file: Path, directory: Path, held: str) -> bool:
     run("restore", file, directory)
     sys.stdout.write(f"to restore it took {time.monotonic() - begun:.1f} s\n")
     (port,) = free_ports(1)
-    new = Node(directory, Place(port=port), f"127.0.0.1:{port}")
+    new = Node(directory, Endpoint(port=port), f"127.0.0.1:{port}")
     new.start()
     try:
-        new.serves()
+        new.wait_until_serving()
         return digest(new) == held
     finally:
         new.kill()
@@ -131,14 +131,14 @@ def main(arguments: list[str]) -> int:
             leader = nodes.leader()
             fill(leader, megabytes)
             follower = next(node for node in nodes.all if node is not leader)
-            files = [directory / f"backup{turn}" for turn in range(TURNS)]
+            files = [directory / f"backup{turn}" for turn in range(ROUNDS)]
             found = [back_up(nodes, follower, file) for file in files]
             held = digest(follower)
         is_equal = is_restored(files[-1], directory / "new", held)
     took, longer = (median(each) for each in zip(*found, strict=True))
     sys.stdout.write(f"it is {'equal' if is_equal else 'NOT EQUAL'}\n")
     sys.stdout.write(f"medians: {took:.1f} s, clients waited {100 * longer:.0f} % longer\n")
-    return 0 if is_equal and took <= TOOK_S and longer <= LONGER else 1
+    return 0 if is_equal and took <= DURATION_MAX_S and longer <= SLOWDOWN_MAX else 1
 
 
 if __name__ == "__main__":

@@ -19,7 +19,7 @@ from pathlib import Path
 from statistics import median
 from typing import Final
 
-from benchmarks.real_nodes import Node, Nodes
+from benchmarks.support.nodes import Node, Nodes
 
 CLIENTS: Final = 1_000
 ROUNDS: Final = 15
@@ -30,17 +30,17 @@ IDLE: Final = b"PING\r\n"
 WAITING: Final = b"BLPOP nothing:NUMBER 0\r\n"
 
 
-def others(node: Node, count: int, asked: bytes) -> ExitStack:
+def connect_others(node: Node, count: int, options: bytes) -> ExitStack:
     """So many clients have asked that, and are there until this is closed."""
     with ExitStack() as opened:
         for number in range(count):
-            stream = opened.enter_context(socket.create_connection((node.place.host, node.place.port)))
-            stream.sendall(asked.replace(b"NUMBER", b"%d" % (number % 100)))
+            stream = opened.enter_context(socket.create_connection((node.endpoint.host, node.endpoint.port)))
+            stream.sendall(options.replace(b"NUMBER", b"%d" % (number % 100)))
         time.sleep(SETTLED_S)
         return opened.pop_all()
 
 
-def took_us(ask: Callable[[], object]) -> float:
+def median_latency_us(ask: Callable[[], object]) -> float:
     """The median of some requests, in microseconds."""
     took = []
     for _ in range(REQUESTS):
@@ -56,23 +56,23 @@ def main() -> int:
         prog="python -m benchmarks.blocked", description="What clients that wait cost others."
     )
     parser.add_argument("--clients", type=int, default=CLIENTS, metavar="N", help=f"so many (default: {CLIENTS:,})")
-    asked = parser.parse_args()
+    options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     ratios = []
     with tempfile.TemporaryDirectory() as directory, Nodes(Path(directory)) as nodes:
         node = next(each for each in nodes.all if each is not nodes.leader())
-        with node.place.connect() as client:
+        with node.endpoint.connect() as client:
             for name, ask in {"SET": lambda: client.set("key", "x"), "GET": lambda: client.get("key")}.items():
                 alone: list[float] = []
                 beside: dict[bytes, list[float]] = {IDLE: [], WAITING: []}
                 for _ in range(ROUNDS):
-                    alone.append(took_us(ask))
+                    alone.append(median_latency_us(ask))
                     for what, took in beside.items():
-                        with others(node, asked.clients, what):
-                            took.append(took_us(ask))
+                        with connect_others(node, options.clients, what):
+                            took.append(median_latency_us(ask))
                 idle, waiting = (median(took) for took in beside.values())
                 ratios.append(waiting / idle)
-                told = f"{median(alone):.0f} µs alone, {idle:.0f} beside {asked.clients:,} that ask nothing"
+                told = f"{median(alone):.0f} µs alone, {idle:.0f} beside {options.clients:,} that ask nothing"
                 print(f"{name}: {told}, {waiting:.0f} where they wait; ratio {ratios[-1]:.2f}", flush=True)
     return 0 if max(ratios) <= RATIO_MAX else 1
 

@@ -13,10 +13,10 @@ import sys
 import tempfile
 from typing import Final, NamedTuple
 
-from benchmarks.loads import Saturating, Steady
-from benchmarks.small_cluster import NAMES, SmallCluster
+from benchmarks.support.udp_clients import SaturatingClient, SteadyClient
+from benchmarks.support.udp_cluster import NAMES, UdpCluster
 
-P99_BAR: Final = 2.0
+P99_RATIO_MAX: Final = 2.0
 BEFORE_S: Final = 10.0
 SETTLE_S: Final = 2.0
 GIVE_UP_S: Final = 60.0
@@ -52,23 +52,23 @@ def p99_ms(seconds: list[float]) -> float:
     return statistics.quantiles(seconds, n=100, method="inclusive")[98] * 1000
 
 
-def play(missed: int, rate: float) -> Round:
+def run_round(missed: int, rate: float) -> Round:
     """Let a follower miss so much, and come back."""
     with tempfile.TemporaryDirectory() as data:
         environment = {"RAFT_DATA": data, "RAFT_TRAIL_LEVEL": "off", "RAFT_START_WAIT_MS": "300"}
-        with SmallCluster(environment) as cluster:
+        with UdpCluster(environment) as cluster:
             cluster.wait_for_leader()
-            cluster.play(2.0)
+            cluster.run(2.0)
             away = next(name for name in NAMES if name != cluster.leader)
             cluster.kill(away)
-            Saturating(cluster, keys=missed, value=VALUE).play(count=missed)
-            return _return(cluster, away, Steady(cluster, rate=rate, keys=missed, value=VALUE))
+            SaturatingClient(cluster, keys=missed, value=VALUE).run(count=missed)
+            return _measure_catch_up(cluster, away, SteadyClient(cluster, rate=rate, keys=missed, value=VALUE))
 
 
-def _return(cluster: SmallCluster, away: str, client: Steady) -> Round:
-    cluster.play(SETTLE_S, client.tick)
+def _measure_catch_up(cluster: UdpCluster, away: str, client: SteadyClient) -> Round:
+    cluster.run(SETTLE_S, client.tick)
     client.take()
-    cluster.play(BEFORE_S, client.tick)
+    cluster.run(BEFORE_S, client.tick)
     before, terms = client.take(), len(cluster.terms)
     cluster.match[away] = 0
     goal = max(cluster.match.values())
@@ -89,18 +89,18 @@ def _return(cluster: SmallCluster, away: str, client: Steady) -> Round:
 
 def main() -> int:
     """Measure, and say whether the bar is met."""
-    asked = arguments()
+    options = arguments()
     rounds: list[Round] = []
-    for _ in range(asked.rounds):
-        rounds.append(one := play(asked.missed, asked.rate))
+    for _ in range(options.rounds):
+        rounds.append(one := run_round(options.missed, options.rate))
         print(
             f"back after {one.took_s:.2f} s and {one.parts} parts; p99 {one.before_ms:.1f} ms before, "
             f"{one.meanwhile_ms:.1f} ms meanwhile; elections {one.elections}",
             flush=True,
         )
     ratio = statistics.median(one.meanwhile_ms / one.before_ms for one in rounds)
-    print(f"p99 meanwhile: {ratio:.2f} times that before in the median; the bar is {P99_BAR:g}")
-    held = ratio <= P99_BAR and not any(one.elections for one in rounds)
+    print(f"p99 meanwhile: {ratio:.2f} times that before in the median; the bar is {P99_RATIO_MAX:g}")
+    held = ratio <= P99_RATIO_MAX and not any(one.elections for one in rounds)
     return 0 if held else 1
 
 

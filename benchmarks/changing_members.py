@@ -24,12 +24,12 @@ from pathlib import Path
 from random import Random
 from typing import Final
 
-from benchmarks.asking import Clients
-from benchmarks.cutting import CuttingOff
-from benchmarks.growing import Growing
-from benchmarks.machines import Machines, alone, machines
-from benchmarks.real_nodes import Node, until
-from benchmarks.trial import GAP_S
+from benchmarks.support.checked_clients import CheckedClients
+from benchmarks.support.fault_test import GAP_S
+from benchmarks.support.growing_cluster import GrowingCluster
+from benchmarks.support.isolation import RandomIsolation
+from benchmarks.support.namespaces import Machines, machines, run_in_namespaces
+from benchmarks.support.nodes import Node, until
 from cluster.address import Address
 from cluster.asking import Access
 from cluster.members import changed
@@ -40,7 +40,7 @@ GUESTS: Final = 7100
 """The ports of those that come and go, from this on: each has an address of its own."""
 
 TURNS: Final = 5
-ANSWERS: Final = 200
+REPLIES: Final = 200
 """So many between two steps."""
 
 
@@ -55,52 +55,52 @@ def main(arguments: list[str]) -> int:
     )
     parser.add_argument("--seed", type=int, default=1, metavar="N", help="of who is cut off, and when (default: 1)")
     parser.add_argument("--inside", type=Path, help=argparse.SUPPRESS)
-    asked = parser.parse_args(arguments)
+    options = parser.parse_args(arguments)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    if asked.inside is not None:
-        return 0 if _Story(asked).holds() else 1
+    if options.inside is not None:
+        return 0 if _Scenario(options).run() else 1
     try:
         with tempfile.TemporaryDirectory() as directory:
-            return alone("benchmarks.changing_members", (*arguments, "--inside", directory))
+            return run_in_namespaces("benchmarks.changing_members", (*arguments, "--inside", directory))
     except KeyboardInterrupt:
         return 130
 
 
-class _Story:
+class _Scenario:
     """What happens, step by step; clients ask all the while."""
 
-    def __init__(self, asked: argparse.Namespace) -> None:
-        self._directory: Final[Path] = asked.inside
-        self._each: Final[int] = asked.clients
-        self._turns: Final[int] = asked.turns
-        self._random: Final = Random(asked.seed)
-        self._groups: Final[list[tuple[Node, Clients]]] = []
+    def __init__(self, options: argparse.Namespace) -> None:
+        self._directory: Final[Path] = options.inside
+        self._each: Final[int] = options.clients
+        self._turns: Final[int] = options.turns
+        self._random: Final = Random(options.seed)
+        self._groups: Final[list[tuple[Node, CheckedClients]]] = []
         self._access: Access
-        self._ways: Machines
-        self._nodes: Growing
+        self._links: Machines
+        self._nodes: GrowingCluster
 
-    def holds(self) -> bool:
+    def run(self) -> bool:
         """Whether nothing was wrong; all is told on stdout."""
-        with machines(self._directory, NAMES) as self._ways:
-            authority, places = self._directory / "certificates" / "authority.pem", self._ways.places
-            self._access = Access(password=self._ways.password, authority=authority)
-            guests = [replace(places[4], port=GUESTS + turn) for turn in range(self._turns)]
-            with Growing(self._directory, (*places, *guests), self._access) as self._nodes:
+        with machines(self._directory, NAMES) as self._links:
+            authority, endpoints = self._directory / "certificates" / "authority.pem", self._links.endpoints
+            self._access = Access(password=self._links.password, authority=authority)
+            guests = [replace(endpoints[4], port=GUESTS + turn) for turn in range(self._turns)]
+            with GrowingCluster(self._directory, (*endpoints, *guests), self._access) as self._nodes:
                 with ExitStack() as asking:
-                    self._play(asking)
-                wrong = tuple(self._broken())
+                    self._run_steps(asking)
+                wrong = tuple(self._violations())
         answered = sum(clients.outcomes["done"] for _, clients in self._groups)
         print(f"{answered:,} requests answered.")
         print("\n".join(wrong) or "Nothing acknowledged was lost, nothing was done twice, all is linearizable.")
         return not wrong
 
-    def _play(self, asking: ExitStack) -> None:
+    def _run_steps(self, asking: ExitStack) -> None:
         first = self._nodes.all[0]
         self._nodes.elections.end()
-        self._asked(asking, first)
+        self._add_clients(asking, first)
         self._step("four join", self._join)
         for node in self._nodes.all[1:]:
-            self._asked(asking, node)
+            self._add_clients(asking, node)
         self._step("one is removed", lambda: self._remove(self._nodes.all[4]))
         self._step("one is replaced, with an empty disk", lambda: self._replace(self._nodes.all[3]))
         left = self._nodes.all[:4]
@@ -108,20 +108,20 @@ class _Story:
         self._step("all move to other addresses", lambda: self._restart_all(left, MOVED))
         self._step("one after the other is restarted", lambda: self._restart_all(left))
 
-    def _asked(self, asking: ExitStack, node: Node) -> None:
+    def _add_clients(self, asking: ExitStack, node: Node) -> None:
         """From now on, clients ask this node."""
-        clients = Clients([node], each=self._each, seed=node.place.host)
+        clients = CheckedClients([node], each=self._each, seed=node.endpoint.host)
         self._groups.append((node, clients))
         asking.enter_context(clients)
 
     def _step(self, name: str, do: Callable[[], object]) -> None:
         for _, clients in self._groups:
-            clients.waits.during = name
+            clients.gaps.during = name
         began = time.monotonic()
         do()
         took_s = time.monotonic() - began
-        self._groups[0][1].answered(ANSWERS)
-        longest_s = max(clients.waits.longest_s[name] for _, clients in self._groups)
+        self._groups[0][1].wait_for_replies(REPLIES)
+        longest_s = max(clients.gaps.longest_s[name] for _, clients in self._groups)
         print(f"{name}: {took_s:.1f} s; the longest that a client of a node that ran has waited: {longest_s:.2f} s")
         sys.stdout.flush()
 
@@ -130,21 +130,21 @@ class _Story:
         joined = [self._nodes.start("--join", first.name) for _ in NAMES[1:]]
         until(lambda: list(self._nodes.standing(first).values()) == ["voter"] * len(NAMES), "they have no votes")
         for node in joined:
-            node.serves()
+            node.wait_until_serving()
 
     def _away(self, node: Node, do: Callable[[], object]) -> None:
         """Nobody can expect anything of a node meanwhile."""
-        waits = next(clients.waits for each, clients in self._groups if each is node)
-        waits.leave([node])
+        waits = next(clients.gaps for each, clients in self._groups if each is node)
+        waits.suspend([node])
         do()
-        waits.come_back([node])
+        waits.resume([node])
 
     def _remove(self, node: Node) -> None:
         first = self._nodes.all[0]
-        next(clients.waits for each, clients in self._groups if each is node).leave([node])
+        next(clients.gaps for each, clients in self._groups if each is node).suspend([node])
         refusal = changed("remove", self._nodes.name(node, first), Address.parse(first.name), self._access)
         if refusal is not None or node.wait() != 0:
-            raise RuntimeError(refusal or f"it has failed: {node.said}")
+            raise RuntimeError(refusal or f"it has failed: {node.output}")
 
     def _replace(self, node: Node) -> None:
         first = self._nodes.all[0]
@@ -155,20 +155,20 @@ class _Story:
             shutil.rmtree(node.directory)
             node.start("--join", first.name, "--replace", name)
             until(lambda: name not in {each["node"] for each in self._nodes.members(first)}, "it is still a member")
-            node.serves()
+            node.wait_until_serving()
 
         self._away(node, lose)
 
     def _come_and_go(self, others: list[Node]) -> None:
         """Three of four, or of five, are always in touch, and so a majority."""
-        waits = {node: clients.waits for node, clients in self._groups if node in others}
-        with CuttingOff(self._ways, waits, self._random) as cutting:
+        waits = {node: clients.gaps for node, clients in self._groups if node in others}
+        with RandomIsolation(self._links, waits, self._random) as cutting:
             for turn in range(self._turns):
                 known = others[turn % len(others)]
                 guest = self._nodes.joined(by=known)
                 refusal = changed("remove", self._named(guest, known), Address.parse(known.name), self._access)
                 if refusal is not None or guest.wait() != 0:
-                    raise RuntimeError(refusal or f"it has failed: {guest.said}")
+                    raise RuntimeError(refusal or f"it has failed: {guest.output}")
         print(f"{self._turns} members have come and gone, and {cutting.count} times a machine was cut off.")
 
     def _named(self, node: Node, known: Node) -> str:
@@ -193,17 +193,17 @@ class _Story:
             if port is not None:
                 node.move(port)
             node.start()
-            node.serves()
+            node.wait_until_serving()
 
         self._away(node, restart)
 
-    def _broken(self) -> Iterator[str]:
+    def _violations(self) -> Iterator[str]:
         for node, clients in self._groups:
-            for step, waited_s in clients.waits.longest_s.items():
+            for step, waited_s in clients.gaps.longest_s.items():
                 if waited_s > GAP_S:
                     yield f"Clients of {node.name}, which ran, waited {waited_s:.2f} s: {step}"
             if node is not self._nodes.all[4]:
-                yield from clients.broken()
+                yield from clients.violations()
 
 
 if __name__ == "__main__":

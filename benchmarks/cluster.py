@@ -25,29 +25,29 @@ from pathlib import Path
 from types import TracebackType
 from typing import Final
 
-from benchmarks.answers import Answers, Kind, Load, Store
-from benchmarks.etcd import PROGRAMS, Etcd, is_installed
-from benchmarks.real_nodes import ROOT, Nodes, free_ports, until
+from benchmarks.support.etcd import PROGRAMS, Etcd, is_installed
+from benchmarks.support.nodes import ROOT, Nodes, free_ports, until
+from benchmarks.support.throughput import Kind, Load, Store, Throughput
 
 KINDS: Final[tuple[Kind, ...]] = ("SET", "GET")
 LOADS: Final = (
     *(Load(kind=kind, connections=connections) for kind in KINDS for connections in (1, 8, 64, 512)),
-    *(Load(kind=kind, connections=64, together=16) for kind in KINDS),
+    *(Load(kind=kind, connections=64, pipeline=16) for kind in KINDS),
 )
-ALONE: Final = ("least program", "Redis alone")
+BASELINES: Final = ("least program", "Redis alone")
 BYTES: Final = 32
 
 
-class Listener:
+class RedisEndpoint:
     """Whoever speaks the Redis protocol at that port."""
 
     def __init__(self, name: str, port: int) -> None:
         self.name: Final = name
         self._port: Final = port
 
-    def ask(self, load: Load) -> Answers | None:
+    def run_load(self, load: Load) -> Throughput | None:
         """Load it, as `redis-benchmark` does: one value under one key."""
-        command = ["redis-benchmark", "-p", str(self._port), "-c", str(load.connections), "-P", str(load.together)]
+        command = ["redis-benchmark", "-p", str(self._port), "-c", str(load.connections), "-P", str(load.pipeline)]
         arguments = ["K" * BYTES, "v" * BYTES][: 2 if load.kind == "SET" else 1]
         said = subprocess.run(  # noqa: S603  # as installed
             [*command, "-n", str(load.requests), "--csv", load.kind, *arguments],
@@ -56,12 +56,12 @@ class Listener:
             check=True,
         )
         (row,) = csv.DictReader(said.stdout.splitlines())
-        return Answers(
+        return Throughput(
             per_s=float(row["rps"]), p50_ms=float(row["p50_latency_ms"]), p99_ms=float(row["p99_latency_ms"])
         )
 
 
-class Alone(Listener):
+class BaselineServer(RedisEndpoint):
     """One process that keeps nothing on disk, and asks nobody; it ends with the `with` statement."""
 
     def __init__(self, name: str, command: Callable[[int], Sequence[str]]) -> None:
@@ -70,7 +70,7 @@ class Alone(Listener):
         super().__init__(name, port)
         self._server: Final = subprocess.Popen(command(port), stdout=subprocess.DEVNULL, cwd=ROOT)  # noqa: S603  # ours
 
-    def __enter__(self) -> "Alone":
+    def __enter__(self) -> "BaselineServer":
         """Wait until it listens."""
 
         def listens() -> bool:
@@ -88,53 +88,53 @@ class Alone(Listener):
         self._server.wait()
 
 
-def redis(port: int) -> Sequence[str]:
+def redis_command(port: int) -> Sequence[str]:
     """A Redis without a disk."""
     return "redis-server", "--port", str(port), "--bind", "127.0.0.1", "--save", ""
 
 
-def least(port: int) -> Sequence[str]:
+def python_baseline_command(port: int) -> Sequence[str]:
     """The least that Python can do."""
     return sys.executable, "-m", "benchmarks.least", str(port)
 
 
-def measure(stores: list[Store], rounds: int) -> dict[tuple[Load, str], Answers]:
+def measure(stores: list[Store], rounds: int) -> dict[tuple[Load, str], Throughput]:
     """All of them in turns; the medians, by what was asked of whom."""
-    found: defaultdict[tuple[Load, str], list[Answers]] = defaultdict(list)
+    found: defaultdict[tuple[Load, str], list[Throughput]] = defaultdict(list)
     for store in stores:
-        store.ask(Load(kind="SET", connections=1))
+        store.run_load(Load(kind="SET", connections=1))
     for _ in range(rounds):
         for load in LOADS:
             for store in stores:
-                answers = store.ask(load)
+                answers = store.run_load(load)
                 if answers is not None:
                     found[load, store.name].append(answers)
     return {what: median(answers) for what, answers in found.items()}
 
 
-def median(all_answers: list[Answers]) -> Answers:
+def median(all_answers: list[Throughput]) -> Throughput:
     """Of each figure by itself."""
-    return Answers(
+    return Throughput(
         per_s=statistics.median(each.per_s for each in all_answers),
         p50_ms=statistics.median(each.p50_ms for each in all_answers),
         p99_ms=statistics.median(each.p99_ms for each in all_answers),
     )
 
 
-def cell(answers: Answers | None, name: str) -> str:
+def cell(answers: Throughput | None, name: str) -> str:
     """All of it for a cluster, how many for others."""
     if answers is None:
         return ""
-    return f"{answers.per_s:,.0f}" if name in ALONE else answers.text
+    return f"{answers.per_s:,.0f}" if name in BASELINES else answers.text
 
 
-def table(found: dict[tuple[Load, str], Answers]) -> str:
+def table(found: dict[tuple[Load, str], Throughput]) -> str:
     """For people, and for `docs/performance.md`."""
     names = list(dict.fromkeys(name for _, name in found))
     rows = [f"| | Connections | {' | '.join(names)} |", f"|---|---|{'---|' * len(names)}"]
     for load in LOADS:
         cells = [cell(found.get((load, name)), name) for name in names]
-        connections = f"{load.connections}, {load.together} together" if load.together > 1 else load.connections
+        connections = f"{load.connections}, {load.pipeline} together" if load.pipeline > 1 else load.connections
         rows.append(f"| `{load.kind}` | {connections} | {' | '.join(cells)} |")
     return "\n".join(rows)
 
@@ -145,7 +145,7 @@ def main() -> int:
         prog="python -m benchmarks.cluster", description="How many requests a cluster answers in a second."
     )
     parser.add_argument("--rounds", type=int, default=3, metavar="N", help="so many turns of each (default: 3)")
-    asked = parser.parse_args()
+    options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     if shutil.which("redis-benchmark") is None:
         sys.exit("redis-benchmark is missing: Debian has it in redis-tools.")
@@ -155,17 +155,17 @@ def main() -> int:
         leader = nodes.leader()
         follower = next(node for node in nodes.all if node is not leader)
         stores: list[Store] = [
-            Listener("typed-raft", leader.place.port),
-            Listener("through a follower", follower.place.port),
+            RedisEndpoint("typed-raft", leader.endpoint.port),
+            RedisEndpoint("through a follower", follower.endpoint.port),
         ]
         if is_installed():
             stores.append(stack.enter_context(Etcd(directory / "etcd")))
         else:
             print(f"etcd is not measured, for that needs {', '.join(PROGRAMS)}.")
-        stores.append(stack.enter_context(Alone(ALONE[0], least)))
+        stores.append(stack.enter_context(BaselineServer(BASELINES[0], python_baseline_command)))
         if shutil.which("redis-server") is not None:
-            stores.append(stack.enter_context(Alone(ALONE[1], redis)))
-        found = measure(stores, asked.rounds)
+            stores.append(stack.enter_context(BaselineServer(BASELINES[1], redis_command)))
+        found = measure(stores, options.rounds)
     print("Answers a second; then what half of them took at most, and all but a hundredth.")
     print(f"\n{table(found)}")
     return 0

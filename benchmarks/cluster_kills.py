@@ -21,9 +21,9 @@ import sys
 import tempfile
 from pathlib import Path
 
-from benchmarks.real_nodes import Nodes
-from benchmarks.trial import Trial, add_arguments
-from benchmarks.ways import relayed
+from benchmarks.support.fault_test import FaultTest, add_arguments
+from benchmarks.support.links import relayed
+from benchmarks.support.nodes import Nodes
 
 
 def main() -> int:
@@ -34,15 +34,15 @@ def main() -> int:
     )
     add_arguments(parser, rounds=40)
     parser.add_argument("--nodes", type=int, default=3, metavar="N", help="so large is the cluster (default: 3)")
-    asked = parser.parse_args()
+    options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     with (
         tempfile.TemporaryDirectory() as directory,
-        relayed(asked.nodes) as ways,
-        Nodes(Path(directory), ways.places) as nodes,
+        relayed(options.nodes) as links,
+        Nodes(Path(directory), links.endpoints) as nodes,
     ):
         nodes.elections.end()
-        return 0 if Trial(asked, nodes, ways).holds() else 1
+        return 0 if FaultTest(options, nodes, links).run() else 1
 
 
 if __name__ == "__main__":

@@ -23,13 +23,13 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from benchmarks.asking import Clients
-from benchmarks.listener import Listener
-from benchmarks.machines import BRIDGE, PORT, Machines, alone, certificates, machines
-from benchmarks.real_nodes import SERVES_S, Node, Nodes, Place, free_ports
-from benchmarks.trial import Trial, add_arguments
+from benchmarks.support.checked_clients import CheckedClients
+from benchmarks.support.fault_test import FaultTest, add_arguments
+from benchmarks.support.namespaces import BRIDGE, PORT, Machines, create_certificates, machines, run_in_namespaces
+from benchmarks.support.nodes import READY_TIMEOUT_S, Endpoint, Node, Nodes, free_ports
+from benchmarks.support.packet_capture import PacketCapture
 
-ANSWERS: Final = 300
+REPLIES: Final = 300
 """So many are listened to in clear."""
 
 FOREIGN: Final = "its certificate is not from the authority of authority.pem"
@@ -44,73 +44,73 @@ def main(arguments: list[str]) -> int:
     )
     add_arguments(parser, rounds=20)
     parser.add_argument("--inside", type=Path, help=argparse.SUPPRESS)
-    asked = parser.parse_args(arguments)
+    options = parser.parse_args(arguments)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    if asked.inside is not None:
-        return 0 if _holds(asked, asked.inside) else 1
+    if options.inside is not None:
+        return 0 if _run(options, options.inside) else 1
     try:
         with tempfile.TemporaryDirectory() as directory:
-            return alone("benchmarks.cluster_machines", (*arguments, "--inside", directory))
+            return run_in_namespaces("benchmarks.cluster_machines", (*arguments, "--inside", directory))
     except KeyboardInterrupt:
         return 130
 
 
-def _holds(asked: argparse.Namespace, directory: Path) -> bool:
-    with machines(directory) as ways, Nodes(directory, ways.places) as nodes:
+def _run(options: argparse.Namespace, directory: Path) -> bool:
+    with machines(directory) as links, Nodes(directory, links.endpoints) as nodes:
         nodes.elections.end()
-        trial = Trial(asked, nodes, ways)
-        words = (*trial.clients.words, ways.password)
-        with Listener(BRIDGE, (PORT,), words) as listener:
-            held = trial.holds()
+        trial = FaultTest(options, nodes, links)
+        words = (*trial.clients.words, links.password)
+        with PacketCapture(BRIDGE, (PORT,), words) as listener:
+            held = trial.run()
         wrong = [
             *(f"Between the machines, {word!r} could be read." for word in sorted(listener.found)),
-            *_unheard(directory, ways),
-            *_foreign(directory, nodes),
+            *_check_plaintext_is_captured(directory, links),
+            *_check_foreign_certificate(directory, nodes),
         ]
         print(f"{listener.bytes / 1e6:,.1f} MB were listened to between the machines.")
     print("\n".join(wrong) or "Nothing of it could be read, and a node of another authority was refused.")
     return held and not wrong
 
 
-def _unheard(directory: Path, ways: Machines) -> Iterator[str]:
+def _check_plaintext_is_captured(directory: Path, links: Machines) -> Iterator[str]:
     """What is not seen where all is said in clear: then it proves nothing that it was not seen elsewhere."""
     password = directory / "certificates" / "password"
-    places = [
-        Place(port=port, options=("--password-file", str(password)), access={"password": ways.password})
+    endpoints = [
+        Endpoint(port=port, options=("--password-file", str(password)), access={"password": links.password})
         for port in free_ports(3)
     ]
     (directory / "clear").mkdir()
-    with Nodes(directory / "clear", places) as nodes:
-        clients = Clients(nodes.all)
-        words = (*clients.words, ways.password)
-        with Listener("lo", (place.port for place in places), words) as listener, clients:
-            clients.answered(ANSWERS)
+    with Nodes(directory / "clear", endpoints) as nodes:
+        clients = CheckedClients(nodes.all)
+        words = (*clients.words, links.password)
+        with PacketCapture("lo", (endpoint.port for endpoint in endpoints), words) as listener, clients:
+            clients.wait_for_replies(REPLIES)
     yield from (f"In clear, {word!r} was not seen." for word in words if word not in listener.found)
 
 
-def _foreign(directory: Path, nodes: Nodes) -> Iterator[str]:
+def _check_foreign_certificate(directory: Path, nodes: Nodes) -> Iterator[str]:
     """A node comes back with a certificate of another authority."""
     node, *others = nodes.all
-    files = directory / "certificates" / node.place.host
-    other = certificates(directory / "other")
+    files = directory / "certificates" / node.endpoint.host
+    other = create_certificates(directory / "other")
     node.kill()
     own = shutil.copytree(files, directory / "own")
-    shutil.copytree(other / node.place.host, files, dirs_exist_ok=True)
+    shutil.copytree(other / node.endpoint.host, files, dirs_exist_ok=True)
     node.start()
     for each, sentence in ((node, FOREIGN), *((other, REFUSED) for other in others)):
-        if not _says(each, sentence):
-            yield f"{each.name} does not say {sentence!r}, but: {each.said}"
+        if not _logs(each, sentence):
+            yield f"{each.name} does not say {sentence!r}, but: {each.output}"
     node.kill()
     shutil.copytree(own, files, dirs_exist_ok=True)
     node.start()
-    node.serves()
+    node.wait_until_serving()
 
 
-def _says(node: Node, sentence: str) -> bool:
-    until = time.monotonic() + SERVES_S
-    while sentence not in node.said and time.monotonic() < until:
+def _logs(node: Node, sentence: str) -> bool:
+    until = time.monotonic() + READY_TIMEOUT_S
+    while sentence not in node.output and time.monotonic() < until:
         time.sleep(0.1)
-    return sentence in node.said
+    return sentence in node.output
 
 
 if __name__ == "__main__":

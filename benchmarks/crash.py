@@ -24,7 +24,7 @@ from typing import Final
 
 import msgspec
 
-from benchmarks.latency import report_in
+from benchmarks.latency import read_report
 from simulator.report.report import Report
 from simulator.scenarios.config import Config
 from simulator.scenarios.events import AnyEvent, Restart, RestartAll
@@ -37,7 +37,7 @@ _REQUESTS_PER_S: Final = 25
 _KEYS: Final = 25
 _REPLICAS: Final = tuple(f"{number:04X}" for number in range(5))
 _AFTER_S: Final = (0.02, 1.0)
-_TELLING: Final = (
+_DATA_LOSS_CHECKS: Final = (
     "no incorrect response",
     "history linearizable",
     "no duplicate answers",
@@ -47,9 +47,11 @@ _TELLING: Final = (
 """Checks of a run that say whether anything was lost."""
 
 
-def broken(run: Report) -> list[str]:
+def failed_checks(run: Report) -> list[str]:
     """What should have held, and did not."""
-    return [f"{check.name}: {check.detail}" for check in run.checks if check.name in _TELLING and not check.held]
+    return [
+        f"{check.name}: {check.detail}" for check in run.checks if check.name in _DATA_LOSS_CHECKS and not check.held
+    ]
 
 
 class Result(msgspec.Struct, frozen=True, kw_only=True):
@@ -97,7 +99,7 @@ def _round(rng: Random, at: float, kinds: Counter[str]) -> Iterator[AnyEvent]:
         yield Restart(time=at, replica=name, after_s=rng.uniform(*_AFTER_S))
 
 
-def play(config: Config, seed: int, directory: Path) -> Report:
+def simulate(config: Config, seed: int, directory: Path) -> Report:
     """One run under the simulator; exits when it could not be played."""
     file, out = directory / "crash.json", directory / f"crash-{seed}-report.json"
     file.write_bytes(msgspec.json.encode(config))
@@ -107,7 +109,7 @@ def play(config: Config, seed: int, directory: Path) -> Report:
     )
     if not out.exists():
         sys.exit(f"The simulator did not run: {done.stderr.strip()}")
-    return report_in(out)
+    return read_report(out)
 
 
 def arguments() -> argparse.Namespace:
@@ -124,13 +126,13 @@ def arguments() -> argparse.Namespace:
 
 def main() -> int:
     """Cut the power, count, and say whether anything was lost."""
-    asked = arguments()
+    options = arguments()
     kinds: Counter[str] = Counter()
     runs: list[Report] = []
     with tempfile.TemporaryDirectory() as directory:
-        for first in range(0, asked.rounds, ROUNDS_IN_A_RUN):
-            config, of_run = scenario(min(ROUNDS_IN_A_RUN, asked.rounds - first), asked.seed + len(runs))
-            run = play(config, asked.seed + len(runs), Path(directory))
+        for first in range(0, options.rounds, ROUNDS_IN_A_RUN):
+            config, of_run = scenario(min(ROUNDS_IN_A_RUN, options.rounds - first), options.seed + len(runs))
+            run = simulate(config, options.seed + len(runs), Path(directory))
             kinds += of_run
             runs.append(run)
             print(_line(run, of_run.total()), flush=True)
@@ -139,22 +141,22 @@ def main() -> int:
         processes_killed=sum(replica.restarts for run in runs for replica in run.replicas),
         puts_acknowledged=sum(run.requests.puts_answered for run in runs),
         gets_answered=sum(run.requests.gets_answered for run in runs),
-        broken=[f"seed {run.seed}: {each}" for run in runs for each in broken(run)],
+        broken=[f"seed {run.seed}: {each}" for run in runs for each in failed_checks(run)],
     )
-    print(_closing(result, kinds))
-    if asked.json is not None:
-        asked.json.write_bytes(msgspec.json.format(msgspec.json.encode(result)) + b"\n")
+    print(_summary(result, kinds))
+    if options.json is not None:
+        options.json.write_bytes(msgspec.json.format(msgspec.json.encode(result)) + b"\n")
     return 1 if result.broken else 0
 
 
 def _line(run: Report, rounds: int) -> str:
     killed = sum(replica.restarts for replica in run.replicas)
-    held = "; ".join(broken(run)) or "nothing lost"
+    held = "; ".join(failed_checks(run)) or "nothing lost"
     answered = f"{run.requests.puts_answered:,} puts acknowledged, {run.requests.gets_answered:,} gets answered"
     return f"seed {run.seed}: {rounds} rounds, {killed} processes killed, {answered}: {held}"
 
 
-def _closing(result: Result, kinds: Counter[str]) -> str:
+def _summary(result: Result, kinds: Counter[str]) -> str:
     listed = ", ".join(f"{kind} {count}" for kind, count in sorted(kinds.items()))
     verdict = "\n".join(result.broken) or "No acknowledged write was lost, all histories are linearizable."
     return (

@@ -21,17 +21,17 @@ from contextlib import closing
 from pathlib import Path
 from typing import Final
 
-from benchmarks.latency import PROGRAMS, REQUESTS_A_SECOND, measure, steady_writes
-from benchmarks.loads import OUTSTANDING
-from benchmarks.saturation import puts_a_second
-from benchmarks.small_cluster import NAMES
+from benchmarks.latency import PROGRAMS, REQUESTS_PER_S, measure, steady_writes
+from benchmarks.support.udp_clients import IN_FLIGHT
+from benchmarks.support.udp_cluster import NAMES
+from benchmarks.support.udp_saturation import puts_per_second
 from messages.entry import Entry, Write
 from messages.ids import ClientId, NodeId, RequestId, Term
 from simulator.report.report import Report
 from storage import SqliteStorage
 
-ENTRIES_BAR: Final = 30.0
-COMMITS_BAR: Final = 2.5
+ENTRIES_MIN: Final = 30.0
+COMMITS_MAX: Final = 2.5
 SATURATED_S: Final = 5.0
 COMMITS_IN_A_ROW: Final = 300
 COMMITS_AT_REST: Final = 150
@@ -48,11 +48,11 @@ def arguments() -> argparse.Namespace:
     return parser.parse_args()
 
 
-def entries_a_commit() -> float:
+def entries_per_commit() -> float:
     """One turn under saturation; entries to a commit, over all replicas."""
     with tempfile.TemporaryDirectory() as data:
         environment = {"RAFT_DATA": data, "RAFT_TRAIL_LEVEL": "off", "RAFT_START_WAIT_MS": "300"}
-        rate = puts_a_second(environment, SATURATED_S)
+        rate = puts_per_second(environment, SATURATED_S)
         counts = {name: _counts(Path(data) / name / "raft.sqlite") for name in NAMES}
     shown = ", ".join(f"{name} {entries / commits:.1f}" for name, (commits, entries) in counts.items())
     together = sum(entries for _, entries in counts.values()) / sum(commits for commits, _ in counts.values())
@@ -98,7 +98,7 @@ def latencies(rounds: int, seconds: int) -> tuple[float, float, float, bool]:
                 answers = run.answers
                 print(f"{kind:9} median {answers.median_ms:.2f} ms, p99 {answers.p99_ms:.2f} ms{held}", flush=True)
             in_a_row = bare_commit_ms(Path(directory) / f"row-{seed}", COMMITS_IN_A_ROW)
-            rest_s = 1 / REQUESTS_A_SECOND
+            rest_s = 1 / REQUESTS_PER_S
             commits.append(bare_commit_ms(Path(directory) / f"rest-{seed}", COMMITS_AT_REST, rest_s=rest_s))
             print(f"{'commit':9} median {commits[-1]:.2f} ms at rest, {in_a_row:.2f} ms in a row", flush=True)
     medians = {kind: statistics.median(run.answers.median_ms for run in of_one) for kind, of_one in runs.items()}
@@ -108,15 +108,15 @@ def latencies(rounds: int, seconds: int) -> tuple[float, float, float, bool]:
 
 def main() -> int:
     """Measure, compare, and say whether the bars are met."""
-    asked = arguments()
-    entries = statistics.median(entries_a_commit() for _ in range(asked.rounds))
-    volatile, durable, commit, held = latencies(asked.rounds, asked.seconds)
-    print(f"{entries:.1f} entries to a commit with {OUTSTANDING} puts under way; the bar is {ENTRIES_BAR:g}")
+    options = arguments()
+    entries = statistics.median(entries_per_commit() for _ in range(options.rounds))
+    volatile, durable, commit, held = latencies(options.rounds, options.seconds)
+    print(f"{entries:.1f} entries to a commit with {IN_FLIGHT} puts under way; the bar is {ENTRIES_MIN:g}")
     print(
         f"durable {durable:.2f} ms, volatile {volatile:.2f} ms, a commit {commit:.2f} ms: "
-        f"{(durable - volatile) / commit:.2f} commits more; the bar is {COMMITS_BAR:g}"
+        f"{(durable - volatile) / commit:.2f} commits more; the bar is {COMMITS_MAX:g}"
     )
-    return 0 if held and entries >= ENTRIES_BAR and durable <= volatile + COMMITS_BAR * commit else 1
+    return 0 if held and entries >= ENTRIES_MIN and durable <= volatile + COMMITS_MAX * commit else 1
 
 
 if __name__ == "__main__":

@@ -22,16 +22,16 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from benchmarks.background import Background
-from benchmarks.real_nodes import Node, Nodes
+from benchmarks.support.background import Background
+from benchmarks.support.nodes import Node, Nodes
 
 GONE_S: Final = 30.0
 WAIT_S: Final = 0.05
 """What is asked for, for `KEYS`."""
 
 KEYS: Final = 1_000_000
-MAKERS: Final = 3
-AT_ONCE: Final = 2_000
+LOADERS: Final = 3
+BATCH_SIZE: Final = 2_000
 """So many keys are set by one message of a client that makes them."""
 
 BEFORE_S: Final = 10.0
@@ -44,21 +44,21 @@ PAUSE_S: Final = 0.003
 OK: Final = b"+OK\r\n"
 
 
-def make(node: Node, keys: int, deadline_ms: int) -> None:
+def load_keys(node: Node, keys: int, deadline_ms: int) -> None:
     """Set all keys, from several connections."""
-    size = -(-keys // MAKERS)
-    with ThreadPoolExecutor(MAKERS) as threads:
+    size = -(-keys // LOADERS)
+    with ThreadPoolExecutor(LOADERS) as threads:
         shares = [range(start, min(start + size, keys)) for start in range(0, keys, size)]
-        for made in [threads.submit(make_some, node, share, deadline_ms) for share in shares]:
+        for made in [threads.submit(load_range, node, share, deadline_ms) for share in shares]:
             made.result()
 
 
-def make_some(node: Node, keys: range, deadline_ms: int) -> None:
+def load_range(node: Node, keys: range, deadline_ms: int) -> None:
     """Set these, in lots."""
     deadline = str(deadline_ms).encode()
-    with socket.create_connection(("127.0.0.1", node.place.port)) as stream:
-        for start in range(0, len(keys), AT_ONCE):
-            numbers = keys[start : start + AT_ONCE]
+    with socket.create_connection(("127.0.0.1", node.endpoint.port)) as stream:
+        for start in range(0, len(keys), BATCH_SIZE):
+            numbers = keys[start : start + BATCH_SIZE]
             stream.sendall(
                 b"".join(
                     b"*5\r\n$3\r\nSET\r\n$11\r\nkey:%07d\r\n$5\r\nvalue\r\n$4\r\nPXAT\r\n$13\r\n%s\r\n"
@@ -74,13 +74,13 @@ def make_some(node: Node, keys: range, deadline_ms: int) -> None:
                 raise RuntimeError(f"The cluster has answered {answer.replace(OK, b'')[:100]!r}.")
 
 
-def left(node: Node) -> int:
+def key_count(node: Node) -> int:
     """How many keys this node has, whether they are overdue or not."""
-    with node.place.connect() as client:
+    with node.endpoint.connect() as client:
         return int(client.info("keyspace").get("db0", {"keys": 0})["keys"])
 
 
-class Clients(Background):
+class LatencyClients(Background):
     """One that reads and one that writes, at each node."""
 
     def __init__(self, nodes: Nodes) -> None:
@@ -89,8 +89,8 @@ class Clients(Background):
         """When each was answered, and after what time."""
 
     def _ask(self, node: Node, name: str, is_over: threading.Event) -> None:
-        words = (name, f"asked:{node.place.port}", *(("value",) if name == "SET" else ()))
-        with node.place.connect() as client:
+        words = (name, f"asked:{node.endpoint.port}", *(("value",) if name == "SET" else ()))
+        with node.endpoint.connect() as client:
             while not is_over.wait(PAUSE_S):
                 began = time.monotonic()
                 client.execute_command(*words)
@@ -102,42 +102,42 @@ class Clients(Background):
         return sorted(wait for at, wait in self.waits if start <= at <= end)
 
 
-def nodes_lacked_s(nodes: Nodes) -> float:
+def cpu_wait_s(nodes: Nodes) -> float:
     """How long threads of the nodes have wanted a processor and had none, together: where others use it, too."""
     return sum(node.waited_s for node in nodes.all)
 
 
-def told(name: str, waits: list[float], lacked_s: float) -> str:
-    """A line for people; the nodes' threads `lacked_s` a processor meanwhile."""
+def format_latencies(name: str, waits: list[float], cpu_waited_s: float) -> str:
+    """A line for people; the nodes' threads `cpu_waited_s` a processor meanwhile."""
     median, p99 = (waits[int(share * (len(waits) - 1))] * 1000 for share in (0.5, 0.99))
     longest = f"longest {waits[-1] * 1000:.1f} ms"
     found = f"{len(waits):>7,} answers: median {median:.1f} ms, p99 {p99:.1f} ms, {longest}"
-    return f"{name:<20} {found}; threads waited {lacked_s:.1f} s for a processor"
+    return f"{name:<20} {found}; threads waited {cpu_waited_s:.1f} s for a processor"
 
 
-def play(nodes: Nodes, keys: int) -> bool:
+def measure(nodes: Nodes, keys: int) -> bool:
     """Make them, wait for the deadline, and watch; whether all held."""
     began = time.monotonic()
     due_s = time.time() + keys / KEYS_A_SECOND + BEFORE_S
-    make(nodes.leader(), keys, int(due_s) * 1000)
+    load_keys(nodes.leader(), keys, int(due_s) * 1000)
     print(f"{keys:,} keys made in {time.monotonic() - began:.1f} s", flush=True)
     if time.time() > int(due_s) - BEFORE_S:
         raise TimeoutError("The keys were made too slowly.")
     time.sleep(int(due_s) - time.time() - BEFORE_S)
-    with Clients(nodes) as clients:
-        lacked_s = [nodes_lacked_s(nodes)]
+    with LatencyClients(nodes) as clients:
+        cpu_waited_s = [cpu_wait_s(nodes)]
         time.sleep(max(0.0, int(due_s) - time.time()))
         due = time.monotonic()
-        lacked_s.append(nodes_lacked_s(nodes))
-        while any(left(node) > len(nodes.all) for node in nodes.all):
+        cpu_waited_s.append(cpu_wait_s(nodes))
+        while any(key_count(node) > len(nodes.all) for node in nodes.all):
             if time.monotonic() > due + 10 * GONE_S:
                 raise TimeoutError("The keys do not go.")
             time.sleep(0.25)
         gone = time.monotonic()
-        lacked_s.append(nodes_lacked_s(nodes))
+        cpu_waited_s.append(cpu_wait_s(nodes))
     before, meanwhile = clients.between(due - BEFORE_S, due), clients.between(due, gone)
-    print(told("before the deadline", before, lacked_s[1] - lacked_s[0]))
-    print(told("until all were gone", meanwhile, lacked_s[2] - lacked_s[1]))
+    print(format_latencies("before the deadline", before, cpu_waited_s[1] - cpu_waited_s[0]))
+    print(format_latencies("until all were gone", meanwhile, cpu_waited_s[2] - cpu_waited_s[1]))
     print(f"gone on all nodes after {gone - due:.1f} s")
     return gone - due <= GONE_S and meanwhile[-1] <= WAIT_S
 
@@ -148,11 +148,11 @@ def main() -> int:
         prog="python -m benchmarks.expiry", description="Many keys that run out in the same second."
     )
     parser.add_argument("--keys", type=int, default=KEYS, metavar="N", help=f"so many (default: {KEYS:,})")
-    asked = parser.parse_args()
+    options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     with ExitStack() as stack:
         directory = stack.enter_context(tempfile.TemporaryDirectory())
-        held = play(stack.enter_context(Nodes(Path(directory))), asked.keys)
+        held = measure(stack.enter_context(Nodes(Path(directory))), options.keys)
     print("Both held." if held else f"Too slow: {GONE_S:.0f} s and {WAIT_S * 1000:.0f} ms are allowed.")
     return 0 if held else 1
 

@@ -17,8 +17,8 @@ from pathlib import Path
 from random import Random
 from typing import Final, NamedTuple
 
-from benchmarks.prometheus import Prometheus, is_installed
-from benchmarks.real_nodes import Node, Nodes, Place, free_ports
+from benchmarks.support.nodes import Endpoint, Node, Nodes, free_ports
+from benchmarks.support.prometheus import Prometheus, is_installed
 from cluster.address import Address
 from cluster.asking import Access, Asking
 from cluster.errors import ClusterError
@@ -30,7 +30,7 @@ PAUSE_S: Final = 0.005
 """A client thinks for so long, so that all of them together ask some hundred times a second."""
 
 
-class Compared(NamedTuple):
+class Comparison(NamedTuple):
     """One figure: what happened, what Prometheus knows of it, and by how much that may be less, and more."""
 
     name: str
@@ -78,7 +78,7 @@ class Load:
                     self.answered[node.name] += 1
 
 
-def grown(values: Iterable[float]) -> float:
+def counter_increase(values: Iterable[float]) -> float:
     """How much a counter has grown that begins anew with each process."""
     total = last = 0.0
     for value in values:
@@ -87,44 +87,46 @@ def grown(values: Iterable[float]) -> float:
     return total
 
 
-def watched(minutes: float, directory: Path) -> Iterator[Compared]:
+def compare_metrics(minutes: float, directory: Path) -> Iterator[Comparison]:
     """Play, and compare."""
     ports = free_ports(6)
-    places = [
-        Place(port=port, options=("--metrics", f"127.0.0.1:{metrics}"))
+    endpoints = [
+        Endpoint(port=port, options=("--metrics", f"127.0.0.1:{metrics}"))
         for port, metrics in zip(ports[:3], ports[3:], strict=True)
     ]
-    targets = {place.options[1]: place.advertised for place in places}
+    targets = {endpoint.options[1]: endpoint.advertised for endpoint in endpoints}
     span = f"[{60 * minutes + 60:.0f}s]"
     (directory / "nodes").mkdir()
     with (
-        Nodes(directory / "nodes", places) as nodes,
+        Nodes(directory / "nodes", endpoints) as nodes,
         Prometheus(directory / "prometheus", tuple(targets)) as prometheus,
     ):
         time.sleep(2)
         with Load(nodes.all) as load:
-            kills, away = _killed(nodes, minutes)
+            kills, away = _kill_repeatedly(nodes, minutes)
         time.sleep(3)  # the last scrape is behind the last answer
         answered = prometheus.samples(f"typed_raft_clients_requests_total{span}")
         rate = sum(load.answered.values()) / len(targets) / (60 * minutes)
         for target, name in targets.items():
             lost = 2 * rate * kills + 10
             # whoever asks whether a node serves, or who leads, adds some requests for each kill
-            yield Compared(f"requests {name}", load.answered[name], grown(answered[target]), lost, 100 * kills)
+            yield Comparison(
+                f"requests {name}", load.answered[name], counter_increase(answered[target]), lost, 100 * kills
+            )
             up = prometheus.samples(f"up{span}")[target]
-            yield Compared(f"seconds away {name}", away[name], up.count(0.0), 2 * kills, 2 * kills)
+            yield Comparison(f"seconds away {name}", away[name], up.count(0.0), 2 * kills, 2 * kills)
         led = prometheus.samples(f"(typed_raft_server_term * (typed_raft_server_is_leader == 1)){span[:-1]}:1s]")
         terms = {term for values in led.values() for term in values}
-        yield Compared("terms that were led", len(_elections(directory / "nodes")), len(terms), less=kills / 4 + 1)
-        yield from _now(nodes, prometheus, targets)
+        yield Comparison("terms that were led", len(_elections(directory / "nodes")), len(terms), less=kills / 4 + 1)
+        yield from _compare_gauges(nodes, prometheus, targets)
         syncs = prometheus.samples(f"typed_raft_disk_sync_duration_seconds_count{span}")
     for node, target in zip(nodes.all, targets, strict=True):
-        (place,) = (path for path in node.directory.iterdir() if path.is_dir() and path.name != "trail")
-        transactions, seen = _transactions(place), grown(syncs[target])
-        yield Compared(f"disk transactions {node.name}", transactions, seen, less=transactions / 5 + 50)
+        (path,) = (path for path in node.directory.iterdir() if path.is_dir() and path.name != "trail")
+        transactions, seen = _transactions(path), counter_increase(syncs[target])
+        yield Comparison(f"disk transactions {node.name}", transactions, seen, less=transactions / 5 + 50)
 
 
-def _killed(nodes: Nodes, minutes: float) -> tuple[int, Counter[str]]:
+def _kill_repeatedly(nodes: Nodes, minutes: float) -> tuple[int, Counter[str]]:
     """Kill the leader, and then anybody, in turns; how often, and for how many seconds each node was away."""
     random, kills, away = Random(1), 0, Counter[str]()
     until = time.monotonic() + 60 * minutes
@@ -135,23 +137,23 @@ def _killed(nodes: Nodes, minutes: float) -> tuple[int, Counter[str]]:
         kills += 1
         time.sleep(AWAY_S)
         node.start()
-        node.serves()
+        node.wait_until_serving()
         away[node.name] += round(time.monotonic() - since)
         time.sleep(EVERY_S - AWAY_S)
     return kills, away
 
 
-def _now(nodes: Nodes, prometheus: Prometheus, targets: Mapping[str, str]) -> Iterator[Compared]:
+def _compare_gauges(nodes: Nodes, prometheus: Prometheus, targets: Mapping[str, str]) -> Iterator[Comparison]:
     """What holds at the end; `targets` says where each node shows its figures."""
-    yield Compared("leaders now", 1, prometheus.ask("sum(typed_raft_server_is_leader)")[""])
-    with nodes.all[0].place.connect() as client:
+    yield Comparison("leaders now", 1, prometheus.query("sum(typed_raft_server_is_leader)")[""])
+    with nodes.all[0].endpoint.connect() as client:
         facts, keys = client.info(), client.dbsize()
-    for target, value in prometheus.ask("typed_raft_keys").items():
-        yield Compared(f"keys {targets[target.split()[-1]]}", keys, value)
-    for target, value in prometheus.ask("typed_raft_server_commit_index").items():
-        yield Compared(f"commit index {targets[target]}", facts["applied_index"], value)
-    resident = prometheus.ask("process_resident_memory_bytes")[next(iter(targets))]
-    yield Compared("memory of a process", _resident(facts["process_id"]), resident, less=5e6, more=5e6)
+    for target, value in prometheus.query("typed_raft_keys").items():
+        yield Comparison(f"keys {targets[target.split()[-1]]}", keys, value)
+    for target, value in prometheus.query("typed_raft_server_commit_index").items():
+        yield Comparison(f"commit index {targets[target]}", facts["applied_index"], value)
+    resident = prometheus.query("process_resident_memory_bytes")[next(iter(targets))]
+    yield Comparison("memory of a process", _resident(facts["process_id"]), resident, less=5e6, more=5e6)
 
 
 def _resident(process: int) -> int:
@@ -169,9 +171,9 @@ def _elections(nodes: Path) -> set[int]:
     return found
 
 
-def _transactions(place: Path) -> int:
+def _transactions(path: Path) -> int:
     """So many were ever committed there."""
-    with contextlib.closing(read_only(place)) as connection:
+    with contextlib.closing(read_only(path)) as connection:
         state = state_of(connection)
     assert state is not None
     return state.transactions
@@ -185,7 +187,7 @@ def main(arguments: list[str]) -> int:
     directory = Path(tempfile.mkdtemp(prefix="figures-"))
     failed = False
     try:
-        for each in watched(float(arguments[0]) if arguments else 10.0, directory):
+        for each in compare_metrics(float(arguments[0]) if arguments else 10.0, directory):
             failed |= not each.holds
             sys.stdout.write(
                 f"{'ok ' if each.holds else 'NOT'}  {each.name:40}{each.happened:>14.0f}{each.scraped:>14.0f}\n"

@@ -22,11 +22,11 @@ from typing import Final, NamedTuple
 
 import redis
 
-from benchmarks.large_store import Watch, resident_mb
-from benchmarks.real_nodes import Node, Nodes, Place, free_ports
+from benchmarks.large_store import LatencyProbe, resident_mb
+from benchmarks.support.nodes import Endpoint, Node, Nodes, free_ports
 from cluster.start import raise_file_limit
 
-GAP_BAR_S: Final = 0.5
+LATENCY_MAX_S: Final = 0.5
 LASTS_S: Final = 5.0
 LARGE: Final = 8_000_000
 MEMORY_MB: Final = 100
@@ -39,10 +39,10 @@ class Kind(NamedTuple):
 
     name: str
     visit: Callable[[int, Streams], None]
-    memory_bar_mb: int
+    memory_max_mb: int
 
 
-def dial(port: int) -> socket.socket:
+def connect(port: int) -> socket.socket:
     """A connection on which nothing takes long."""
     return socket.create_connection(("127.0.0.1", port), timeout=5)
 
@@ -50,7 +50,7 @@ def dial(port: int) -> socket.socket:
 def idle(port: int, streams: Streams) -> None:
     """10,000 that have said something once."""
     for _ in range(10_000 - 10):
-        stream = dial(port)
+        stream = connect(port)
         streams.append(stream)
         stream.sendall(b"PING\r\n")
         if stream.recv(7) != b"+PONG\r\n":
@@ -60,7 +60,7 @@ def idle(port: int, streams: Streams) -> None:
 
 def announce(port: int, streams: Streams) -> None:
     """Announce a value of 512 MB, and send what the node takes of it, until it closes."""
-    streams.extend(dial(port) for _ in range(50))
+    streams.extend(connect(port) for _ in range(50))
     for stream in streams:
         with contextlib.suppress(OSError):
             stream.sendall(b"*3\r\n$3\r\nSET\r\n$3\r\nkey\r\n$536870912\r\n")
@@ -71,7 +71,7 @@ def announce(port: int, streams: Streams) -> None:
 def send_half(port: int, streams: Streams) -> None:
     """Send all but the end of the longest requests that are allowed, on many connections."""
     value = b"$%d\r\n%b\r\n" % (LARGE, bytes(LARGE))
-    streams.extend(dial(port) for _ in range(50))
+    streams.extend(connect(port) for _ in range(50))
     for stream in streams:
         with contextlib.suppress(OSError):
             stream.sendall(b"*9\r\n$4\r\nMSET\r\n$1\r\na\r\n")
@@ -82,9 +82,9 @@ def send_half(port: int, streams: Streams) -> None:
 
 def never_read(port: int, streams: Streams) -> None:
     """Ask for much, again and again, and read nothing."""
-    with Place(port=port).connect() as client:
+    with Endpoint(port=port).connect() as client:
         client.set("large", "v" * LARGE)
-    streams.extend(dial(port) for _ in range(50))
+    streams.extend(connect(port) for _ in range(50))
     until = time.monotonic() + LASTS_S
     while time.monotonic() < until:
         for stream in streams:
@@ -94,17 +94,17 @@ def never_read(port: int, streams: Streams) -> None:
         time.sleep(0.05)
 
 
-def come_and_go(port: int, streams: Streams) -> None:
+def reconnect(port: int, streams: Streams) -> None:
     """Connect and close, as fast as possible."""
     del streams
     until = time.monotonic() + LASTS_S
     while time.monotonic() < until:
-        dial(port).close()
+        connect(port).close()
 
 
-def dawdle(port: int, streams: Streams) -> None:
+def send_slowly(port: int, streams: Streams) -> None:
     """Send a request byte by byte, on many connections."""
-    streams.extend(dial(port) for _ in range(500))
+    streams.extend(connect(port) for _ in range(500))
     for byte in b"*3\r\n$3\r\nSET\r\n$4\r\nslow\r\n$5\r\nvalue\r\n":
         for stream in streams:
             stream.sendall(bytes([byte]))
@@ -116,33 +116,33 @@ KINDS: Final = (
     Kind("50 that announce 512 MB", announce, 100),
     Kind("50 that send half of 32 MB", send_half, 600),
     Kind("50 that never read 8 MB", never_read, 800),
-    Kind("come and go", come_and_go, 100),
-    Kind("500 that send byte by byte", dawdle, 100),
+    Kind("come and go", reconnect, 100),
+    Kind("500 that send byte by byte", send_slowly, 100),
 )
 
 
-def receive(kind: Kind, node: Node) -> bool:
+def measure(kind: Kind, node: Node) -> bool:
     """Let them come; whether the node and its other clients bore it."""
     streams: Streams = []
     before_mb = resident_mb(node)
-    with Watch([node]) as watch:
+    with LatencyProbe([node]) as watch:
         try:
-            kind.visit(node.place.port, streams)
+            kind.visit(node.endpoint.port, streams)
             took_mb = resident_mb(node) - before_mb
         finally:
             for stream in streams:
                 stream.close()
         time.sleep(1)
-        gap_s, figures = watch.taken()
-    print(f"{kind.name}: {took_mb:,.0f} MB (bar {kind.memory_bar_mb}); others: {figures}", flush=True)
+        gap_s, figures = watch.collect()
+    print(f"{kind.name}: {took_mb:,.0f} MB (bar {kind.memory_max_mb}); others: {figures}", flush=True)
     for error in sorted(set(watch.errors)):
         print(f"  they were told: {error}")
-    return took_mb <= kind.memory_bar_mb and gap_s <= GAP_BAR_S and not watch.errors
+    return took_mb <= kind.memory_max_mb and gap_s <= LATENCY_MAX_S and not watch.errors
 
 
 def fill_up(node: Node) -> bool:
     """Write until it is refused; then reads and removals go on, and make room."""
-    with redis.Redis(port=node.place.port, socket_timeout=10) as client:
+    with redis.Redis(port=node.endpoint.port, socket_timeout=10) as client:
         written = 0
         refused = ""
         while not refused and written < 2 * MEMORY_MB:
@@ -170,17 +170,17 @@ def arguments() -> argparse.Namespace:
 
 def main() -> int:
     """Receive all kinds, and say whether the bars are met."""
-    asked = arguments()
+    options = arguments()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     raise_file_limit()
     held = []
     with tempfile.TemporaryDirectory() as directory:
         with Nodes(Path(directory)) as nodes:
-            held += [receive(kind, nodes.leader()) for kind in KINDS if asked.only in kind.name]
-        if asked.only in "memory":
-            small = Place(port=free_ports(1)[0], options=("--memory", str(MEMORY_MB)))
-            (place := Path(directory) / "small").mkdir()
-            with Nodes(place, [small]) as nodes:
+            held += [measure(kind, nodes.leader()) for kind in KINDS if options.only in kind.name]
+        if options.only in "memory":
+            small = Endpoint(port=free_ports(1)[0], options=("--memory", str(MEMORY_MB)))
+            (small_directory := Path(directory) / "small").mkdir()
+            with Nodes(small_directory, [small]) as nodes:
                 held.append(fill_up(nodes.all[0]))
     return 0 if all(held) else 1
 

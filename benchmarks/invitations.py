@@ -29,26 +29,26 @@ from datetime import timedelta
 from pathlib import Path
 from typing import Any, Final
 
-from benchmarks.asking import PAUSE_S, Clients
-from benchmarks.listener import Listener
-from benchmarks.machines import BRIDGE, NAMES, PORT, address_of, alone, machines
-from benchmarks.real_nodes import ROOT, SERVES_S, Node, Place, until
+from benchmarks.support.checked_clients import PAUSE_S, CheckedClients
+from benchmarks.support.namespaces import BRIDGE, NAMES, PORT, address_of, machines, run_in_namespaces
+from benchmarks.support.nodes import READY_TIMEOUT_S, ROOT, Endpoint, Node, until
+from benchmarks.support.packet_capture import PacketCapture
 from cluster.address import Address
 from cluster.asking import Access
 from cluster.credentials import Credentials
 from cluster.members import changed
 from cluster.tls import CREDENTIALS
 
-ANSWERS: Final = 200
+REPLIES: Final = 200
 """So many between two steps."""
 
-RARELY_S: Final = 0.1
+SLOW_PAUSE_S: Final = 0.1
 """While they wait for certificates to expire, clients think for so long at most: load shows nothing there."""
 
-ENDS_S: Final = 120.0
+EXIT_TIMEOUT_S: Final = 120.0
 """A node that has just been started may first have to wait for a busy machine."""
 
-IN_CLEAR: Final = "can-anybody-read-this"
+PLAINTEXT_MARKER: Final = "can-anybody-read-this"
 
 
 def main(arguments: list[str]) -> int:
@@ -63,15 +63,15 @@ def main(arguments: list[str]) -> int:
     asked = parser.parse_args(arguments)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     if asked.inside is not None:
-        return 0 if _Story(asked.inside, asked.lifetime).holds() else 1
+        return 0 if _Scenario(asked.inside, asked.lifetime).run() else 1
     try:
         with tempfile.TemporaryDirectory() as directory:
-            return alone("benchmarks.invitations", (*arguments, "--inside", directory))
+            return run_in_namespaces("benchmarks.invitations", (*arguments, "--inside", directory))
     except KeyboardInterrupt:
         return 130
 
 
-class _Story:
+class _Scenario:
     """What happens, step by step; each raises RuntimeError, or TimeoutError, where it does not hold."""
 
     def __init__(self, directory: Path, lifetime_s: int) -> None:
@@ -82,44 +82,44 @@ class _Story:
         self._secrets: Final[list[str]] = []
         self._nodes: tuple[Node, ...] = ()
 
-    def holds(self) -> bool:
+    def run(self) -> bool:
         """Whether all did; it is told on stdout."""
-        with machines(self._directory, NAMES) as ways, ExitStack() as stack:
+        with machines(self._directory, NAMES) as links, ExitStack() as stack:
             self._nodes = tuple(
                 Node(
                     self._directory / f"node{number + 1}",
-                    Place(host=address_of(number), port=PORT, inside=place.inside, access=self._access),
+                    Endpoint(host=address_of(number), port=PORT, inside=endpoint.inside, access=self._access),
                     None,
                 )
-                for number, place in enumerate(ways.places)
+                for number, endpoint in enumerate(links.endpoints)
             )
             for node in self._nodes:
                 stack.callback(node.kill)
             try:
                 with ExitStack() as asking:
-                    clients = self._play(asking)
+                    clients = self._run_steps(asking)
             except (RuntimeError, TimeoutError) as error:
-                print(error, *(f"{node.name}: {node.said}" for node in self._nodes), sep="\n")
+                print(error, *(f"{node.name}: {node.output}" for node in self._nodes), sep="\n")
                 return False
-            wrong = [complaint for each in clients for complaint in each.broken()]
+            wrong = [complaint for each in clients for complaint in each.violations()]
             print("\n".join(wrong) or "Nothing acknowledged was lost, and no secret could be read.")
             return not wrong
 
-    def _play(self, asking: ExitStack) -> tuple[Clients, ...]:
+    def _run_steps(self, asking: ExitStack) -> tuple[CheckedClients, ...]:
         """A packet capture has to know what to look for: so each step has one of its own."""
         one, two, three = self._nodes
         self._step("the first node makes the authority", self._begin)
         self._secrets.extend(self._shared())
-        clients = asking.enter_context(Clients([one], each=2))
+        clients = asking.enter_context(CheckedClients([one], each=2))
         self._secrets.extend(clients.words)
         self._step("the second joins", lambda: self._join(one, two))
         self._step("the third joins, invited by the second", lambda: self._join(two, three))
-        others = asking.enter_context(Clients([two], each=2, seed=2))
+        others = asking.enter_context(CheckedClients([two], each=2, seed=2))
         self._step("certificates are renewed, and the old ones expire", lambda: self._renew(clients, others))
         self._step("the third is removed, and refused", self._remove)
         self._step("who has its copy of the authority's key is refused", self._forge)
-        clients.answered(ANSWERS)
-        others.answered(ANSWERS)
+        clients.wait_for_replies(REPLIES)
+        others.wait_for_replies(REPLIES)
         return clients, others
 
     def _step(self, name: str, do: Callable[[], object]) -> None:
@@ -132,13 +132,13 @@ class _Story:
     @contextmanager
     def _listened(self, *secrets: str) -> Iterator[None]:
         """None of these may be seen meanwhile. At last, something is said in clear: when that was seen, all was."""
-        with Listener(BRIDGE, (PORT,), (*secrets, IN_CLEAR)) as listener:
+        with PacketCapture(BRIDGE, (PORT,), (*secrets, PLAINTEXT_MARKER)) as listener:
             yield
-            with socket.create_connection((self._nodes[0].place.host, PORT)) as stream:
-                stream.sendall(f"{IN_CLEAR}\r\n".encode())
+            with socket.create_connection((self._nodes[0].endpoint.host, PORT)) as stream:
+                stream.sendall(f"{PLAINTEXT_MARKER}\r\n".encode())
                 stream.recv(100)
-            until(lambda: IN_CLEAR in listener.found, "tcpdump has not seen what was said in clear")
-        if seen := listener.found - {IN_CLEAR}:
+            until(lambda: PLAINTEXT_MARKER in listener.found, "tcpdump has not seen what was said in clear")
+        if seen := listener.found - {PLAINTEXT_MARKER}:
             raise RuntimeError(f"Between the machines, this could be read: {seen}.")
 
     def _shared(self) -> tuple[str, ...]:
@@ -149,13 +149,13 @@ class _Story:
 
     def _begin(self) -> None:
         one = self._nodes[0]
-        address = ("--address", f"{NAMES[0]}:{PORT}", "--names", one.place.host)
+        address = ("--address", f"{NAMES[0]}:{PORT}", "--names", one.endpoint.host)
         one.run(*address, "--secure", *self._lasts)
         files = one.directory / CREDENTIALS
         until((files / "node.pem").exists, "there is no certificate")
         self._access.update(password=(files / "password").read_text("ascii").strip())
         self._access.update(ssl_ca_certs=str(files / "authority.pem"))
-        one.serves()
+        one.wait_until_serving()
 
     def _invited(self, by: Node) -> str:
         """The line that is to be run on the new machine."""
@@ -172,18 +172,18 @@ class _Story:
         secret = line.strip().rpartition("/")[2]
         with self._listened(secret):
             node.run(*options, *self._lasts)
-            node.serves()
+            node.wait_until_serving()
         self._refused(("--invitation", options[-1]), "the invitation was used already, by another node")
 
     def _refused(self, options: tuple[str, ...], sentence: str) -> None:
         """Start a new directory on the last machine at another port: it must end with the reason."""
-        place = Place(host=address_of(2), port=PORT + 1, inside=self._nodes[2].place.inside)
-        stranger = Node(self._directory / "stranger", place, None)
+        endpoint = Endpoint(host=address_of(2), port=PORT + 1, inside=self._nodes[2].endpoint.inside)
+        stranger = Node(self._directory / "stranger", endpoint, None)
         shutil.rmtree(stranger.directory, ignore_errors=True)
         try:
             stranger.start(*options)
-            if stranger.wait(ENDS_S) != 2 or sentence not in stranger.said:
-                raise RuntimeError(f"It should say {sentence!r}, and says: {stranger.said}")
+            if stranger.wait(EXIT_TIMEOUT_S) != 2 or sentence not in stranger.output:
+                raise RuntimeError(f"It should say {sentence!r}, and says: {stranger.output}")
         finally:
             stranger.kill()
 
@@ -193,20 +193,20 @@ class _Story:
         for node in self._nodes:
             with (
                 contextlib.suppress(ssl.SSLError),
-                socket.create_connection((node.place.host, PORT), SERVES_S) as stream,
-                context.wrap_socket(stream, server_hostname=node.place.host) as safe,
+                socket.create_connection((node.endpoint.host, PORT), READY_TIMEOUT_S) as stream,
+                context.wrap_socket(stream, server_hostname=node.endpoint.host) as safe,
             ):
                 found.add(safe.getpeercert(binary_form=True) or b"")
         return frozenset(found)
 
-    def _renew(self, *clients: Clients) -> None:
+    def _renew(self, *clients: CheckedClients) -> None:
         """Wait until all that was there has expired; then a node that was away finds the others, and they find it."""
         before, until_s = self._shown(), time.monotonic() + self._lifetime_s
         for each in clients:
-            each.pause_s = RARELY_S
+            each.pause_s = SLOW_PAUSE_S
         while time.monotonic() < until_s:
             for each in clients:
-                each.answered(1)
+                each.wait_for_replies(1)
         for each in clients:
             each.pause_s = PAUSE_S
         until(lambda: len(self._shown() - before) == len(self._nodes), "not all certificates were renewed")
@@ -214,18 +214,21 @@ class _Story:
         three.signal(signal.SIGTERM)
         three.wait()
         three.run(*self._lasts)
-        three.serves()
+        three.wait_until_serving()
 
     def _remove(self) -> None:
         one, _, three = self._nodes
         shutil.copytree(three.directory / CREDENTIALS, self._directory / "stolen")
         access = Access(password=self._access["password"], authority=Path(self._access["ssl_ca_certs"]))
         refusal = changed("remove", "0003", Address.parse(one.name), access)
-        if refusal is not None or three.wait(ENDS_S) != 0:
-            raise RuntimeError(refusal or f"it has failed: {three.said}")
+        if refusal is not None or three.wait(EXIT_TIMEOUT_S) != 0:
+            raise RuntimeError(refusal or f"it has failed: {three.output}")
         three.run()
-        if three.wait(ENDS_S) != 0 or three.said.count("Node 0003 was removed from its cluster, and ends.") != 2:
-            raise RuntimeError(f"It was not refused: {three.said}")
+        if (
+            three.wait(EXIT_TIMEOUT_S) != 0
+            or three.output.count("Node 0003 was removed from its cluster, and ends.") != 2
+        ):
+            raise RuntimeError(f"It was not refused: {three.output}")
 
     def _forge(self) -> None:
         """Whoever has that key can make a certificate, and `--tls` takes it; it is that of no member."""

@@ -27,21 +27,21 @@ from typing import Final
 
 import redis
 
-from benchmarks.background import Background
-from benchmarks.real_nodes import Node, Nodes, Place, free_ports
+from benchmarks.support.background import Background
+from benchmarks.support.nodes import Endpoint, Node, Nodes, free_ports
 
-RESTART_BAR_S: Final = 15.0
-BACK_BAR_S: Final = 60.0
-GAP_BAR_S: Final = 0.5
+RESTART_MAX_S: Final = 15.0
+CATCH_UP_MAX_S: Final = 60.0
+LATENCY_MAX_S: Final = 0.5
 GIVE_UP_S: Final = 180.0
-AT_ONCE: Final = 50
+BATCH_SIZE: Final = 50
 """So many keys are written by one request."""
 
 PAUSE_S: Final = 0.01
 PARTS: Final = ("kill", "stop", "join")
 
 
-class Watch(Background):
+class LatencyProbe(Background):
     """A client of each of these nodes that writes and reads small values; how long its answers take."""
 
     def __init__(self, nodes: Iterable[Node]) -> None:
@@ -51,7 +51,7 @@ class Watch(Background):
 
     def _ask(self, node: Node, is_over: threading.Event) -> None:
         key = f"watch {node.name}"
-        with node.place.connect() as client:
+        with node.endpoint.connect() as client:
             while not is_over.wait(PAUSE_S):
                 self._time(lambda: client.set(key, "seen"))
                 self._time(lambda: client.get(key))
@@ -64,7 +64,7 @@ class Watch(Background):
             self.errors.append(str(error))
         self._took.append(time.monotonic() - began)
 
-    def taken(self) -> tuple[float, str]:
+    def collect(self) -> tuple[float, str]:
         """The longest answer since this was asked last, in seconds; and more figures for people."""
         took, self._took[:] = sorted(self._took), []
         p99 = took[len(took) * 99 // 100]
@@ -90,17 +90,17 @@ def fill(node: Node, keys: Iterable[int], size: int, *, binary: bool) -> float:
     """Write so many values; in seconds."""
     dice, began = random.Random(1), time.monotonic()
     numbers = list(keys)
-    with redis.Redis(port=node.place.port, socket_timeout=30) as client:
-        for start in range(0, len(numbers), AT_ONCE):
+    with redis.Redis(port=node.endpoint.port, socket_timeout=30) as client:
+        for start in range(0, len(numbers), BATCH_SIZE):
             block = dice.randbytes(size if binary else size // 2)
             value = block if binary else block.hex().encode()
-            client.mset({f"key{number}": b"%d %b" % (number, value) for number in numbers[start : start + AT_ONCE]})
+            client.mset({f"key{number}": b"%d %b" % (number, value) for number in numbers[start : start + BATCH_SIZE]})
     return time.monotonic() - began
 
 
 def resident_mb(node: Node) -> float:
     """The memory that a node has now."""
-    with node.place.connect() as client:
+    with node.endpoint.connect() as client:
         process = client.info("server")["process_id"]
     return int(Path(f"/proc/{process}/statm").read_text().split()[1]) * 4096 / 1e6
 
@@ -113,13 +113,13 @@ def directory_mb(node: Node) -> float:
 def applied(node: Node) -> int:
     """How far a node is; -1 while it does not say."""
     try:
-        with node.place.connect() as client:
+        with node.endpoint.connect() as client:
             return int(client.info("raft")["applied_index"])
     except redis.RedisError:
         return -1
 
 
-def caught_up(node: Node, leader: Node) -> float:
+def wait_for_catch_up(node: Node, leader: Node) -> float:
     """How long it takes until a node has all that the leader has now; raises TimeoutError."""
     began, goal = time.monotonic(), applied(leader)
     while time.monotonic() < began + GIVE_UP_S:
@@ -129,7 +129,7 @@ def caught_up(node: Node, leader: Node) -> float:
     raise TimeoutError(f"Node {node.name} was not back within {GIVE_UP_S:.0f} s.")
 
 
-def forget(directory: Path) -> None:
+def drop_page_cache(directory: Path) -> None:
     """Have the system read these files from the disk when they are read next."""
     for path in directory.rglob("*"):
         if path.is_file():
@@ -142,34 +142,34 @@ def restart(node: Node, leader: Node, *, cold: bool) -> float:
     """Kill it, start it again, and wait until it serves with all that there is."""
     node.kill()
     if cold:
-        forget(node.directory)
+        drop_page_cache(node.directory)
     node.start()
     began = time.monotonic()
-    node.serves()
+    node.wait_until_serving()
     serves_s = time.monotonic() - began
-    caught_up(node, leader)
+    wait_for_catch_up(node, leader)
     return serves_s
 
 
-def lose_contact(node: Node, leader: Node, asked: argparse.Namespace) -> float:
+def lose_contact(node: Node, leader: Node, options: argparse.Namespace) -> float:
     """Stop it until the log behind it is gone, and wait until it is back."""
     node.signal(signal.SIGSTOP)
-    fill(leader, range(asked.missed), asked.bytes, binary=asked.binary)
+    fill(leader, range(options.missed), options.bytes, binary=options.binary)
     node.signal(signal.SIGCONT)
-    return caught_up(node, leader)
+    return wait_for_catch_up(node, leader)
 
 
 def join(node: Node, leader: Node) -> float:
     """Let it join, and wait until it has all."""
     node.start("--join", leader.name)
-    return caught_up(node, leader)
+    return wait_for_catch_up(node, leader)
 
 
 class Trial:
     """Plays the parts, one after another; `held` says whether all bars were met."""
 
-    def __init__(self, nodes: Nodes, newcomer: Node, asked: argparse.Namespace) -> None:
-        self._asked: Final = asked
+    def __init__(self, nodes: Nodes, newcomer: Node, options: argparse.Namespace) -> None:
+        self._options: Final = options
         self._leader: Final = nodes.leader()
         self._first, self._second = (node for node in nodes.all if node is not self._leader)
         self._newcomer: Final = newcomer
@@ -177,43 +177,49 @@ class Trial:
 
     def _parts(self) -> dict[str, tuple[str, float, Callable[[], float]]]:
         """What people call each, its bar, and what to do."""
-        cold = self._asked.cold
+        cold = self._options.cold
         return {
-            "kill": ("Back from a kill", RESTART_BAR_S, lambda: restart(self._first, self._leader, cold=cold)),
-            "stop": ("Back from a stop", BACK_BAR_S, lambda: lose_contact(self._first, self._leader, self._asked)),
-            "join": ("A newcomer has all", BACK_BAR_S, lambda: join(self._newcomer, self._leader)),
+            "kill": ("Back from a kill", RESTART_MAX_S, lambda: restart(self._first, self._leader, cold=cold)),
+            "stop": (
+                "Back from a stop",
+                CATCH_UP_MAX_S,
+                lambda: lose_contact(self._first, self._leader, self._options),
+            ),
+            "join": ("A newcomer has all", CATCH_UP_MAX_S, lambda: join(self._newcomer, self._leader)),
         }
 
-    def play(self) -> None:
+    def run(self) -> None:
         """All that is asked for."""
-        with Watch([self._leader, self._second]) as watch:
+        with LatencyProbe([self._leader, self._second]) as watch:
             time.sleep(5)
-            print(f"At rest: {watch.taken()[1]}", flush=True)
-            for part, (name, bar_s, do) in self._parts().items():
-                if self._asked.only in {None, part}:
+            print(f"At rest: {watch.collect()[1]}", flush=True)
+            for part, (name, max_s, do) in self._parts().items():
+                if self._options.only in {None, part}:
                     took_s = do()
-                    gap_s, figures = watch.taken()
-                    print(f"{name} after {took_s:.1f} s (bar {bar_s:.0f}); {figures}", flush=True)
-                    self.held = self.held and took_s < bar_s and gap_s < GAP_BAR_S
+                    gap_s, figures = watch.collect()
+                    print(f"{name} after {took_s:.1f} s (bar {max_s:.0f}); {figures}", flush=True)
+                    self.held = self.held and took_s < max_s and gap_s < LATENCY_MAX_S
         print("\n".join(sorted(set(watch.errors))[:10]))
         self.held = self.held and not watch.errors
 
 
 def main() -> int:
     """Measure, and say whether the bars are met."""
-    asked = arguments()
+    options = arguments()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     with tempfile.TemporaryDirectory() as directory, Nodes(Path(directory)) as nodes, ExitStack() as ending:
-        took = fill(nodes.leader(), range(asked.keys), asked.bytes, binary=asked.binary)
-        print(f"{asked.keys:,} keys, {asked.keys * asked.bytes / 1e6:,.0f} MB, written in {took:.0f} s", flush=True)
-        newcomer = Node(Path(directory) / "node4", Place(port=free_ports(1)[0]), None)
+        took = fill(nodes.leader(), range(options.keys), options.bytes, binary=options.binary)
+        print(
+            f"{options.keys:,} keys, {options.keys * options.bytes / 1e6:,.0f} MB, written in {took:.0f} s", flush=True
+        )
+        newcomer = Node(Path(directory) / "node4", Endpoint(port=free_ports(1)[0]), None)
         ending.callback(newcomer.kill)
-        trial = Trial(nodes, newcomer, asked)
+        trial = Trial(nodes, newcomer, options)
         for node in nodes.all:
-            caught_up(node, nodes.leader())
+            wait_for_catch_up(node, nodes.leader())
         show(nodes.all)
-        trial.play()
-        show((*nodes.all, newcomer) if asked.only in {None, "join"} else nodes.all)
+        trial.run()
+        show((*nodes.all, newcomer) if options.only in {None, "join"} else nodes.all)
     return 0 if trial.held else 1
 
 

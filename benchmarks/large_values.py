@@ -22,16 +22,16 @@ from typing import Final
 
 import redis
 
-from benchmarks.background import Background
-from benchmarks.real_nodes import Node, Nodes
+from benchmarks.support.background import Background
+from benchmarks.support.nodes import Node, Nodes
 
-DELAY_BAR_S: Final = 0.05
+DELAY_MAX_S: Final = 0.05
 EVERY_S: Final = 1.0
 PAUSE_S: Final = 0.005
 KEYS: Final = 8
 
 
-class Small(Background):
+class SmallValueClients(Background):
     """Clients of small values, one that reads and one that writes at each node; how long their answers take."""
 
     def __init__(self, nodes: Nodes) -> None:
@@ -44,13 +44,13 @@ class Small(Background):
         return self._reads, self._writes
 
     def _ask(self, node: Node, took: list[float], is_over: threading.Event) -> None:
-        with node.place.connect() as client:
+        with node.endpoint.connect() as client:
             while not is_over.wait(PAUSE_S):
                 began = time.monotonic()
                 if took is self._reads:
                     client.get("small")
                 else:
-                    client.set(f"small{node.place.port}", "value")
+                    client.set(f"small{node.endpoint.port}", "value")
                 took.append(time.monotonic() - began)
 
     def forget(self) -> None:
@@ -88,7 +88,7 @@ def arguments() -> argparse.Namespace:
 def write_large(node: Node, size: int, seconds: int, *, text: bool) -> list[float]:
     """Write and read back large values; how long each write took that was acknowledged."""
     dice, took = random.Random(1), []
-    with redis.Redis(port=node.place.port, socket_timeout=10) as client:
+    with redis.Redis(port=node.endpoint.port, socket_timeout=10) as client:
         for number in range(int(seconds / EVERY_S)):
             began = time.monotonic()
             value = dice.randbytes(size // 2).hex().encode() if text else dice.randbytes(size)
@@ -105,9 +105,9 @@ def write_large(node: Node, size: int, seconds: int, *, text: bool) -> list[floa
     return took
 
 
-def terms(nodes: Nodes) -> int:
+def current_term(nodes: Nodes) -> int:
     """How many there have been."""
-    with nodes.all[0].place.connect() as client:
+    with nodes.all[0].endpoint.connect() as client:
         return int(client.info("raft")["term"])
 
 
@@ -118,19 +118,19 @@ def main() -> int:
     with tempfile.TemporaryDirectory() as directory, Nodes(Path(directory)) as nodes:
         leader = nodes.leader()
         follower = next(node for node in nodes.all if node is not leader)
-        with Small(nodes) as small:
+        with SmallValueClients(nodes) as small:
             time.sleep(1)
             small.forget()
             time.sleep(asked.seconds)
-            before_s, before = small.longest_read_s(), terms(nodes)
+            before_s, before = small.longest_read_s(), current_term(nodes)
             print(f"without: {small}", flush=True)
             small.forget()
             took = write_large(follower, asked.bytes, asked.seconds, text=asked.text)
-            delay_s, elections = small.longest_read_s() - before_s, terms(nodes) - before
+            delay_s, elections = small.longest_read_s() - before_s, current_term(nodes) - before
             print(f"with:    {small}")
     print(f"{len(took)} large values, written in {_figures(took)}")
-    print(f"reads waited {delay_s * 1000:.0f} ms longer (bar {DELAY_BAR_S * 1000:.0f}), elections {elections} (bar 0)")
-    return 0 if delay_s <= DELAY_BAR_S and not elections else 1
+    print(f"reads waited {delay_s * 1000:.0f} ms longer (bar {DELAY_MAX_S * 1000:.0f}), elections {elections} (bar 0)")
+    return 0 if delay_s <= DELAY_MAX_S and not elections else 1
 
 
 if __name__ == "__main__":

@@ -23,8 +23,8 @@ from simulator.report.report import Report, ReportFile
 
 ROOT: Final = Path(__file__).resolve().parent.parent
 PROGRAMS: Final = {"floor": ROOT / "benchmarks" / "floor.py", "replica": ROOT / "node.py"}
-REQUESTS_A_SECOND: Final = 500 / 30
-BAR: Final = 1.5
+REQUESTS_PER_S: Final = 500 / 30
+RATIO_MAX: Final = 1.5
 
 
 def measure(program: Path, configuration: Path, seed: int, out: Path, **environment: str) -> Report:
@@ -36,10 +36,10 @@ def measure(program: Path, configuration: Path, seed: int, out: Path, **environm
     )
     if not out.exists():
         sys.exit(f"The simulator did not run {program.name}: {done.stderr.strip()}")
-    return report_in(out)
+    return read_report(out)
 
 
-def report_in(file: Path) -> Report:
+def read_report(file: Path) -> Report:
     """What the simulator's `--json` has written of one run."""
     return msgspec.json.decode(file.read_bytes(), type=ReportFile).runs[0]
 
@@ -58,7 +58,7 @@ def arguments() -> argparse.Namespace:
 def steady_writes(directory: Path, seconds: int) -> Path:
     """A configuration file of the family, so many seconds long."""
     path = directory / "steady-writes.json"
-    wanted = {"lifetime": seconds, "replicas": 5, "requests": round(REQUESTS_A_SECOND * seconds), "mix": 0.2}
+    wanted = {"lifetime": seconds, "replicas": 5, "requests": round(REQUESTS_PER_S * seconds), "mix": 0.2}
     path.write_text(json.dumps(wanted), encoding="utf-8")
     return path
 
@@ -84,8 +84,10 @@ def main() -> int:
     runs = rounds(chosen.rounds, chosen.seconds)
     medians = {name: statistics.median(run.answers.median_ms for run in of_one) for name, of_one in runs.items()}
     ratio = medians["replica"] / medians["floor"]
-    print(f"replica {medians['replica']:.2f} ms : floor {medians['floor']:.2f} ms = {ratio:.2f}; the bar is {BAR}")
-    return 0 if ratio <= BAR and all(run.passed for of_one in runs.values() for run in of_one) else 1
+    print(
+        f"replica {medians['replica']:.2f} ms : floor {medians['floor']:.2f} ms = {ratio:.2f}; the bar is {RATIO_MAX}"
+    )
+    return 0 if ratio <= RATIO_MAX and all(run.passed for of_one in runs.values() for run in of_one) else 1
 
 
 if __name__ == "__main__":

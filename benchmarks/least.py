@@ -14,7 +14,7 @@ import hiredis
 RECEIVE_BYTES: Final = 64 * 1024
 
 
-def answer(request: list[bytes], values: dict[bytes, bytes]) -> bytes:
+def reply_to(request: list[bytes], values: dict[bytes, bytes]) -> bytes:
     """SET and GET; to anything else it says nothing of use."""
     match request:
         case [b"GET", key]:
@@ -52,7 +52,7 @@ def serve(port: int) -> Never:
             said = []
             while (request := reader.gets()) is not False:
                 assert isinstance(request, list)
-                said.append(answer(request, values))
+                said.append(reply_to(request, values))
             client.sendall(b"".join(said))
 
 

@@ -21,11 +21,11 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
-from benchmarks.etcd import free_ports
+from benchmarks.support.etcd import free_ports
 
 ROOT: Final = Path(__file__).resolve().parent.parent
 SERVES_S: Final = 30.0
-USES: Final = Path(__file__).with_name("redis_py_uses.py")
+USES: Final = Path(__file__).with_name("support") / "redis_py_check.py"
 BENCHMARK: Final = ("-t", "ping,set,get,incr,mset", "-n", "10000", "-c", "50", "--csv")
 
 
@@ -66,7 +66,7 @@ def follower(program: Path, ports: Sequence[int], directory: Path) -> int:
     raise TimeoutError(f"The nodes did not serve within {SERVES_S:.0f} s.")
 
 
-def tried(name: str, command: Sequence[str | Path], directory: Path, *, expected: str | None = None) -> bool:
+def check_client(name: str, command: Sequence[str | Path], directory: Path, *, expected: str | None = None) -> bool:
     """Run a client; say what came of it, and whether that is right."""
     done = subprocess.run(command, capture_output=True, text=True, check=False, cwd=directory)  # noqa: S603
     said = done.stdout.strip()
@@ -75,7 +75,7 @@ def tried(name: str, command: Sequence[str | Path], directory: Path, *, expected
     return works
 
 
-def play(directory: Path, versions: Sequence[str], *, stay: bool) -> bool:
+def check_all(directory: Path, versions: Sequence[str], *, stay: bool) -> bool:
     """Install, start, and try all clients."""
     program = environment(directory / "installed", str(ROOT)) / "typed-raft"
     with nodes(program, directory) as ports:
@@ -83,13 +83,13 @@ def play(directory: Path, versions: Sequence[str], *, stay: bool) -> bool:
         print(f"Nodes at {', '.join(map(str, ports))}; clients ask {port}, which follows.", flush=True)
         cli = ("redis-cli", "-p", str(port))
         results = [
-            tried("redis-cli set", (*cli, "set", "greeting", "hello"), directory, expected="OK"),
-            tried("redis-cli get", (*cli, "-3", "get", "greeting"), directory, expected="hello"),
-            tried("redis-benchmark", ("redis-benchmark", "-p", str(port), *BENCHMARK), directory),
+            check_client("redis-cli set", (*cli, "set", "greeting", "hello"), directory, expected="OK"),
+            check_client("redis-cli get", (*cli, "-3", "get", "greeting"), directory, expected="hello"),
+            check_client("redis-benchmark", ("redis-benchmark", "-p", str(port), *BENCHMARK), directory),
         ]
         for version in versions:
             python = environment(directory / f"redis-py-{version}", f"redis>={version},<{int(version) + 1}") / "python"
-            results.append(tried(f"redis-py {version}", (python, USES, str(port)), directory))
+            results.append(check_client(f"redis-py {version}", (python, USES, str(port)), directory))
         if stay:
             print("The nodes stay up until Ctrl-C.", flush=True)
             with suppress(KeyboardInterrupt):
@@ -104,10 +104,10 @@ def main() -> int:
     )
     parser.add_argument("--versions", default="6,7,8", help="of redis-py, from PyPI (default: 6,7,8)")
     parser.add_argument("--stay", action="store_true", help="let the nodes run until Ctrl-C")
-    asked = parser.parse_args()
+    options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as directory:
-        return 0 if play(Path(directory), asked.versions.split(","), stay=asked.stay) else 1
+        return 0 if check_all(Path(directory), options.versions.split(","), stay=options.stay) else 1
 
 
 if __name__ == "__main__":

@@ -20,8 +20,8 @@ from pathlib import Path
 from statistics import median
 from typing import Final
 
-from benchmarks.expiry import Clients, nodes_lacked_s, told
-from benchmarks.real_nodes import Node, Nodes
+from benchmarks.expiry import LatencyClients, cpu_wait_s, format_latencies
+from benchmarks.support.nodes import Node, Nodes
 
 MEMBERS: Final = 1_000_000
 FEW: Final = 10
@@ -29,7 +29,7 @@ RATIO_MAX: Final = 3.0
 WAIT_S: Final = 0.05
 """What is asked for, for `MEMBERS`."""
 
-AT_ONCE: Final = 1_000
+BATCH_SIZE: Final = 1_000
 ROUNDS: Final = 15
 WATCHED_S: Final = 5.0
 """So long clients are watched before a deletion, and behind it."""
@@ -69,15 +69,15 @@ UNDONE_BY: Final = {"HSET": "HDEL", "SADD": "SREM", "ZADD": "ZREM"}
 
 def fill(node: Node, key: str, count: int, words: Callable[[str, Iterable[int]], Iterator[Words]]) -> None:
     """Give a key so many, in large commands."""
-    with node.place.connect() as client:
-        for start in range(0, count, AT_ONCE):
-            single = list(words(key, range(start, min(start + AT_ONCE, count))))
+    with node.endpoint.connect() as client:
+        for start in range(0, count, BATCH_SIZE):
+            single = list(words(key, range(start, min(start + BATCH_SIZE, count))))
             client.execute_command(*single[0][:2], *(word for each in single for word in each[2:]))
 
 
-def ask(node: Node, commands: Iterable[Words]) -> float:
+def time_pipeline(node: Node, commands: Iterable[Words]) -> float:
     """Ask all of it at once; how long a command took, in microseconds."""
-    with node.place.connect() as client, client.pipeline(transaction=False) as pipeline:
+    with node.endpoint.connect() as client, client.pipeline(transaction=False) as pipeline:
         for words in commands:
             pipeline.execute_command(*words)
         size, began = len(pipeline), time.monotonic()
@@ -88,7 +88,7 @@ def ask(node: Node, commands: Iterable[Words]) -> float:
 def compare(node: Node, members: int) -> float:
     """What one more costs, in turns; the largest ratio."""
     ratios = []
-    with node.place.connect() as client:
+    with node.endpoint.connect() as client:
         for name, words in KINDS.items():
             for count in (FEW, members):
                 fill(node, f"{name}:{count}", count, words)
@@ -96,10 +96,10 @@ def compare(node: Node, members: int) -> float:
             for turn in range(ROUNDS):
                 for count, found in took.items():
                     # New ones in both, which are then taken away: so that one stays small, and the other large.
-                    key, new = f"{name}:{count}", range(count + turn * AT_ONCE, count + (turn + 1) * AT_ONCE)
-                    found.append(ask(node, words(key, new)))
+                    key, new = f"{name}:{count}", range(count + turn * BATCH_SIZE, count + (turn + 1) * BATCH_SIZE)
+                    found.append(time_pipeline(node, words(key, new)))
                     if name == "LPUSH":
-                        client.execute_command("LPOP", key, AT_ONCE)
+                        client.execute_command("LPOP", key, BATCH_SIZE)
                     else:
                         at = 3 if name == "ZADD" else 2
                         client.execute_command(UNDONE_BY[name], key, *(each[at] for each in words(key, new)))
@@ -118,26 +118,26 @@ def delete(nodes: Nodes, members: int) -> float:
     The longest wait behind all removals is compared with the longest in as many periods before them: on a machine that
     others use, too, single answers are late in any case.
     """
-    ways: tuple[Words, ...] = (
+    removals: tuple[Words, ...] = (
         ("DEL", f"HSET:{members}"),
         ("SET", f"SADD:{members}", "text"),
         ("DEL", f"ZADD:{members}"),
         ("SET", f"LPUSH:{members}", "text"),
     )
-    with nodes.leader().place.connect() as client, Clients(nodes) as clients:
+    with nodes.leader().endpoint.connect() as client, LatencyClients(nodes) as clients:
 
         def watched(name: str, *words: str) -> float:
             """Do that, and see for a while how long clients wait; the longest."""
-            began, lacked_s = time.monotonic(), nodes_lacked_s(nodes)
+            began, cpu_waited_s = time.monotonic(), cpu_wait_s(nodes)
             client.execute_command(*words)
             took_ms = (time.monotonic() - began) * 1000
             time.sleep(WATCHED_S)
             waits = clients.between(began, time.monotonic())
             print(f"{' '.join(words)} took {took_ms:.1f} ms")
-            print(told(f"  {name}", waits, nodes_lacked_s(nodes) - lacked_s), flush=True)
+            print(format_latencies(f"  {name}", waits, cpu_wait_s(nodes) - cpu_waited_s), flush=True)
             return waits[-1]
 
-        longest = [(watched("before", "GET", "nothing"), watched("behind it", *words)) for words in ways]
+        longest = [(watched("before", "GET", "nothing"), watched("behind it", *words)) for words in removals]
     return max(max(behind for _, behind in longest) - max(before for before, _ in longest), 0.0)
 
 
@@ -145,11 +145,11 @@ def main() -> int:
     """Print what was found."""
     parser = argparse.ArgumentParser(prog="python -m benchmarks.members", description="Keys with very many members.")
     parser.add_argument("--members", type=int, default=MEMBERS, metavar="N", help=f"so many (default: {MEMBERS:,})")
-    asked = parser.parse_args()
+    options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     with tempfile.TemporaryDirectory() as directory, Nodes(Path(directory)) as nodes:
-        ratio = compare(nodes.leader(), asked.members)
-        longer_s = delete(nodes, asked.members)
+        ratio = compare(nodes.leader(), options.members)
+        longer_s = delete(nodes, options.members)
     print(f"One more costs {ratio:.2f} times as much at most; a deletion held somebody up {longer_s * 1000:.1f} ms.")
     return 0 if ratio <= RATIO_MAX and longer_s <= WAIT_S else 1
 

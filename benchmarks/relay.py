@@ -28,38 +28,38 @@ from cluster.address import Address
 from cluster.errors import ClusterError
 from cluster.greeting import Backup, FirstFrame, Link, greeting_from
 
-How: TypeAlias = Literal["open", "closed", "stalled"]
-HOWS: Final[tuple[How, ...]] = get_args(How)
+LinkState: TypeAlias = Literal["open", "closed", "stalled"]
+LINK_STATES: Final[tuple[LinkState, ...]] = get_args(LinkState)
 
-LAST_WORDS_S: Final = 0.15
+CLOSE_DELAY_S: Final = 0.15
 """Who says nothing for so long, once the way is closed, is cut off between two frames."""
 
 HOST: Final = "127.0.0.1"
 
 
-class Way:
+class RelayLink:
     """From one node to another: how it is, and the connections that use it."""
 
     def __init__(self) -> None:
-        self.how: How = "open"
-        self.used: Final[set[Passage]] = set()
+        self.state: LinkState = "open"
+        self.used: Final[set[RelayedConnection]] = set()
 
-    def become(self, how: How) -> None:
+    def set_state(self, state: LinkState) -> None:
         """Treat all connections so, and those that come."""
-        self.how = how
-        for passage in tuple(self.used):
-            passage.go_on()
+        self.state = state
+        for connection in tuple(self.used):
+            connection.apply_state()
 
 
-class End(asyncio.Protocol):
+class Side(asyncio.Protocol):
     """One side of a connection through the relay: the one that was accepted, or the one that was dialled for it."""
 
     transport: asyncio.Transport
-    other: "End | None" = None
+    other: "Side | None" = None
 
-    def __init__(self, passage: "Passage") -> None:
-        self._passage: Final = passage
-        self._can_take = True
+    def __init__(self, connection: "RelayedConnection") -> None:
+        self._connection: Final = connection
+        self._is_writable = True
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """It is there."""
@@ -68,58 +68,58 @@ class End(asyncio.Protocol):
 
     def data_received(self, data: bytes) -> None:
         """Something is to be passed on."""
-        self._passage.take(self, data)
+        self._connection.take(self, data)
 
     def connection_lost(self, exc: Exception | None) -> None:
         """One side has gone, and so the other one goes, too."""
         del exc
-        self._passage.end()
+        self._connection.end()
 
     def pause_writing(self) -> None:
         """It takes less than the other side sends."""
-        self._can_take = False
-        self._passage.go_on()
+        self._is_writable = False
+        self._connection.apply_state()
 
     def resume_writing(self) -> None:
         """It has caught up."""
-        self._can_take = True
-        self._passage.go_on()
+        self._is_writable = True
+        self._connection.apply_state()
 
     def watch(self, *, passes: bool) -> None:
         """Read only while the way is open, and the other side takes what comes."""
-        if passes and (self.other is None or self.other._can_take):  # another one of the same class
+        if passes and (self.other is None or self.other._is_writable):  # another one of the same class
             self.transport.resume_reading()
         else:
             self.transport.pause_reading()
 
 
-class Passage:
+class RelayedConnection:
     """A connection to one node, from another one, or from a client; all of a way are treated alike."""
 
     def __init__(
-        self, ways: defaultdict[tuple[int, int], Way], advertised: int, listening: int, random: Random
+        self, links: defaultdict[tuple[int, int], RelayLink], advertised: int, listening: int, random: Random
     ) -> None:
-        self.dialling: Final = End(self)
-        self._dialled: End | None = None
-        self._ways: Final = ways
+        self.downstream: Final = Side(self)
+        self._upstream: Side | None = None
+        self._links: Final = links
         self._advertised: Final = advertised
         self._listening: Final = listening
         self._random: Final = random
         self._first: Final = FirstFrame()
         self._begin = b""
-        self._way: Way | None = None
+        self._way: RelayLink | None = None
         self._connecting: asyncio.Task[None] | None = None
 
-    def take(self, end: End, data: bytes) -> None:
+    def take(self, end: Side, data: bytes) -> None:
         """Pass `data` on; or a part of it, when the way is closed."""
         if self._way is None:
             self._begin += data
             if (sender := self._sender(data)) is not None:
-                self._way = self._ways[sender, self._advertised]
+                self._way = self._links[sender, self._advertised]
                 self._way.used.add(self)
-                self.go_on()
+                self.apply_state()
         elif end.other is not None:
-            if self._way.how == "closed":
+            if self._way.state == "closed":
                 end.other.transport.write(data[: self._random.randrange(len(data) + 1)])
                 self.end()
             else:
@@ -138,16 +138,16 @@ class Passage:
             return 0
         return Address.parse(greeting.sender.address if isinstance(greeting, Link) else greeting.address).port
 
-    def go_on(self) -> None:
+    def apply_state(self) -> None:
         """Do what the way demands now."""
         if self._way is None:
             return
-        if self._way.how == "closed":
-            asyncio.get_running_loop().call_later(LAST_WORDS_S if self._dialled else 0, self.end)
-        elif self._way.how == "open" and self._connecting is None:
+        if self._way.state == "closed":
+            asyncio.get_running_loop().call_later(CLOSE_DELAY_S if self._upstream else 0, self.end)
+        elif self._way.state == "open" and self._connecting is None:
             self._connecting = asyncio.ensure_future(self._connect())
-        for end in filter(None, (self.dialling, self._dialled)):
-            end.watch(passes=self._way.how != "stalled" and self._dialled is not None)
+        for end in filter(None, (self.downstream, self._upstream)):
+            end.watch(passes=self._way.state != "stalled" and self._upstream is not None)
 
     async def _connect(self) -> None:
         """Dial the node itself; who has dialled is not read meanwhile."""
@@ -156,49 +156,49 @@ class Passage:
         except OSError:
             self.end()
 
-    def _dial(self) -> End:
-        return _Dialled(self)
+    def _dial(self) -> Side:
+        return _UpstreamSide(self)
 
-    def joined(self, end: End) -> None:
+    def joined(self, end: Side) -> None:
         """The node has accepted: it hears now what was said first."""
-        self._dialled = end
-        end.other, self.dialling.other = self.dialling, end
+        self._upstream = end
+        end.other, self.downstream.other = self.downstream, end
         end.transport.write(self._begin)
-        self.go_on()
+        self.apply_state()
 
     def end(self) -> None:
         """Close both sides; what was passed on already still arrives."""
         if self._way is not None:
             self._way.used.discard(self)
-        for end in filter(None, (self.dialling, self._dialled)):
+        for end in filter(None, (self.downstream, self._upstream)):
             end.transport.close()
 
 
-class _Dialled(End):
+class _UpstreamSide(Side):
     """The side of the node."""
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """It has accepted."""
         super().connection_made(transport)
-        self._passage.joined(self)
+        self._connection.joined(self)
 
 
-def _accept(ways: defaultdict[tuple[int, int], Way], random: Random, advertised: int, listening: int) -> End:
-    return Passage(ways, advertised, listening, random).dialling
+def _accept(links: defaultdict[tuple[int, int], RelayLink], random: Random, advertised: int, listening: int) -> Side:
+    return RelayedConnection(links, advertised, listening, random).downstream
 
 
 async def main(pairs: list[str]) -> None:
     """Relay until the input ends."""
     loop, random = asyncio.get_running_loop(), Random(1)
-    ways: defaultdict[tuple[int, int], Way] = defaultdict(Way)
+    links: defaultdict[tuple[int, int], RelayLink] = defaultdict(RelayLink)
     for pair in pairs:
         advertised, listening = map(int, pair.split("="))
-        accept = partial(_accept, ways, random, advertised, listening)
+        accept = partial(_accept, links, random, advertised, listening)
         await loop.create_server(accept, HOST, advertised, backlog=1024)
     print(flush=True)
     while line := await asyncio.to_thread(sys.stdin.readline):
-        sender, receiver, how = line.split()
-        ways[int(sender), int(receiver)].become(next(each for each in HOWS if each == how))
+        sender, receiver, state = line.split()
+        links[int(sender), int(receiver)].set_state(next(each for each in LINK_STATES if each == state))
         print(flush=True)
 
 

@@ -14,12 +14,12 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from benchmarks.loads import Saturating
-from benchmarks.small_cluster import NAMES, SmallCluster
+from benchmarks.support.udp_clients import SaturatingClient
+from benchmarks.support.udp_cluster import NAMES, UdpCluster
 
-READY_BAR_S: Final = 3.0
-GROWTH_BAR: Final = 1.1
-LOOKS: Final = 10
+READY_MAX_S: Final = 3.0
+GROWTH_MAX: Final = 1.1
+SAMPLES: Final = 10
 VALUE: Final = "v" * 32
 WATCHED: Final = NAMES[0]
 
@@ -40,13 +40,13 @@ def directory_mb(directory: Path) -> float:
     return sum(file.stat().st_size for file in directory.iterdir()) / 1e6
 
 
-def write(cluster: SmallCluster, data: Path, entries: int, keys: int) -> tuple[list[float], list[float]]:
+def write(cluster: UdpCluster, data: Path, entries: int, keys: int) -> tuple[list[float], list[float]]:
     """Overwrite the keys until there are so many entries; directory and memory of a replica on the way, in MB."""
-    client = Saturating(cluster, keys=keys, value=VALUE)
+    client = SaturatingClient(cluster, keys=keys, value=VALUE)
     directories: list[float] = []
     memories: list[float] = []
-    for _ in range(LOOKS):
-        rate = client.play(count=entries // LOOKS)
+    for _ in range(SAMPLES):
+        rate = client.run(count=entries // SAMPLES)
         directories.append(directory_mb(data / WATCHED))
         memories.append(cluster.resident_mb(WATCHED))
         print(
@@ -63,7 +63,7 @@ def growth(sizes: list[float]) -> float:
     return max(sizes[half:]) / max(sizes[:half])
 
 
-def restart(cluster: SmallCluster) -> list[float]:
+def restart(cluster: UdpCluster) -> list[float]:
     """Kill all, start one after the other; how many seconds each took to say hello."""
     for name in NAMES:
         cluster.kill(name)
@@ -77,16 +77,16 @@ def restart(cluster: SmallCluster) -> list[float]:
 
 def main() -> int:
     """Measure, and say whether the bars are met."""
-    asked = arguments()
+    options = arguments()
     with tempfile.TemporaryDirectory() as data:
         environment = {"RAFT_DATA": data, "RAFT_TRAIL_LEVEL": "off", "RAFT_START_WAIT_MS": "300"}
-        with SmallCluster(environment) as cluster:
+        with UdpCluster(environment) as cluster:
             cluster.wait_for_leader()
-            directories, memories = write(cluster, Path(data), asked.entries, asked.keys)
+            directories, memories = write(cluster, Path(data), options.entries, options.keys)
             took = restart(cluster)
-    print(f"directory {growth(directories):.2f} times, memory {growth(memories):.2f} times; the bar is {GROWTH_BAR:g}")
-    print(f"ready after {', '.join(f'{each:.2f}' for each in took)} s; the bar is {READY_BAR_S:g} s")
-    held = max(growth(directories), growth(memories)) <= GROWTH_BAR and max(took) < READY_BAR_S
+    print(f"directory {growth(directories):.2f} times, memory {growth(memories):.2f} times; the bar is {GROWTH_MAX:g}")
+    print(f"ready after {', '.join(f'{each:.2f}' for each in took)} s; the bar is {READY_MAX_S:g} s")
+    held = max(growth(directories), growth(memories)) <= GROWTH_MAX and max(took) < READY_MAX_S
     return 0 if held else 1
 
 

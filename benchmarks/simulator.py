@@ -25,10 +25,10 @@ from pathlib import Path
 import msgspec
 
 from actors.settings import PROFILES
-from benchmarks.bars import Verdict, closing, table, verdicts
-from benchmarks.families import FAMILIES, Family, chosen, failover_families, schedule, shortened
-from benchmarks.measuring import Turn, take_turn
-from benchmarks.options import Options, parse
+from benchmarks.support.simulator_families import FAMILIES, Family, chosen, failover_families, schedule, shortened
+from benchmarks.support.simulator_options import Options, parse
+from benchmarks.support.simulator_runs import FamilyRun, run_family
+from benchmarks.support.simulator_targets import Verdict, summary, table, verdicts
 
 
 class Result(msgspec.Struct, frozen=True, kw_only=True):
@@ -36,7 +36,7 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
 
     held: bool
     verdicts: list[Verdict]
-    turns: list[Turn]
+    turns: list[FamilyRun]
 
 
 def families_for(options: Options) -> tuple[Family, ...]:
@@ -46,18 +46,18 @@ def families_for(options: Options) -> tuple[Family, ...]:
     return wanted if options.seconds is None else tuple(shortened(family, options.seconds) for family in wanted)
 
 
-def take_turns(families: Sequence[Family], options: Options) -> list[Turn]:
+def run_all(families: Sequence[Family], options: Options) -> list[FamilyRun]:
     """Run all of it, and print a line for each run."""
-    turns: list[Turn] = []
+    turns: list[FamilyRun] = []
     with tempfile.TemporaryDirectory() as directory:
         for family, seed in schedule(families, options.rounds, options.failovers):
             for program in family.programs(options.only):
-                turns.append(take_turn(family, program, seed, Path(directory)))
+                turns.append(run_family(family, program, seed, Path(directory)))
                 print(turns[-1].line(), flush=True)
     return turns
 
 
-def judge(families: Sequence[Family], turns: Sequence[Turn], options: Options) -> list[Verdict]:
+def evaluate(families: Sequence[Family], turns: Sequence[FamilyRun], options: Options) -> list[Verdict]:
     """Hold each family against its bars."""
     return [
         verdict
@@ -70,12 +70,12 @@ def main() -> int:
     """Measure, judge, and say whether all held."""
     options = parse(None, "Measure every bar that the replica is held against under the simulator.")
     families = families_for(options)
-    turns = take_turns(families, options)
-    judged = judge(families, turns, options)
-    held = all(verdict.held is not False for verdict in judged)
-    print(f"\n{table(judged)}\n\n{closing(judged)}")
+    turns = run_all(families, options)
+    results = evaluate(families, turns, options)
+    held = all(verdict.held is not False for verdict in results)
+    print(f"\n{table(results)}\n\n{summary(results)}")
     if options.json is not None:
-        result = Result(held=held, verdicts=judged, turns=turns)
+        result = Result(held=held, verdicts=results, turns=turns)
         options.json.write_bytes(msgspec.json.format(msgspec.json.encode(result)) + b"\n")
     return 0 if held else 1
 

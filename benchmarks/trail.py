@@ -16,14 +16,14 @@ from pathlib import Path
 from typing import Final
 
 from benchmarks.latency import PROGRAMS, measure, steady_writes
-from benchmarks.saturation import puts_a_second
+from benchmarks.support.udp_saturation import puts_per_second
 from simulator.report.report import Report
 
 LEVEL: Final = "RAFT_TRAIL_LEVEL"
-LATENCY_BAR: Final = 1.15
-THROUGHPUT_BAR: Final = 0.9
-TURNS_A_ROUND: Final = 5
-TURN_S: Final = 2.0
+LATENCY_RATIO_MAX: Final = 1.15
+THROUGHPUT_RATIO_MIN: Final = 0.9
+RUNS_PER_ROUND: Final = 5
+RUN_S: Final = 2.0
 
 
 def arguments() -> argparse.Namespace:
@@ -59,9 +59,9 @@ def latencies(rounds: int, seconds: int) -> tuple[float, bool]:
 def throughputs(rounds: int) -> float:
     """The ratio of the median rates, `events` to `off`; short turns, and many of them, for rates change quickly."""
     rates: dict[str, list[float]] = {"off": [], "events": []}
-    for _ in range(TURNS_A_ROUND * rounds):
+    for _ in range(RUNS_PER_ROUND * rounds):
         for level, of_one in rates.items():
-            of_one.append(puts_a_second({LEVEL: level, "RAFT_START_WAIT_MS": "300"}, TURN_S))
+            of_one.append(puts_per_second({LEVEL: level, "RAFT_START_WAIT_MS": "300"}, RUN_S))
             print(f"{level:8} {of_one[-1]:,.0f} puts/s", flush=True)
     off, events = (statistics.median(of_one) for of_one in rates.values())
     return events / off
@@ -72,9 +72,9 @@ def main() -> int:
     chosen = arguments()
     latency, held = latencies(chosen.rounds, chosen.seconds)
     throughput = throughputs(chosen.rounds)
-    print(f"latency, full : off = {latency:.2f}; the bar is {LATENCY_BAR}")
-    print(f"throughput, events : off = {throughput:.2f}; the bar is {THROUGHPUT_BAR}")
-    return 0 if held and latency <= LATENCY_BAR and throughput >= THROUGHPUT_BAR else 1
+    print(f"latency, full : off = {latency:.2f}; the bar is {LATENCY_RATIO_MAX}")
+    print(f"throughput, events : off = {throughput:.2f}; the bar is {THROUGHPUT_RATIO_MIN}")
+    return 0 if held and latency <= LATENCY_RATIO_MAX and throughput >= THROUGHPUT_RATIO_MIN else 1
 
 
 if __name__ == "__main__":

@@ -25,16 +25,16 @@ from typing import Final, TypeAlias
 
 import redis
 
-from benchmarks.asking import outcome_of
-from benchmarks.background import Background
-from benchmarks.growing import Growing
-from benchmarks.real_nodes import Node
+from benchmarks.support.background import Background
+from benchmarks.support.checked_clients import outcome_of
+from benchmarks.support.growing_cluster import GrowingCluster
+from benchmarks.support.nodes import Node
 from cluster.address import Address
 from cluster.asking import Access
 from cluster.members import changed, members_of
 
 TIMES: Final = 10
-BAR_MS: Final = 100.0
+GAP_MAX_MS: Final = 100.0
 PAUSE_S: Final = 0.001
 """A client thinks for so long."""
 
@@ -55,27 +55,27 @@ class Writers(Background):
         self.refusals: Final[list[str]] = []
 
     def _write(self, number: int, is_over: Event) -> None:
-        place = number
+        current = number
         while not is_over.is_set():
             try:
-                with self._nodes[place].place.connect() as client:
+                with self._nodes[current].endpoint.connect() as client:
                     while not is_over.wait(PAUSE_S):
                         client.set(f"writer {number}", "x")
                         self._answered_at[number].append(time.monotonic())
             except redis.RedisError as error:
                 if outcome_of(error) != "lost":
                     self.refusals.append(str(error))
-                place = (place + 1) % len(self._nodes)
+                current = (current + 1) % len(self._nodes)
 
     def longest_ms(self) -> tuple[float, ...]:
         """For the client of each node, the longest time between two answers."""
         return tuple(1000 * max(later - earlier for earlier, later in pairwise(at)) for at in self._answered_at)
 
 
-class Handovers:
+class Transfers:
     """Has leadership handed over in one way after another, and keeps what clients noticed."""
 
-    def __init__(self, nodes: Growing) -> None:
+    def __init__(self, nodes: GrowingCluster) -> None:
         self._nodes: Final = nodes
         self.refusals: Final[list[str]] = []
 
@@ -112,7 +112,7 @@ class Handovers:
         gaps = self._watched(end)
         for node in ended:
             node.start()
-            node.serves()
+            node.wait_until_serving()
         return gaps
 
     def _watched(self, happens: Callable[[Node], None]) -> Gaps:
@@ -128,7 +128,7 @@ class Handovers:
         return gaps
 
 
-def told(name: str, measured: Sequence[Gaps]) -> float:
+def print_gaps(name: str, measured: Sequence[Gaps]) -> float:
     """Print what clients have waited, by the node that they asked; the longest of it."""
     longest_ms = 0.0
     for whose in measured[0]:
@@ -147,16 +147,16 @@ def main() -> int:
     parser.add_argument("--times", type=int, default=TIMES, metavar="N", help=f"each way (default: {TIMES})")
     times = max(1, parser.parse_args().times)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    with tempfile.TemporaryDirectory() as directory, Growing(Path(directory)) as nodes:
+    with tempfile.TemporaryDirectory() as directory, GrowingCluster(Path(directory)) as nodes:
         nodes.joined()
         nodes.joined()
-        handovers = Handovers(nodes)
-        told("Nothing happens", [handovers.rest() for _ in range(times)])
+        handovers = Transfers(nodes)
+        print_gaps("Nothing happens", [handovers.rest() for _ in range(times)])
         nodes.elections.end()
-        transfer_ms = told("`typed-raft transfer`", [handovers.transfer() for _ in range(times)])
-        end_ms = told("SIGTERM", [handovers.end() for _ in range(times)])
+        transfer_ms = print_gaps("`typed-raft transfer`", [handovers.transfer() for _ in range(times)])
+        end_ms = print_gaps("SIGTERM", [handovers.end() for _ in range(times)])
     print("\n".join(sorted(set(handovers.refusals))) or "No write was refused.")
-    return 0 if max(transfer_ms, end_ms) < BAR_MS and not handovers.refusals else 1
+    return 0 if max(transfer_ms, end_ms) < GAP_MAX_MS and not handovers.refusals else 1
 
 
 if __name__ == "__main__":

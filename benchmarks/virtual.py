@@ -14,7 +14,7 @@ from typing import Final
 from simulator.scenarios.built_in import SCENARIOS
 from simulator.virtual import play
 
-TURNS: Final = 9
+ROUNDS: Final = 9
 NAMES: Final = ("steady-writes", "steady-reads")
 
 
@@ -41,4 +41,4 @@ def main(turns: int) -> None:
 
 
 if __name__ == "__main__":
-    main(int(sys.argv[1]) if len(sys.argv) > 1 else TURNS)
+    main(int(sys.argv[1]) if len(sys.argv) > 1 else ROUNDS)

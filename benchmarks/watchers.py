@@ -23,14 +23,14 @@ from typing import Final
 
 import redis
 
-from benchmarks.real_nodes import Nodes
+from benchmarks.support.nodes import Nodes
 from cluster.address import Address
 from cluster.asking import Access
 from cluster.errors import ClusterError
 from cluster.watching import Change, Watcher
 
 KILLS: Final = 200
-PEOPLE: Final = 10
+CLIENTS: Final = 10
 DOWN_S: Final = 0.5
 UP_S: Final = 0.5
 """A node that has come back is left alone for so long."""
@@ -38,7 +38,7 @@ PAUSE_MS: Final = 2.0
 """Between two writes of a writer. A node reads all keys when it starts: the more are written, the longer that takes."""
 PAUSE_MS_MAX: Final = 1000
 LAST: Final = "last"
-SLOW_S: Final = 60.0
+DRAIN_TIMEOUT_S: Final = 60.0
 """By then, each watcher has seen the last change."""
 
 
@@ -59,7 +59,7 @@ class Writer(threading.Thread):
         random = Random(self._prefix)
         numbers = itertools.count()
         while not self.is_over:
-            with suppress(redis.RedisError), random.choice(self._nodes.all).place.connect() as client:
+            with suppress(redis.RedisError), random.choice(self._nodes.all).endpoint.connect() as client:
                 client.ping()
                 while not self.is_over:
                     key = f"{self._prefix}:{next(numbers)}"
@@ -70,14 +70,14 @@ class Writer(threading.Thread):
                     time.sleep(self._pause_s)
 
 
-class Viewer(threading.Thread):
+class WatcherThread(threading.Thread):
     """Follows all changes until the last."""
 
     def __init__(self, address: Address, since: int) -> None:
         super().__init__(daemon=True)
         self._watcher: Final = Watcher(address, Access(), since=since)
         self.seen: Final[list[tuple[int, str | None]]] = []
-        self.trouble = ""
+        self.error = ""
 
     def run(self) -> None:
         """Note each change."""
@@ -87,16 +87,16 @@ class Viewer(threading.Thread):
                 if change.key == LAST:
                     return
         except ClusterError as error:
-            self.trouble = str(error)
+            self.error = str(error)
 
 
 def _noted(change: Change) -> tuple[int, str | None]:
     return change.index, change.key
 
 
-def wrong(viewers: list[Viewer], writers: list[Writer]) -> list[str]:
+def violations(viewers: list[WatcherThread], writers: list[Writer]) -> list[str]:
     """What does not hold, a sentence each."""
-    found = [f"A watcher has given up: {viewer.trouble}" for viewer in viewers if viewer.trouble]
+    found = [f"A watcher has given up: {viewer.error}" for viewer in viewers if viewer.error]
     found += ["A watcher has not seen the last change." for viewer in viewers if viewer.is_alive()]
     first = viewers[0].seen
     found += ["Two watchers have seen different changes." for viewer in viewers if viewer.seen != first]
@@ -119,40 +119,40 @@ def main() -> int:
         prog="python -m benchmarks.watchers", description="Watchers, while nodes are killed."
     )
     parser.add_argument("--kills", type=int, default=KILLS, metavar="N", help=f"so many (default: {KILLS})")
-    parser.add_argument("--watchers", type=int, default=PEOPLE, metavar="N", help=f"so many (default: {PEOPLE})")
-    parser.add_argument("--writers", type=int, default=PEOPLE, metavar="N", help=f"so many (default: {PEOPLE})")
+    parser.add_argument("--watchers", type=int, default=CLIENTS, metavar="N", help=f"so many (default: {CLIENTS})")
+    parser.add_argument("--writers", type=int, default=CLIENTS, metavar="N", help=f"so many (default: {CLIENTS})")
     parser.add_argument(
         "--pause-ms", type=float, default=PAUSE_MS, metavar="MS", help=f"between two writes (default: {PAUSE_MS:g})"
     )
-    asked = parser.parse_args()
-    if not 0 <= asked.pause_ms <= PAUSE_MS_MAX:
+    options = parser.parse_args()
+    if not 0 <= options.pause_ms <= PAUSE_MS_MAX:
         parser.error(f"--pause-ms is from 0 to {PAUSE_MS_MAX}.")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     with tempfile.TemporaryDirectory() as directory, Nodes(Path(directory)) as nodes:
-        places = [Address.parse(node.place.advertised) for node in nodes.all]
-        since = Watcher(places[0], Access()).since
-        viewers = [Viewer(places[number % len(places)], since) for number in range(asked.watchers)]
-        writers = [Writer(f"w{number}", nodes, asked.pause_ms / 1000) for number in range(asked.writers)]
+        endpoints = [Address.parse(node.endpoint.advertised) for node in nodes.all]
+        since = Watcher(endpoints[0], Access()).since
+        viewers = [WatcherThread(endpoints[number % len(endpoints)], since) for number in range(options.watchers)]
+        writers = [Writer(f"w{number}", nodes, options.pause_ms / 1000) for number in range(options.writers)]
         for thread in (*viewers, *writers):
             thread.start()
-        for node in itertools.islice(itertools.cycle(nodes.all), asked.kills):
+        for node in itertools.islice(itertools.cycle(nodes.all), options.kills):
             time.sleep(UP_S)
             node.kill()
             time.sleep(DOWN_S)
             node.start()
-            node.serves()
+            node.wait_until_serving()
         for writer in writers:
             writer.is_over = True
             writer.join()
-        with nodes.all[0].place.connect() as client:
+        with nodes.all[0].endpoint.connect() as client:
             client.set(LAST, "x")
-        until = time.monotonic() + SLOW_S
+        until = time.monotonic() + DRAIN_TIMEOUT_S
         for viewer in viewers:
             viewer.join(max(until - time.monotonic(), 0.0))
-        found = wrong(viewers, writers)
+        found = violations(viewers, writers)
     done, unknown = (sum(len(getattr(writer, what)) for writer in writers) for what in ("done", "unknown"))
     seen = len(viewers[0].seen)
-    print(f"{asked.kills} kills; {done:,} changes were acknowledged, {unknown} may be, {seen:,} were seen.")
+    print(f"{options.kills} kills; {done:,} changes were acknowledged, {unknown} may be, {seen:,} were seen.")
     print("\n".join(found) or f"All {len(viewers)} watchers have seen the same, each change once, and all of them.")
     return 1 if found else 0
 

@@ -18,7 +18,7 @@ from itertools import cycle
 from pathlib import Path
 from typing import Final
 
-from benchmarks.real_nodes import Node, Nodes
+from benchmarks.support.nodes import Node, Nodes
 
 EVERY_S: Final = 10.0
 
@@ -42,8 +42,8 @@ def main() -> int:
     )
     parser.add_argument("--every", type=float, default=EVERY_S, metavar="S", help="seconds between kills (default: 10)")
     parser.add_argument("command", nargs=argparse.REMAINDER, help="{port} stands for the node to ask")
-    asked = parser.parse_args()
-    if not asked.command:
+    options = parser.parse_args()
+    if not options.command:
         parser.error("a command is missing")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     over = threading.Event()
@@ -51,9 +51,9 @@ def main() -> int:
         nodes = stack.enter_context(Nodes(Path(stack.enter_context(tempfile.TemporaryDirectory()))))
         leader = nodes.leader()
         steady, other = (node for node in nodes.all if node is not leader)
-        command = [word.replace("{port}", str(steady.place.port)) for word in asked.command]
+        command = [word.replace("{port}", str(steady.endpoint.port)) for word in options.command]
         killed: list[int] = []
-        killer = threading.Thread(target=lambda: killed.append(kill_in_turns([leader, other], asked.every, over)))
+        killer = threading.Thread(target=lambda: killed.append(kill_in_turns([leader, other], options.every, over)))
         killer.start()
         try:
             code = subprocess.run(command, check=False).returncode  # noqa: S603  # as the command line says
@@ -63,7 +63,7 @@ def main() -> int:
         failed = nodes.failed
     print(f"{sum(killed)} kills; exit code {code}.")
     for node in failed:
-        print(f"Node {node.name} has ended by itself, and has said:\n{node.said[-4000:]}")
+        print(f"Node {node.name} has ended by itself, and has said:\n{node.output[-4000:]}")
     return 1 if failed else code
 
 

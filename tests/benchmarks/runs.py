@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from benchmarks.measuring import Turn
+from benchmarks.support.simulator_runs import FamilyRun
 from simulator.report.report import FailoverFigures, Leadership, Report, make_report
 from simulator.report.verdict import Check
 from simulator.run.run import Run
@@ -43,6 +43,6 @@ def run(
     )
 
 
-def turns(*runs: Report, program: str = "replica", family: str = "some") -> list[Turn]:
+def turns(*runs: Report, program: str = "replica", family: str = "some") -> list[FamilyRun]:
     """A turn for each run, with seeds from 1."""
-    return [Turn(family=family, program=program, seed=seed, run=each) for seed, each in enumerate(runs, 1)]
+    return [FamilyRun(family=family, program=program, seed=seed, run=each) for seed, each in enumerate(runs, 1)]

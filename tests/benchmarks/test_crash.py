@@ -7,7 +7,7 @@ from itertools import pairwise
 
 import msgspec
 
-from benchmarks.crash import broken, scenario
+from benchmarks.crash import failed_checks, scenario
 from simulator.report.verdict import Check
 from simulator.scenarios.events import Restart, RestartAll
 from simulator.scenarios.limits import problems
@@ -45,4 +45,4 @@ def test_the_same_seed_plays_the_same() -> None:
 def test_what_is_broken_is_told_and_what_says_nothing_of_losses_is_not() -> None:
     lost = Check(name="history linearizable", held=False, detail="key k")
     checks = (lost, Check(name="gets answered", held=False, detail="few"))
-    assert broken(replace(run(), checks=checks)) == ["history linearizable: key k"]
+    assert failed_checks(replace(run(), checks=checks)) == ["history linearizable: key k"]

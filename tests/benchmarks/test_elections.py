@@ -5,9 +5,9 @@ from itertools import count
 
 import pytest
 
-from benchmarks import elections
-from benchmarks.elections import STALL_S, ElectionCheck, Stalls, UnexpectedElectionError
-from benchmarks.real_nodes import Nodes, Place, free_ports, until
+from benchmarks.support import elections
+from benchmarks.support.elections import STALL_S, ElectionCheck, Stalls, UnexpectedElectionError
+from benchmarks.support.nodes import Endpoint, Nodes, free_ports, until
 from cluster.address import Address
 from cluster.asking import Access
 from cluster.members import changed, members_of
@@ -63,6 +63,6 @@ def test_real_nodes_are_checked(tmp_path, monkeypatch: pytest.MonkeyPatch) -> No
         other = next(each["node"] for each in known["members"] if each["node"] != known["leader"])
         return changed("transfer", other, address, Access()) is None
 
-    places = [Place(port=port) for port in free_ports(2)]
-    with pytest.raises(UnexpectedElectionError), Nodes(tmp_path, places) as nodes:
+    endpoints = [Endpoint(port=port) for port in free_ports(2)]
+    with pytest.raises(UnexpectedElectionError), Nodes(tmp_path, endpoints) as nodes:
         until(lambda: transfer(nodes), "leadership was not transferred")

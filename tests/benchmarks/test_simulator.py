@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from benchmarks.options import parse
-from benchmarks.simulator import families_for, judge
+from benchmarks.simulator import evaluate, families_for
+from benchmarks.support.simulator_options import parse
 from tests.benchmarks.runs import run, turns
 
 
@@ -19,11 +19,11 @@ def test_a_trial_shortens_what_is_long() -> None:
 
 def test_a_family_is_judged_by_its_own_turns() -> None:
     options = parse(["--only", "follower,size"], "")
-    judged = judge(
+    results = evaluate(
         families_for(options),
         turns(run(max_ms=300.0), family="kill-follower") + turns(run(max_ms=999.0), family="replicas-21"),
         options,
     )
-    assert [(verdict.family, verdict.measured) for verdict in judged if verdict.held is False] == [
+    assert [(verdict.family, verdict.measured) for verdict in results if verdict.held is False] == [
         ("kill-follower", "300 ms")
     ]

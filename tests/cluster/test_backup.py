@@ -9,7 +9,7 @@ from dataclasses import replace
 import pytest
 import redis
 
-from benchmarks.real_nodes import ROOT, Node, Nodes, Place, free_ports
+from benchmarks.support.nodes import ROOT, Endpoint, Node, Nodes, free_ports
 from cluster.founding import _objection
 from cluster.greeting import Founder
 from tests.backup.reading import ask, records_in
@@ -29,7 +29,7 @@ def node(tmp_path_factory):
     tls = Authority().directory(directory / "tls", names=("localhost",))
     (directory / "password").write_text("secret\n")
     (directory / "wrong").write_text("guess\n")
-    place = Place(
+    place = Endpoint(
         port=free_ports(1)[0],
         host="localhost",
         options=("--tls", str(tls), "--password-file", str(directory / "password")),
@@ -44,13 +44,13 @@ def test_a_backup_has_all_that_was_acknowledged_and_transactions_as_a_whole(node
     is_over, written = threading.Event(), []
 
     def write() -> None:
-        with node.place.connect() as client:
+        with node.endpoint.connect() as client:
             while not is_over.is_set():
                 number = len(written)
                 client.pipeline().set("one", number).set("two", number).hset("hash", str(number), "ü").execute()
                 written.append(number)
 
-    with node.place.connect() as client:
+    with node.endpoint.connect() as client:
         client.set("binary", bytes(range(256)) * 8)
     writer = threading.Thread(target=write)
     writer.start()
@@ -85,32 +85,32 @@ def test_a_backup_has_all_that_was_acknowledged_and_transactions_as_a_whole(node
 
 
 def test_a_new_cluster_of_three_begins_with_it(node: Node, tmp_path) -> None:
-    with node.place.connect() as client:
+    with node.endpoint.connect() as client:
         client.set("greeting", "hello")
         old, count = client.info("raft")["cluster"], client.dbsize()
     root = node.directory.parent
     files = ("--tls", root / "tls" / "authority.pem", "--password-file", root / "password")
     assert run("backup", node.name, tmp_path / "backup", *files)[0] == 0
-    places = [Place(port=port) for port in free_ports(3)]
+    places = [Endpoint(port=port) for port in free_ports(3)]
     for number in (1, 2, 3):
         code, said = run("restore", tmp_path / "backup", tmp_path / f"node{number}")
         assert (code, f"begins with {count} keys, " in said) == (0, True), said
     with Nodes(tmp_path, places) as nodes:
         for each in nodes.all:
-            with each.place.connect() as client:
+            with each.endpoint.connect() as client:
                 assert client.get("greeting") == "hello"
                 assert client.info("raft")["cluster"] != old
-        with nodes.all[0].place.connect() as client:
+        with nodes.all[0].endpoint.connect() as client:
             assert client.set("greeting", "and more")
         nodes.all[0].kill()
         nodes.all[0].start()
-        nodes.all[0].serves()
+        nodes.all[0].wait_until_serving()
 
 
 def test_a_node_without_tls_gives_one_that_is_whole(tmp_path) -> None:
-    with Nodes(tmp_path, [Place(port=free_ports(1)[0])]) as nodes:
+    with Nodes(tmp_path, [Endpoint(port=free_ports(1)[0])]) as nodes:
         (node,) = nodes.all
-        with node.place.connect() as client:
+        with node.endpoint.connect() as client:
             for number in range(40):
                 client.set(f"{number}", "x" * 100_000)
         code, said = run("backup", node.name, tmp_path / "backup")
@@ -128,12 +128,12 @@ def test_nodes_that_begin_with_different_things_found_no_cluster() -> None:
 
 
 def test_users_have_passwords_and_rights_of_their_own(node: Node, tmp_path) -> None:
-    with node.place.connect() as client:
+    with node.endpoint.connect() as client:
         client.set("greeting", "hello")
         client.acl_setuser(
             "ann", enabled=True, passwords=["+schlüssel"], keys=["*"], categories=["+@read", "+@connection"]
         )
-    ann = replace(node.place, access={**node.place.access, "username": "ann", "password": "schlüssel"})
+    ann = replace(node.endpoint, access={**node.endpoint.access, "username": "ann", "password": "schlüssel"})
     with ann.connect() as client:
         assert client.get("greeting") == "hello"
         with pytest.raises(redis.exceptions.NoPermissionError, match="no permissions to run the 'set' command"):
@@ -146,5 +146,5 @@ def test_users_have_passwords_and_rights_of_their_own(node: Node, tmp_path) -> N
     files = ("--tls", node.directory.parent / "tls" / "authority.pem", "--password-file", tmp_path / "password")
     code, said = run("backup", node.name, tmp_path / "backup", "--user", "ann", *files)
     assert (code, "ann may not read everything" in said) == (2, True), said
-    with node.place.connect() as client:
+    with node.endpoint.connect() as client:
         assert client.acl_deluser("ann") == 1

@@ -11,7 +11,7 @@ from types import SimpleNamespace
 import hiredis
 import pytest
 
-from benchmarks.real_nodes import ROOT
+from benchmarks.support.nodes import ROOT
 from cluster import demo
 from cluster.address import Address
 from cluster.errors import ClusterError

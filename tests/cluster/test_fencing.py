@@ -10,7 +10,7 @@ from random import Random
 
 import pytest
 
-from benchmarks.real_nodes import ROOT, SERVES_S, Nodes
+from benchmarks.support.nodes import READY_TIMEOUT_S, ROOT, Nodes
 
 ROUNDS = int(os.environ.get("FENCING_ROUNDS", "100"))
 """So often the file is written; a machine that is busy needs a fifth of a second for each."""
@@ -30,13 +30,13 @@ def written(path) -> list[tuple[int, int]]:
 
 def worked(nodes, path, how: str, rounds: int) -> list[tuple[int, int]]:
     """Two processes write the file in turns, and are paused and killed, until there were so many rounds."""
-    random, until = Random(how), time.monotonic() + SERVES_S + rounds
+    random, until = Random(how), time.monotonic() + READY_TIMEOUT_S + rounds
 
     def begun(place) -> subprocess.Popen:
         command = [sys.executable, "-m", "tests.cluster.holding", str(place.port), str(path), str(random.random()), how]
         return subprocess.Popen(command, cwd=ROOT)
 
-    places = [node.place for node in nodes.all[:2]]
+    places = [node.endpoint for node in nodes.all[:2]]
     holders = [begun(place) for place in places]
     try:
         while max((count for _, count in written(path)), default=0) < rounds and time.monotonic() < until:

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.machines import may_be_made
-from benchmarks.real_nodes import ROOT
+from benchmarks.support.namespaces import namespaces_available
+from benchmarks.support.nodes import ROOT
 
 TOOLS = ("unshare", "nsenter", "ip", "openssl", "tcpdump")
 
@@ -18,7 +18,7 @@ TOOLS = ("unshare", "nsenter", "ip", "openssl", "tcpdump")
 def possible() -> None:
     if missing := [tool for tool in TOOLS if shutil.which(tool) is None]:
         pytest.skip(f"needs {', '.join(missing)}")
-    if not may_be_made():
+    if not namespaces_available():
         pytest.skip("needs network namespaces, which this user may not make here")
 
 

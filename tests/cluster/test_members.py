@@ -4,16 +4,16 @@ import signal
 
 import pytest
 
-from benchmarks.asking import Clients
-from benchmarks.growing import Growing
-from benchmarks.real_nodes import free_ports, until
+from benchmarks.support.checked_clients import CheckedClients
+from benchmarks.support.growing_cluster import GrowingCluster
+from benchmarks.support.nodes import free_ports, until
 from cluster import members, recovering
 
 
 @pytest.fixture(scope="module")
 def nodes(tmp_path_factory):
     """Three, of which two have joined; what one test leaves behind, the next one goes on with."""
-    with Growing(tmp_path_factory.mktemp("cluster")) as nodes:
+    with GrowingCluster(tmp_path_factory.mktemp("cluster")) as nodes:
         for number in (2, 3):
             node = nodes.start("--join", nodes.all[0].name)
             until(lambda: len(nodes.members(nodes.all[0])) == number, "it has not joined")  # noqa: B023  # at once
@@ -30,11 +30,11 @@ def said(capfd, command, *arguments: str) -> tuple[int, str]:
 
 def test_another_node_leads_when_it_is_told_to_and_clients_hear_no_error(nodes, capfd) -> None:
     first, second, third = nodes.all
-    with Clients([first, third], each=2, seed=1) as clients:
-        clients.answered(50)
+    with CheckedClients([first, third], each=2, seed=1) as clients:
+        clients.wait_for_replies(50)
         assert said(capfd, members.transfer, second.name, "0003")[1].endswith("Node 0003 leads.\n")
-        clients.answered(50)
-    assert (clients.errors, list(clients.broken())) == ({}, [])
+        clients.wait_for_replies(50)
+    assert (clients.errors, list(clients.violations())) == ({}, [])
     assert "0003 leads\nnode " in said(capfd, members.members, first.name)[1]
 
 
@@ -46,7 +46,7 @@ def test_a_node_that_is_lost_is_replaced_and_ends_when_it_comes_back(nodes) -> N
     assert list(nodes.standing(fourth).values()) == ["voter"] * 3
     second.start()
     assert second.wait() == 0
-    assert "Node 0002 was removed from its cluster, and ends." in second.said
+    assert "Node 0002 was removed from its cluster, and ends." in second.output
 
 
 def test_one_is_removed_with_a_sentence_and_its_process_ends(nodes, capfd) -> None:
@@ -54,7 +54,7 @@ def test_one_is_removed_with_a_sentence_and_its_process_ends(nodes, capfd) -> No
     assert said(capfd, members.transfer, first.name, "0003")[0] == 0
     assert said(capfd, members.remove, third.name, "0003")[0] == 0, "the one that leads was asked, and has gone"
     assert third.wait() == 0
-    assert "Node 0003 was removed from its cluster, and ends." in third.said
+    assert "Node 0003 was removed from its cluster, and ends." in third.output
     assert said(capfd, members.remove, first.name, "0003") == (0, "Node 0003 belongs to the cluster no more.\n")
     assert said(capfd, members.remove, first.name, "0009") == (1, "Refused: there is no node 0009.\n")
     assert said(capfd, members.remove, first.name, "ü")[0] == 2
@@ -74,7 +74,7 @@ def test_a_learner_with_a_mistyped_address_is_seen_and_taken_back(nodes, capfd, 
     (wrong,) = free_ports(1)
     listens = nodes._places[len(nodes.all)].advertised
     learner = nodes.start("--learner", "--join", first.name, "--address", f"127.0.0.1:{wrong}", "--listen", listens)
-    until(lambda: "Node 0005 of a cluster of 3 serves" in learner.said, "it did not join")
+    until(lambda: "Node 0005 of a cluster of 3 serves" in learner.output, "it did not join")
     assert nodes.standing(first)[f"127.0.0.1:{wrong}"] == "learner"
     assert said(capfd, members.remove, first.name, "0005")[0] == 0
     assert learner.wait() == 0
@@ -82,7 +82,7 @@ def test_a_learner_with_a_mistyped_address_is_seen_and_taken_back(nodes, capfd, 
 
 def test_all_move_at_once_and_find_one_another_by_way_of_one(nodes) -> None:
     first, fourth = nodes.all[0], nodes.all[3]
-    with first.place.connect() as client:
+    with first.endpoint.connect() as client:
         client.set("kept", "here")
     for node in (first, fourth):
         node.signal(signal.SIGTERM)
@@ -92,8 +92,8 @@ def test_all_move_at_once_and_find_one_another_by_way_of_one(nodes) -> None:
     first.start()
     fourth.start("--join", first.name)
     for node in (first, fourth):
-        node.serves()
-    with fourth.place.connect() as client:
+        node.wait_until_serving()
+    with fourth.endpoint.connect() as client:
         assert client.get("kept") == "here"
     until(lambda: set(nodes.standing(first)) == {first.name, fourth.name}, "the log has the old addresses")
 
@@ -106,9 +106,9 @@ def test_when_a_majority_is_lost_one_directory_begins_a_new_cluster(nodes, capfd
     assert said(capfd, recovering.main, str(left.directory))[0] == 1, "it only says what would be lost"
     assert said(capfd, recovering.main, str(left.directory), "--yes")[0] == 0
     left.start()
-    left.serves()
-    with left.place.connect() as client:
+    left.wait_until_serving()
+    with left.endpoint.connect() as client:
         assert client.get("kept") == "here"
     assert list(nodes.standing(left)) == [left.name]
     lost.start()
-    until(lambda: "start one of them with a directory of the other's cluster" in lost.said, "they mix")
+    until(lambda: "start one of them with a directory of the other's cluster" in lost.output, "they mix")

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.real_nodes import ROOT, free_ports
+from benchmarks.support.nodes import ROOT, free_ports
 from tests.cluster.test_log import PATIENCE_S, fill
 
 START = "import sys; from cluster.start import main; sys.exit(main(sys.argv[1:]))"

@@ -13,9 +13,9 @@ from pathlib import Path
 import pytest
 import redis
 
-from benchmarks.asking import Clients
-from benchmarks.real_nodes import Nodes
-from benchmarks.ways import relayed
+from benchmarks.support.checked_clients import CheckedClients
+from benchmarks.support.links import relayed
+from benchmarks.support.nodes import Nodes
 
 
 @pytest.fixture(scope="module")
@@ -26,20 +26,20 @@ def ways():
 
 @pytest.fixture(scope="module")
 def nodes(ways, tmp_path_factory):
-    with Nodes(tmp_path_factory.mktemp("cluster"), ways.places) as nodes:
+    with Nodes(tmp_path_factory.mktemp("cluster"), ways.endpoints) as nodes:
         yield nodes
 
 
 def test_when_the_leader_is_killed_under_load_and_comes_back_nothing_is_lost(nodes) -> None:
-    with Clients(nodes.all, each=2, seed=1) as clients:
-        clients.answered(100)
+    with CheckedClients(nodes.all, each=2, seed=1) as clients:
+        clients.wait_for_replies(100)
         leader = nodes.leader()
         leader.kill()
-        clients.answered(100)
+        clients.wait_for_replies(100)
         leader.start()
-        leader.serves()
-        clients.answered(100)
-    assert list(clients.broken()) == []
+        leader.wait_until_serving()
+        clients.wait_for_replies(100)
+    assert list(clients.violations()) == []
     assert nodes.failed == ()
 
 
@@ -48,34 +48,34 @@ def test_a_node_that_was_stopped_for_long_goes_on(nodes) -> None:
     node.signal(signal.SIGSTOP)
     time.sleep(1.2)  # longer than the process ever waits for anything
     node.signal(signal.SIGCONT)
-    node.serves()
+    node.wait_until_serving()
     node.signal(signal.SIGTERM)
     assert node.wait() == 0, "nothing else has ended it"
     node.start()
-    node.serves()
+    node.wait_until_serving()
 
 
 def test_a_leader_that_is_ended_costs_the_clients_of_others_no_error(nodes) -> None:
     leader = nodes.leader()
     others = [node for node in nodes.all if node is not leader]
-    with Clients(others, each=2, seed=2) as clients:
-        clients.answered(100)
+    with CheckedClients(others, each=2, seed=2) as clients:
+        clients.wait_for_replies(100)
         leader.signal(signal.SIGTERM)
         assert leader.wait() == 0
-        clients.answered(100)
+        clients.wait_for_replies(100)
     assert clients.errors == {}
-    assert list(clients.broken()) == []
+    assert list(clients.violations()) == []
     leader.start()
-    leader.serves()
+    leader.wait_until_serving()
 
 
 @pytest.mark.skipif(shutil.which("redis-benchmark") is None, reason="needs redis-benchmark")
 def test_redis_benchmark_gets_all_its_answers_though_the_leader_is_killed(nodes) -> None:
     leader = nodes.leader()
     follower = next(node for node in nodes.all if node is not leader)
-    command = ("redis-benchmark", "-p", str(follower.place.port), "-t", "set,incr", "-c", "50", "-n", "5000")
+    command = ("redis-benchmark", "-p", str(follower.endpoint.port), "-t", "set,incr", "-c", "50", "-n", "5000")
     with subprocess.Popen((*command, "--csv"), stdout=subprocess.PIPE, text=True) as benchmark:
-        with follower.place.connect() as client:
+        with follower.endpoint.connect() as client:
             while not client.exists("key:__rand_int__"):  # it has begun
                 assert benchmark.poll() is None
         leader.kill()
@@ -84,7 +84,7 @@ def test_redis_benchmark_gets_all_its_answers_though_the_leader_is_killed(nodes)
     assert benchmark.returncode == 0
     assert said.count("\n") == 3
     leader.start()
-    leader.serves()
+    leader.wait_until_serving()
 
 
 @pytest.mark.parametrize("how", ["closed", "stalled"])
@@ -92,16 +92,16 @@ def test_a_follower_that_the_leader_does_not_reach_serves_by_way_of_the_third(no
     leader = nodes.all.index(nodes.leader())
     follower = (leader + 1) % 3
     between = [(leader, follower), (follower, leader)]
-    with Clients([nodes.all[follower]], each=2, seed=f"3/{how}") as clients:
-        clients.answered(50)
+    with CheckedClients([nodes.all[follower]], each=2, seed=f"3/{how}") as clients:
+        clients.wait_for_replies(50)
         nodes.elections.end()
         for way in between:
-            ways.become(way, how)
-        clients.answered(100)
+            ways.set_state(way, how)
+        clients.wait_for_replies(100)
         ways.open()
-        clients.answered(50)
+        clients.wait_for_replies(50)
     assert clients.errors == {}
-    assert list(clients.broken()) == []
+    assert list(clients.violations()) == []
 
 
 def test_scripts_without_end_unseat_no_leader(nodes) -> None:
@@ -110,14 +110,14 @@ def test_scripts_without_end_unseat_no_leader(nodes) -> None:
     other = next(node for node in nodes.all if node is not leader)
 
     def run(number: int) -> str:
-        with nodes.all[number % 3].place.connect() as client, pytest.raises(redis.ResponseError) as refused:
+        with nodes.all[number % 3].endpoint.connect() as client, pytest.raises(redis.ResponseError) as refused:
             client.eval("while true do end", 0)
         return str(refused.value)
 
     nodes.elections.begin()
-    with ThreadPoolExecutor(3) as pool, Clients([other], each=2, seed=4) as clients:
+    with ThreadPoolExecutor(3) as pool, CheckedClients([other], each=2, seed=4) as clients:
         said = pool.map(run, range(30))
-        clients.answered(20)
+        clients.wait_for_replies(20)
         assert {text.partition(",")[0] for text in said} == {"this script takes too long"}
     nodes.elections.verify()
     assert clients.errors == {}
@@ -129,8 +129,8 @@ def test_the_examples_for_python_work_as_they_are_printed(nodes, tmp_path, monke
     connecting, locking, following = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
     names: dict[str, object] = {}
     monkeypatch.chdir(tmp_path)
-    exec(connecting.replace("7001", str(nodes.all[0].place.port)) + locking, names)  # our own page
-    with nodes.all[1].place.connect() as client:
+    exec(connecting.replace("7001", str(nodes.all[0].endpoint.port)) + locking, names)  # our own page
+    with nodes.all[1].endpoint.connect() as client:
         assert client.get("visits") == "1"
         assert not client.exists("report")
     assert (tmp_path / "report.txt").read_text() == "1 \n1 one more,\n"
@@ -141,7 +141,7 @@ def test_the_examples_for_python_work_as_they_are_printed(nodes, tmp_path, monke
 
 
 def test_watch_prints_the_state_and_a_cursor_that_any_node_of_this_cluster_accepts(nodes) -> None:
-    first, second = (node.place for node in nodes.all[:2])
+    first, second = (node.endpoint for node in nodes.all[:2])
     with first.connect() as client:
         client.hset("state:1", "name", "Ann")
         cluster = client.execute_command("INFO", "raft")["cluster"]

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.real_nodes import Nodes, Place, free_ports
+from benchmarks.support.nodes import Endpoint, Nodes, free_ports
 from simulator.explore.campaign.lots import code_digest
 from tests import layout
 from tests.installed.environment import GENEROUS_S, ROOT, Environment, first_datagram
@@ -166,7 +166,7 @@ def test_the_demo_runs(installed: Environment) -> None:
 
 
 def test_a_node_starts_and_its_child_process_writes_a_backup(installed: Environment, tmp_path: Path) -> None:
-    nodes = Nodes(tmp_path, [Place(port=port) for port in free_ports(1)])
+    nodes = Nodes(tmp_path, [Endpoint(port=port) for port in free_ports(1)])
     (node,) = nodes.all
     node.program = (str(installed.folder / "bin" / "typed-raft"),)
     with nodes:

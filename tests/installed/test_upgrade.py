@@ -14,8 +14,8 @@ from tempfile import TemporaryDirectory
 import pytest
 
 from actors.snapshot import configuration_record
-from benchmarks.asking import Clients
-from benchmarks.real_nodes import Node, Nodes, until
+from benchmarks.support.checked_clients import CheckedClients
+from benchmarks.support.nodes import Node, Nodes, until
 from messages.codec import framed
 from messages.entry import Entry
 from messages.ids import Term
@@ -23,7 +23,7 @@ from messages.members import Configuration, Member
 from messages.versions import NEWEST
 from tests.installed.environment import ROOT, Environment, made_in
 from tests.messages.test_attachments import append
-from tests.storage.places import IN_MEMORY
+from tests.storage.endpoints import IN_MEMORY
 
 OLDEST = "ddb52b6a650afa3991dfac05bf08eed342b5dd8b"
 """The first release that can run beside this one, as docs/operations.md says."""
@@ -79,7 +79,7 @@ def upgrade(node: Node, release: Environment) -> subprocess.CompletedProcess[str
     return release.run("typed-raft", "upgrade", node.name)
 
 
-def change(nodes: Nodes, some: Iterable[Node], release: Environment, clients: Clients) -> None:
+def change(nodes: Nodes, some: Iterable[Node], release: Environment, clients: CheckedClients) -> None:
     """As docs/operations.md has it: one node after the other, the next when it serves again; clients notice little.
 
     What the machine keeps from the nodes, because others use it, is not counted against them.
@@ -87,16 +87,16 @@ def change(nodes: Nodes, some: Iterable[Node], release: Environment, clients: Cl
     for node in some:
         others = [other for other in nodes.all if other is not node]
         before_s = sum(other.waited_s for other in others)
-        clients.waits.during = f"{node.name} becomes {release.folder}"
-        clients.waits.leave([node])
+        clients.gaps.during = f"{node.name} becomes {release.folder}"
+        clients.gaps.suspend([node])
         node.signal(signal.SIGTERM)
         assert node.wait() == 0
         begin(node, release)
-        node.serves()
-        clients.waits.come_back([node])
-        clients.answered(30)
+        node.wait_until_serving()
+        clients.gaps.resume([node])
+        clients.wait_for_replies(30)
         busy_s = sum(other.waited_s for other in others) - before_s
-        assert clients.waits.longest_s[clients.waits.during] <= GAP_MAX_S + busy_s
+        assert clients.gaps.longest_s[clients.gaps.during] <= GAP_MAX_S + busy_s
 
 
 def test_up_and_down_again_under_load_and_no_more_once_something_new_is_used(
@@ -107,7 +107,7 @@ def test_up_and_down_again_under_load_and_no_more_once_something_new_is_used(
         node.program = (str(older.folder / "bin" / "typed-raft"),)
     with nodes:
         first, second, third = nodes.all
-        with Clients(nodes.all, each=2, seed=1) as clients:
+        with CheckedClients(nodes.all, each=2, seed=1) as clients:
             change(nodes, (first, second), newer, clients)
             older_one = f"Refused: node 000. at {third.name} knows only version 9 of the data: update it"
             until(lambda: re.match(older_one, upgrade(first, newer).stderr), "nobody says who is too old")
@@ -115,13 +115,13 @@ def test_up_and_down_again_under_load_and_no_more_once_something_new_is_used(
             change(nodes, nodes.all, older, clients)
             change(nodes, nodes.all, newer, clients)
             until(lambda: upgrade(first, newer).returncode == 0, "not all nodes have said what they know")
-            clients.answered(30)
-        assert list(clients.broken()) == []
+            clients.wait_for_replies(30)
+        assert list(clients.violations()) == []
         second.signal(signal.SIGTERM)
         second.wait()
         begin(second, older)
         assert second.wait() == 2
-        assert "has tables of version 10, and this program knows only versions 1 to 9" in second.said
+        assert "has tables of version 10, and this program knows only versions 1 to 9" in second.output
 
 
 def test_the_older_release_reads_nothing_that_says_a_version(older: Environment) -> None:

@@ -2,14 +2,14 @@
 
 import pytest
 
-from benchmarks.real_nodes import Node, Nodes, Place, free_ports
+from benchmarks.support.nodes import Endpoint, Node, Nodes, free_ports
 
 
 @pytest.fixture(scope="package")
 def nodes(tmp_path_factory):
     ports = free_ports(6)
     places = [
-        Place(port=port, options=("--metrics", f"127.0.0.1:{metrics}"))
+        Endpoint(port=port, options=("--metrics", f"127.0.0.1:{metrics}"))
         for port, metrics in zip(ports[:3], ports[3:], strict=True)
     ]
     with Nodes(tmp_path_factory.mktemp("cluster"), places) as nodes:
@@ -18,4 +18,4 @@ def nodes(tmp_path_factory):
 
 def metrics_of(node: Node) -> str:
     """Where its figures are."""
-    return node.place.options[1]
+    return node.endpoint.options[1]

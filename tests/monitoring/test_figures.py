@@ -7,13 +7,13 @@ from collections.abc import Callable
 import pytest
 import redis
 
-from benchmarks.real_nodes import ROOT, SERVES_S, Node
-from benchmarks.scraping import Scrape, look
+from benchmarks.support.nodes import READY_TIMEOUT_S, ROOT, Node
+from benchmarks.support.scraping import Scrape, http_get
 from tests.monitoring.conftest import metrics_of
 
 
 def until(holds: Callable[[], object]) -> None:
-    end = time.monotonic() + SERVES_S
+    end = time.monotonic() + READY_TIMEOUT_S
     while not holds():
         assert time.monotonic() < end, "it never held"
         time.sleep(0.02)
@@ -24,14 +24,14 @@ def seen(node: Node) -> Scrape:
 
 
 def name_of(node: Node) -> str:
-    with node.place.connect() as client:
+    with node.endpoint.connect() as client:
         return f"{client.info('raft')['node']:04}"
 
 
 def test_what_clients_do_is_counted_where_they_do_it_and_what_is_committed_where_it_is_proposed(nodes) -> None:
     leader = nodes.leader()
     follower = next(node for node in nodes.all if node is not leader)
-    with follower.place.connect() as client, follower.place.connect() as other:
+    with follower.endpoint.connect() as client, follower.endpoint.connect() as other:
         assert client.ping() == other.ping()
         before = {node: seen(node) for node in nodes.all}
         for number in range(20):
@@ -68,7 +68,7 @@ def test_each_figure_is_explained(nodes) -> None:
 
 
 def test_info_says_what_prometheus_is_told(nodes) -> None:
-    with nodes.all[0].place.connect() as client:
+    with nodes.all[0].endpoint.connect() as client:
         said, scraped = client.info("metrics"), seen(nodes.all[0])
     for name in ("server_term", "server_commit_index", "clients_connections_total", "keys", "disk_data_bytes"):
         value = said[name]
@@ -84,7 +84,7 @@ def test_a_killed_leader_is_missed_followed_by_another_and_falls_behind(nodes) -
     leader.kill()
     until(lambda: sum(seen(node)["server_is_leader"] for node in others) == 1)
     new = next(node for node in others if seen(node)["server_is_leader"])
-    with new.place.connect() as client:
+    with new.endpoint.connect() as client:
         for _ in range(10):
             client.incr("counted")
     for node in others:
@@ -94,17 +94,17 @@ def test_a_killed_leader_is_missed_followed_by_another_and_falls_behind(nodes) -
         led = after["server_term"] - before[node]["server_term"]
         assert 1 <= after["server_leader_changes_seen_total"] - before[node]["server_leader_changes_seen_total"] <= led
     assert seen(new)[f"server_member_lag_entries {name}"] >= 10
-    assert look(metrics_of(new), "/readyz")[0] == 200
+    assert http_get(metrics_of(new), "/readyz")[0] == 200
 
     (alone,) = (node for node in others if node is not new)
     new.kill()
-    until(lambda: "[-] leader: " in look(metrics_of(alone), "/readyz")[1])
-    assert look(metrics_of(alone), "/readyz")[0] == 503
-    assert look(metrics_of(alone), "/livez")[0] == 200, "to start it again would help nobody"
-    with alone.place.connect() as client:
+    until(lambda: "[-] leader: " in http_get(metrics_of(alone), "/readyz")[1])
+    assert http_get(metrics_of(alone), "/readyz")[0] == 503
+    assert http_get(metrics_of(alone), "/livez")[0] == 200, "to start it again would help nobody"
+    with alone.endpoint.connect() as client:
         assert client.info("raft")["missing"].startswith("a majority is missing (2 of 3 voting nodes are needed)")
     for node in (leader, new):
         node.start()
     for node in nodes.all:
-        node.serves()
-    until(lambda: look(metrics_of(alone), "/readyz")[0] == 200)
+        node.wait_until_serving()
+    until(lambda: http_get(metrics_of(alone), "/readyz")[0] == 200)

@@ -38,7 +38,7 @@ def until(chrome: Browser, expression: str, within_s: float = 60.0) -> int:
 def test_the_page_follows_a_killed_leader_and_shows_nothing_that_was_stored(nodes, chrome) -> None:
     leader = nodes.leader()
     other = next(node for node in nodes.all if node is not leader)
-    with other.place.connect() as client:
+    with other.endpoint.connect() as client:
         pipeline = client.pipeline(transaction=False)
         for number in range(10_000):
             pipeline.set(f"<img src=x onerror=alert({number})></script><script>alert(1)</script>", "<b>")
@@ -59,5 +59,5 @@ def test_the_page_follows_a_killed_leader_and_shows_nothing_that_was_stored(node
     assert until(chrome, "document.querySelectorAll('#picture line').length > 0") <= REFRESHES_MAX
     assert chrome.errors == []
     leader.start()
-    leader.serves()
+    leader.wait_until_serving()
     until(chrome, "document.querySelectorAll('td.away').length === 0")

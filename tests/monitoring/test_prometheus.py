@@ -7,8 +7,8 @@ import time
 
 import pytest
 
-from benchmarks.prometheus import JOB, Prometheus, is_installed
-from benchmarks.real_nodes import ROOT, SERVES_S
+from benchmarks.support.nodes import READY_TIMEOUT_S, ROOT
+from benchmarks.support.prometheus import JOB, Prometheus, is_installed
 from tests.monitoring.conftest import metrics_of
 
 
@@ -27,14 +27,14 @@ def test_every_panel_of_the_dashboard_and_every_alarm_finds_its_figures(nodes, t
     alarms = (ROOT / "docs" / "alerts.yml").read_text(encoding="utf-8")
     missing = {**expressions(), **{name: name for name in re.findall(r"typed_raft_\w+", alarms)}}
     with Prometheus(tmp_path / "prometheus", targets, every="100ms") as prometheus:
-        until = time.monotonic() + SERVES_S
+        until = time.monotonic() + READY_TIMEOUT_S
         while missing:
             assert time.monotonic() < until, missing
-            with nodes.all[0].place.connect() as client:
+            with nodes.all[0].endpoint.connect() as client:
                 client.set("a", 1)
-            missing = {panel: asked for panel, asked in missing.items() if not prometheus.ask(asked)}
-        assert prometheus.ask(f'sum(typed_raft_server_is_leader{{job="{JOB}"}})') == {"": 1.0}
-        assert len(set(prometheus.ask("typed_raft_keys").values())) == 1, "all nodes have the same keys"
+            missing = {panel: asked for panel, asked in missing.items() if not prometheus.query(asked)}
+        assert prometheus.query(f'sum(typed_raft_server_is_leader{{job="{JOB}"}})') == {"": 1.0}
+        assert len(set(prometheus.query("typed_raft_keys").values())) == 1, "all nodes have the same keys"
 
 
 @pytest.mark.skipif(not is_installed(), reason="needs promtool")

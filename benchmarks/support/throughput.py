@@ -7,7 +7,7 @@ Kind: TypeAlias = Literal["SET", "GET"]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Answers:
+class Throughput:
     """So many a second, and how long half of them and all but a hundredth took at most."""
 
     per_s: float
@@ -26,12 +26,12 @@ class Load:
 
     kind: Kind
     connections: int
-    together: int = 1
+    pipeline: int = 1
 
     @property
     def requests(self) -> int:
         """Some seconds' worth."""
-        return 3000 + 60 * self.connections * self.together
+        return 3000 + 60 * self.connections * self.pipeline
 
 
 class Store(Protocol):
@@ -41,5 +41,5 @@ class Store(Protocol):
     def name(self) -> str:
         """What it is called."""
 
-    def ask(self, load: Load) -> Answers | None:
+    def run_load(self, load: Load) -> Throughput | None:
         """Load it; None where that cannot be asked of it."""

@@ -18,10 +18,10 @@ from typing import Final, Self
 
 import msgspec
 
-from benchmarks.elections import ElectionCheck, Stalls
+from benchmarks.support.elections import ElectionCheck, Stalls
 from simulator.real.sockets import open_socket
 
-ROOT: Final = Path(__file__).resolve().parent.parent
+ROOT: Final = Path(__file__).resolve().parents[2]
 NAMES: Final = ("0000", "0001", "0002")
 CLIENT: Final = "0010"
 GIVE_UP_S: Final = 15.0
@@ -48,7 +48,7 @@ class Header(msgspec.Struct):
 _decode: Final = msgspec.json.Decoder(Header).decode
 
 
-class SmallCluster:
+class UdpCluster:
     """Three replicas, the network between them, and one client that counts; a context that leaves nothing behind.
 
     `environment` is added to that of the replicas. `answered` is called with each MID that was answered `ok`, and how
@@ -148,7 +148,7 @@ class SmallCluster:
         if len(self.terms) == 1:
             self.elections.begin()
 
-    def play(self, seconds: float, each_time: Callable[[float], object] = _ignore) -> None:
+    def run(self, seconds: float, each_time: Callable[[float], object] = _ignore) -> None:
         """Carry datagrams for so long, and call `each_time` with the time now and then."""
         end = time.monotonic() + seconds
         while (now := time.monotonic()) < end:

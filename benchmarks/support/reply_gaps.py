@@ -6,10 +6,10 @@ from collections import defaultdict
 from collections.abc import Iterable
 from typing import Final
 
-from benchmarks.real_nodes import Node
+from benchmarks.support.nodes import Node
 
 
-class Waits:
+class ReplyGaps:
     """How long the clients of each node have waited for a good answer, while they could expect one."""
 
     def __init__(self) -> None:
@@ -29,7 +29,7 @@ class Waits:
                 self.longest_s[self.during] = max(self.longest_s[self.during], waited_s)
                 self._answered_at[node] = max(at, self._answered_at.get(node, at))
 
-    def leave(self, nodes: Iterable[Node]) -> None:
+    def suspend(self, nodes: Iterable[Node]) -> None:
         """From now on, nobody can expect anything of these."""
         at = time.monotonic()
         for node in nodes:
@@ -38,7 +38,7 @@ class Waits:
                 self._away.add(node)
                 self._answered_at.pop(node, None)
 
-    def come_back(self, nodes: Iterable[Node]) -> None:
+    def resume(self, nodes: Iterable[Node]) -> None:
         """These serve again."""
         with self._lock:
             for node in nodes:

@@ -9,7 +9,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import Final
 
-from benchmarks.answers import Answers, Load
+from benchmarks.support.throughput import Load, Throughput
 
 PROGRAMS: Final = ("etcd", "etcdctl", "h2load")
 SERVES_S: Final = 30.0
@@ -85,9 +85,9 @@ class Etcd:
         for member in self._members:
             member.wait()
 
-    def ask(self, load: Load) -> Answers | None:
+    def run_load(self, load: Load) -> Throughput | None:
         """Load the leader; its protocol has no pipelines."""
-        if load.together > 1:
+        if load.pipeline > 1:
             return None
         kind, connections, requests = load.kind, load.connections, load.requests
         log = self._directory / "answers"
@@ -107,7 +107,7 @@ class Etcd:
             raise RuntimeError(f"h2load has said: {said[-1000:]}")
         took_ms = sorted(int(line.split()[2]) / 1000 for line in log.read_text().splitlines())
         p50, p99 = (took_ms[int(share * (len(took_ms) - 1))] for share in (0.5, 0.99))
-        return Answers(per_s=float(finished[1]), p50_ms=p50, p99_ms=p99)
+        return Throughput(per_s=float(finished[1]), p50_ms=p50, p99_ms=p99)
 
 
 _ENVIRONMENT: Final = {"ETCDCTL_API": "3", "PATH": "/usr/bin:/bin:/usr/local/bin"}

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from benchmarks.latency import report_in
+from benchmarks.latency import read_report
 from simulator.report.report import encode_reports
 from tests.benchmarks.runs import run, turns
 
@@ -26,4 +26,4 @@ def test_a_line_says_what_did_not_hold_and_where_its_trail_is() -> None:
 def test_a_report_is_read_as_it_was_written(tmp_path) -> None:
     file = tmp_path / "report.json"
     file.write_bytes(encode_reports([run(gaps=(7.0, None), broken=("gets answered",))]))
-    assert report_in(file) == run(gaps=(7.0, None), broken=("gets answered",))
+    assert read_report(file) == run(gaps=(7.0, None), broken=("gets answered",))

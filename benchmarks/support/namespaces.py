@@ -1,6 +1,6 @@
 """Three machines on this one: network namespaces on a bridge, with the names and certificates of `docs/cluster.md`.
 
-All of it stands inside namespaces of one process, which `alone` starts. When that ends, however it ends, the system
+All is inside namespaces of one process, which `run_in_namespaces` starts. When that ends, the system
 removes them, and all processes in them.
 """
 
@@ -14,9 +14,9 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Final
 
-from benchmarks.real_nodes import ROOT, Place
-from benchmarks.relay import How
-from benchmarks.ways import Way, Ways
+from benchmarks.relay import LinkState
+from benchmarks.support.links import Link, Links
+from benchmarks.support.nodes import ROOT, Endpoint
 
 NAMES: Final = ("db1", "db2", "db3")
 
@@ -30,7 +30,7 @@ PORT: Final = 7001
 BRIDGE: Final = "bridge"
 CLIENTS: Final = "10.0.0.254"
 
-NOBODY: Final = "02:00:00:00:00:01"
+UNUSED_MAC: Final = "02:00:00:00:00:01"
 """An Ethernet address that no machine has: what is sent there is lost without a word."""
 
 
@@ -40,12 +40,12 @@ def _unshare() -> tuple[str, ...]:
     return "unshare", *as_root, "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"
 
 
-def may_be_made() -> bool:
+def namespaces_available() -> bool:
     """Whether the system lets this user make networks of his own."""
     return subprocess.run((*_unshare(), "true"), check=False, stderr=subprocess.DEVNULL).returncode == 0  # noqa: S603
 
 
-def alone(module: str, arguments: Sequence[str]) -> int:
+def run_in_namespaces(module: str, arguments: Sequence[str]) -> int:
     """Run a module where it may make networks that nobody else sees; its exit code. Return when all of it is gone."""
     command = (*_unshare(), sys.executable, "-m", module, *arguments)
     with subprocess.Popen(command, cwd=ROOT, start_new_session=True) as process:  # noqa: S603  # our own
@@ -70,7 +70,7 @@ def _run(*command: str) -> None:
     subprocess.run(command, check=True)  # noqa: S603  # our own
 
 
-def certificates(directory: Path, names: Sequence[str] = NAMES) -> Path:
+def create_certificates(directory: Path, names: Sequence[str] = NAMES) -> Path:
     """Make an authority and the files of each node, with the commands that the document tells people to use."""
     text = (ROOT / "docs" / "cluster.md").read_text("utf-8")
     found = re.search(r"^```sh\n(openssl req -x509.*?)^```", text, re.DOTALL | re.MULTILINE)
@@ -84,15 +84,15 @@ def certificates(directory: Path, names: Sequence[str] = NAMES) -> Path:
     return directory
 
 
-class Machines(Ways):
+class Machines(Links):
     """The network between them. A way that is cut loses all packets, those of connections that are open, too."""
 
     def __init__(self, certificates: Path, processes: Sequence[int], names: Sequence[str] = NAMES) -> None:
         super().__init__(len(names))
         self._inside: Final = tuple(("nsenter", f"--net=/proc/{process}/ns/net") for process in processes)
         self.password: Final = (certificates / "password").read_text("ascii").strip()
-        self.places: Final = tuple(
-            Place(
+        self.endpoints: Final = tuple(
+            Endpoint(
                 host=name,
                 port=PORT,
                 inside=inside,
@@ -106,16 +106,16 @@ class Machines(Ways):
             for name, inside in zip(names, self._inside, strict=True)
         )
 
-    def become(self, way: Way, how: How) -> None:
+    def set_state(self, link: Link, state: LinkState) -> None:
         """Let one machine send to nobody what is for the other, or to that again."""
-        sender, receiver = way
+        sender, receiver = link
         neighbour = (address_of(receiver), "dev", "eth0")
-        if how == "open":
+        if state == "open":
             subprocess.run(  # noqa: S603  # our own; it fails when the way was open
                 (*self._inside[sender], "ip", "neigh", "delete", *neighbour), check=False, stderr=subprocess.DEVNULL
             )
         else:
-            _run(*self._inside[sender], "ip", "neigh", "replace", *neighbour, "lladdr", NOBODY, "nud", "permanent")
+            _run(*self._inside[sender], "ip", "neigh", "replace", *neighbour, "lladdr", UNUSED_MAC, "nud", "permanent")
 
 
 @contextmanager
@@ -137,7 +137,7 @@ def _machine(address: str) -> Iterator[int]:
 @contextmanager
 def machines(directory: Path, names: Sequence[str] = NAMES) -> Iterator[Machines]:
     """Three of them, or more, in the namespaces of this process."""
-    files, addresses = certificates(directory / "certificates", names), [*map(address_of, range(len(names)))]
+    files, addresses = create_certificates(directory / "certificates", names), [*map(address_of, range(len(names)))]
     with ExitStack() as stack:
         _run("ip", "link", "set", "lo", "up")
         _run("ip", "link", "add", BRIDGE, "type", "bridge")

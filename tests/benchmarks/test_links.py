@@ -4,7 +4,7 @@ import socket
 
 import pytest
 
-from benchmarks.ways import Ways, relayed
+from benchmarks.support.links import Links, relayed
 from cluster.address import Address
 from cluster.dialling import connected
 from cluster.greeting import Founder, written
@@ -13,10 +13,10 @@ from cluster.streams import frame
 FRAME = frame(b"x" * 1000)
 
 
-class Drawn(Ways):
+class Drawn(Links):
     """Nobody stands between anybody."""
 
-    def become(self, way, how) -> None:
+    def set_state(self, link, state) -> None:
         raise AssertionError("nothing is cut")
 
 
@@ -35,15 +35,15 @@ def test_a_node_reaches_a_majority_there_and_back(cut, reaching) -> None:
 
 
 @pytest.fixture(scope="module")
-def ways():
-    with relayed(2) as ways:
-        yield ways
+def links():
+    with relayed(2) as links:
+        yield links
 
 
 @pytest.fixture
-def ends(ways):
+def ends(links):
     """The end of node 0, which has dialled node 1, and the end of that one."""
-    one, other = ways.places
+    one, other = links.endpoints
     begin = written(Founder(disk="d", address=one.advertised, cluster=()))
     with socket.create_server(("127.0.0.1", other.port)) as server, connected(Address.parse(other.advertised)) as dials:
         dials.sendall(begin)
@@ -51,25 +51,25 @@ def ends(ways):
         with stream:
             assert stream.recv(len(begin), socket.MSG_WAITALL) == begin
             yield dials, stream
-    ways.open()
+    links.open()
 
 
-def test_a_way_that_is_closed_is_cut_off_behind_a_part_of_what_comes_next(ways, ends) -> None:
+def test_a_way_that_is_closed_is_cut_off_behind_a_part_of_what_comes_next(links, ends) -> None:
     dials, stream = ends
-    ways.become((0, 1), "closed")
+    links.set_state((0, 1), "closed")
     dials.sendall(FRAME)
     assert len(stream.recv(len(FRAME) + 1, socket.MSG_WAITALL)) <= len(FRAME)
     assert stream.recv(1) == b""
 
 
-def test_a_way_that_stalls_passes_nothing_until_it_is_open_again(ways, ends) -> None:
+def test_a_way_that_stalls_passes_nothing_until_it_is_open_again(links, ends) -> None:
     dials, stream = ends
-    ways.become((0, 1), "stalled")
+    links.set_state((0, 1), "stalled")
     dials.sendall(FRAME)
     stream.settimeout(0.1)
     with pytest.raises(TimeoutError):
         stream.recv(1)
-    ways.become((1, 0), "closed")
-    ways.become((0, 1), "open")
+    links.set_state((1, 0), "closed")
+    links.set_state((0, 1), "open")
     stream.settimeout(30)
     assert stream.recv(len(FRAME), socket.MSG_WAITALL) == FRAME

@@ -6,10 +6,10 @@ from random import Random
 from threading import Event
 from typing import Final
 
-from benchmarks.background import Background
-from benchmarks.real_nodes import Node
-from benchmarks.waits import Waits
-from benchmarks.ways import Ways
+from benchmarks.support.background import Background
+from benchmarks.support.links import Links
+from benchmarks.support.nodes import Node
+from benchmarks.support.reply_gaps import ReplyGaps
 
 AWAY_S: Final = (0.5, 2.5)
 """So long a machine is cut off, from - to."""
@@ -18,12 +18,12 @@ QUIET_S: Final = (0.0, 1.5)
 """So long none is, from - to."""
 
 
-class CuttingOff(Background):
+class RandomIsolation(Background):
     """Until the `with` statement ends. `waits` has the clients of those machines that it may be, in their order."""
 
-    def __init__(self, ways: Ways, waits: Mapping[Node, Waits], random: Random) -> None:
+    def __init__(self, links: Links, waits: Mapping[Node, ReplyGaps], random: Random) -> None:
         super().__init__((self._go_on,))
-        self._ways: Final = ways
+        self._links: Final = links
         self._waits: Final = waits
         self._random: Final = random
         self.count = 0
@@ -36,13 +36,13 @@ class CuttingOff(Background):
     def _cut_off(self, machine: int) -> None:
         """Return when it serves again; its clients can expect nothing before it is in touch with others."""
         node, waits = tuple(self._waits.items())[machine]
-        ways = [way for way in self._ways.all if machine in way]
-        waits.leave([node])
-        for way in ways:
-            self._ways.become(way, "stalled")
+        links = [link for link in self._links.all if machine in link]
+        waits.suspend([node])
+        for link in links:
+            self._links.set_state(link, "stalled")
         time.sleep(self._random.uniform(*AWAY_S))
-        for way in ways:
-            self._ways.become(way, "open")
-        node.runs()
-        waits.come_back([node])
-        node.serves()
+        for link in links:
+            self._links.set_state(link, "open")
+        node.wait_until_running()
+        waits.resume([node])
+        node.wait_until_serving()

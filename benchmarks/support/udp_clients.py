@@ -5,16 +5,16 @@ from __future__ import annotations
 import time
 from typing import Final
 
-from benchmarks.small_cluster import LOST_S, SmallCluster
+from benchmarks.support.udp_cluster import LOST_S, UdpCluster
 
-OUTSTANDING: Final = 64
+IN_FLIGHT: Final = 64
 """Enough to keep a leader busy, too few to overflow a socket's buffer."""
 
 
-class Saturating:
+class SaturatingClient:
     """Puts new values under `keys` keys in turn, as fast as they are answered."""
 
-    def __init__(self, cluster: SmallCluster, *, keys: int, value: str) -> None:
+    def __init__(self, cluster: UdpCluster, *, keys: int, value: str) -> None:
         self._cluster: Final = cluster
         self._keys: Final = keys
         self._value: Final = value
@@ -23,18 +23,18 @@ class Saturating:
         self.count = 0
         """So many were answered."""
 
-    def play(self, *, seconds: float = float("inf"), count: int | None = None) -> float:
+    def run(self, *, seconds: float = float("inf"), count: int | None = None) -> float:
         """Go on for so long, or until so many more were answered; how many that were in a second."""
         self._cluster.answered = self._answered
         before, began = self.count, time.monotonic()
-        self._refill(OUTSTANDING)
+        self._refill(IN_FLIGHT)
         while time.monotonic() < began + seconds and (count is None or self.count < before + count):
             self._cluster.route(0.05)
             if time.monotonic() > self._heard_at + LOST_S:
-                self._refill(OUTSTANDING)
+                self._refill(IN_FLIGHT)
         self._cluster.forget_answers()
         rate = (self.count - before) / (time.monotonic() - began)
-        self._cluster.play(0.2)
+        self._cluster.run(0.2)
         return rate
 
     def _answered(self, mid: str, seconds: float) -> None:
@@ -49,10 +49,10 @@ class Saturating:
             self._cluster.put(f"s{self._sent}", f"k{self._sent % self._keys}", self._value)
 
 
-class Steady:
+class SteadyClient:
     """Puts `rate` times a second, whatever is answered, and keeps how long answers took."""
 
-    def __init__(self, cluster: SmallCluster, *, rate: float, keys: int, value: str) -> None:
+    def __init__(self, cluster: UdpCluster, *, rate: float, keys: int, value: str) -> None:
         self._cluster: Final = cluster
         self._every_s: Final = 1 / rate
         self._keys: Final = keys

@@ -3,7 +3,7 @@
 import pytest
 import redis
 
-from benchmarks.asking import Increment, outcome_of, wrong_counts
+from benchmarks.support.checked_clients import Increment, counter_violations, outcome_of
 
 
 def increments(*asked):
@@ -24,7 +24,7 @@ def increments(*asked):
     ],
 )
 def test_what_can_have_happened_is_no_complaint(asked, final) -> None:
-    assert list(wrong_counts(increments(*asked), {"c": final})) == []
+    assert list(counter_violations(increments(*asked), {"c": final})) == []
 
 
 @pytest.mark.parametrize(
@@ -37,13 +37,13 @@ def test_what_can_have_happened_is_no_complaint(asked, final) -> None:
     ],
 )
 def test_what_cannot_have_happened_is_told(asked, final, complaint) -> None:
-    assert complaint in list(wrong_counts(increments(*asked), {"c": final}))
+    assert complaint in list(counter_violations(increments(*asked), {"c": final}))
 
 
 @pytest.mark.parametrize(("final", "complaints"), [(1, 0), (3, 0), (0, 1), (4, 1)])
 def test_what_was_sent_several_times_may_have_been_done_as_often(final, complaints) -> None:
-    asked = [Increment(counter="c", value=1, asked_at=0, returned_at=1, sendings=3)]
-    assert len([each for each in wrong_counts(asked, {"c": final}) if "acknowledged" in each]) == complaints
+    asked = [Increment(counter="c", value=1, asked_at=0, returned_at=1, sends=3)]
+    assert len([each for each in counter_violations(asked, {"c": final}) if "acknowledged" in each]) == complaints
 
 
 def test_errors_say_what_became_of_a_request() -> None:

@@ -7,14 +7,14 @@ from typing import Final, TypeAlias
 
 import msgspec
 
-from benchmarks.families import PARTS, Family, Part
-from benchmarks.measuring import Turn, kills, milliseconds
+from benchmarks.support.simulator_families import PARTS, Family, Part
+from benchmarks.support.simulator_runs import FamilyRun, kills, milliseconds
 from simulator.report.report import Report
 
 MEDIAN_RATIO_MAX: Final = 1.3
 P99_RATIO_MAX: Final = 2.0
 MEDIAN_UNDER_LOSS_MS: Final = 5.0
-ANSWER_MAX_MS: Final = 250.0
+LATENCY_MAX_MS: Final = 250.0
 """Nobody waits long for a follower that died."""
 
 Runs: TypeAlias = Mapping[str, Sequence[Report]]
@@ -30,14 +30,14 @@ class Verdict(msgspec.Struct, frozen=True, kw_only=True):
     held: bool | None
 
 
-def verdicts(family: Family, turns: Sequence[Turn], parts: Collection[Part]) -> list[Verdict]:
+def verdicts(family: Family, turns: Sequence[FamilyRun], parts: Collection[Part]) -> list[Verdict]:
     """Judge the turns of a family by every bar of these parts, and by those of every family."""
     runs = {name: [turn.run for turn in turns if turn.program == name] for name in ("floor", "replica")}
     found: list[Verdict] = []
     for part in PARTS:
         if part in family.parts and part in parts:
-            found += _BARS[part](family, runs)
-    return found + _bars_of_all(family, runs)
+            found += _TARGETS[part](family, runs)
+    return found + _common_targets(family, runs)
 
 
 def _messages(family: Family, runs: Runs) -> list[Verdict]:
@@ -106,9 +106,9 @@ def _follower(family: Family, runs: Runs) -> list[Verdict]:
     slowest = [run.answers.max_ms for run in runs["replica"]]
     verdict = Verdict(
         family=family.name,
-        bar=f"no answer later than {milliseconds(ANSWER_MAX_MS)}",
+        bar=f"no answer later than {milliseconds(LATENCY_MAX_MS)}",
         measured=", ".join(milliseconds(each) for each in slowest),
-        held=max(slowest) <= ANSWER_MAX_MS,
+        held=max(slowest) <= LATENCY_MAX_MS,
     )
     return [verdict]
 
@@ -124,7 +124,7 @@ def _size(family: Family, runs: Runs) -> list[Verdict]:
     return [verdict]
 
 
-_BARS: Final[Mapping[Part, Callable[[Family, Runs], list[Verdict]]]] = {
+_TARGETS: Final[Mapping[Part, Callable[[Family, Runs], list[Verdict]]]] = {
     "messages": _messages,
     "latency": _latency,
     "loss": _loss,
@@ -134,7 +134,7 @@ _BARS: Final[Mapping[Part, Callable[[Family, Runs], list[Verdict]]]] = {
 }
 
 
-def _bars_of_all(family: Family, runs: Runs) -> list[Verdict]:
+def _common_targets(family: Family, runs: Runs) -> list[Verdict]:
     """What is asked of every family: the floor program's runs must hold, too, but nothing is asked of their figures."""
     excused = " but what died with the leader" if family.loses_its_leader else ""
     failures = [_failures(family, run) for run in runs["replica"]]
@@ -161,22 +161,22 @@ def _none_of(family: Family, bar: str, counts: Sequence[int]) -> Verdict:
     return Verdict(family=family.name, bar=bar, measured=measured, held=not any(counts))
 
 
-def table(judged: Sequence[Verdict]) -> str:
+def table(results: Sequence[Verdict]) -> str:
     """A table in Markdown, a row for each bar."""
-    return "\n".join(_rows(judged))
+    return "\n".join(_rows(results))
 
 
-def _rows(judged: Sequence[Verdict]) -> Iterator[str]:
+def _rows(results: Sequence[Verdict]) -> Iterator[str]:
     words = {True: "yes", False: "**no**", None: "not judged"}
     yield "| Family | Bar | Measured | Held |"
     yield "|---|---|---|---|"
-    for verdict in judged:
+    for verdict in results:
         yield f"| {verdict.family} | {verdict.bar} | {verdict.measured} | {words[verdict.held]} |"
 
 
-def closing(judged: Sequence[Verdict]) -> str:
+def summary(results: Sequence[Verdict]) -> str:
     """The last line: how many held, and what was not judged."""
-    held = [verdict.held for verdict in judged if verdict.held is not None]
-    skipped = len(judged) - len(held)
+    held = [verdict.held for verdict in results if verdict.held is not None]
+    skipped = len(results) - len(held)
     note = f" Bars on messages are for whole turns: {skipped} were not judged." if skipped else ""
     return f"{sum(held)} of {len(held)} bars held.{note}"

@@ -6,17 +6,17 @@ from collections.abc import Iterator, Sequence
 from random import Random
 from typing import Final
 
-from benchmarks.asking import Clients
-from benchmarks.real_nodes import Node, Nodes
-from benchmarks.relay import How
-from benchmarks.ways import Way, Ways
+from benchmarks.relay import LinkState
+from benchmarks.support.checked_clients import CheckedClients
+from benchmarks.support.links import Link, Links
+from benchmarks.support.nodes import Node, Nodes
 
-KILLS: Final = (
+NODE_FAULTS: Final = (
     *("kill the leader", "kill the leader", "kill a follower", "kill all"),
     *("end the leader", "stop the leader", "stop the leader", "stop a follower"),
     *("power off the leader", "power off a follower"),
 )
-CUTS: Final = (
+NETWORK_FAULTS: Final = (
     *("cut the leader off", "cut the leader off", "cut a follower off", "cut the leader from a follower"),
     *("cut what the leader says", "cut what the leader hears", "cut any ways", "cut any ways, again and again"),
 )
@@ -30,16 +30,16 @@ QUIET_S: Final = (0.0, 1.0)
 """Between two rounds, from - to: some begin while the last one is hardly over."""
 
 
-class Rounds:
+class FaultInjector:
     """Plays them on running nodes, with clients who must not notice more than they can expect."""
 
-    def __init__(self, nodes: Nodes, ways: Ways, clients: Clients, random: Random) -> None:
+    def __init__(self, nodes: Nodes, links: Links, clients: CheckedClients, random: Random) -> None:
         self._nodes: Final = nodes
-        self._ways: Final = ways
+        self._links: Final = links
         self._clients: Final = clients
         self._random: Final = random
 
-    def play(self, kind: str) -> None:
+    def run(self, kind: str) -> None:
         """One round; return when all nodes serve again."""
         leader = self._nodes.leader()
         if kind.startswith("cut"):
@@ -56,7 +56,7 @@ class Rounds:
         if kind.endswith("follower"):
             chosen = [self._random.choice(followers)]
         if not kind.startswith("end"):
-            self._clients.waits.leave(chosen)
+            self._clients.gaps.suspend(chosen)
         away_s = self._random.uniform(*AWAY_S)
         if kind.startswith("stop"):
             _stop(chosen, away_s)
@@ -66,34 +66,34 @@ class Rounds:
             self._restart(chosen, away_s, signal.SIGTERM if kind.startswith("end") else signal.SIGKILL)
         self._come_back(chosen)
 
-    def _restart(self, nodes: Sequence[Node], away_s: float, how: signal.Signals) -> None:
+    def _restart(self, nodes: Sequence[Node], away_s: float, state: signal.Signals) -> None:
         for node in nodes:
-            node.signal(how)
+            node.signal(state)
         for node in nodes:
             node.wait()
-        self._clients.waits.leave(nodes)
+        self._clients.gaps.suspend(nodes)
         time.sleep(away_s)
         for node in nodes:
             node.start()
 
     def _power_off(self, node: Node, away_s: float) -> None:
         """Unlike a process that is killed, a machine that is gone closes no connection."""
-        ways = [way for way in self._ways.all if self._nodes.all.index(node) in way]
-        for way in ways:
-            self._ways.become(way, "stalled")
+        links = [link for link in self._links.all if self._nodes.all.index(node) in link]
+        for link in links:
+            self._links.set_state(link, "stalled")
         node.kill()
         time.sleep(away_s)
-        for way in ways:
-            self._ways.become(way, "open")
+        for link in links:
+            self._links.set_state(link, "open")
         node.start()
 
     def _come_back(self, nodes: Sequence[Node]) -> None:
         """From the moment that these run, and reach a majority, their clients can expect an answer soon."""
         for node in nodes:
-            node.runs()
-        self._clients.waits.come_back(nodes)
+            node.wait_until_running()
+        self._clients.gaps.resume(nodes)
         for node in nodes:
-            node.serves()
+            node.wait_until_serving()
 
     # --- ways --------------------------------------------------------------------------------------------------
 
@@ -102,38 +102,38 @@ class Rounds:
         again = kind.endswith("again and again")
         while True:
             cut = tuple(self._chosen(kind, leader))
-            reaching = self._ways.reaching(cut)
+            reaching = self._links.reaching(cut)
             lonely = [node for number, node in enumerate(self._nodes.all) if number not in reaching]
-            self._clients.waits.leave(lonely)
-            how: How = self._random.choice(("closed", "stalled"))
-            for way in cut:
-                self._ways.become(way, how)
+            self._clients.gaps.suspend(lonely)
+            state: LinkState = self._random.choice(("closed", "stalled"))
+            for link in cut:
+                self._links.set_state(link, state)
             time.sleep(self._random.uniform(*FLICKER_S) if again else max(0.0, until - time.monotonic()))
-            for way in cut:
-                self._ways.become(way, "open")
+            for link in cut:
+                self._links.set_state(link, "open")
             self._come_back(lonely)
             if time.monotonic() >= until:
                 return
 
-    def _chosen(self, kind: str, leader: int) -> Iterator[Way]:
+    def _chosen(self, kind: str, leader: int) -> Iterator[Link]:
         """Which ways are cut."""
         follower = self._random.choice([node for node in range(len(self._nodes.all)) if node != leader])
-        for way in self._ways.all:
+        for link in self._links.all:
             match kind:
                 case "cut the leader off":
-                    is_cut = leader in way
+                    is_cut = leader in link
                 case "cut a follower off":
-                    is_cut = follower in way
+                    is_cut = follower in link
                 case "cut the leader from a follower":
-                    is_cut = set(way) == {leader, follower}
+                    is_cut = set(link) == {leader, follower}
                 case "cut what the leader says":
-                    is_cut = way[0] == leader
+                    is_cut = link[0] == leader
                 case "cut what the leader hears":
-                    is_cut = way[1] == leader
+                    is_cut = link[1] == leader
                 case _:
                     is_cut = self._random.random() < 1 / 3
             if is_cut:
-                yield way
+                yield link
 
 
 def _stop(nodes: Sequence[Node], away_s: float) -> None:

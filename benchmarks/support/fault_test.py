@@ -7,15 +7,15 @@ from collections.abc import Iterator
 from random import Random
 from typing import Final
 
-from benchmarks.asking import Clients
-from benchmarks.real_nodes import Nodes
-from benchmarks.rounds import CUTS, KILLS, Rounds
-from benchmarks.ways import Ways
+from benchmarks.support.checked_clients import CheckedClients
+from benchmarks.support.fault_injector import NETWORK_FAULTS, NODE_FAULTS, FaultInjector
+from benchmarks.support.links import Links
+from benchmarks.support.nodes import Nodes
 
 GAP_S: Final = 1.5
 """No client waits longer where its node runs and reaches a majority."""
 
-SAID_MAX: Final = 4000
+OUTPUT_MAX: Final = 4000
 """Of a node that has failed, so many characters are told."""
 
 
@@ -29,53 +29,55 @@ def add_arguments(parser: argparse.ArgumentParser, rounds: int) -> None:
     parser.add_argument("--retries", action="store_true", help="clients repeat requests, as redis-py does by default")
 
 
-class Trial:
+class FaultTest:
     """Plays the rounds that were asked for, then judges, and reports."""
 
-    def __init__(self, asked: argparse.Namespace, nodes: Nodes, ways: Ways) -> None:
-        self._asked: Final = asked
+    def __init__(self, options: argparse.Namespace, nodes: Nodes, links: Links) -> None:
+        self._options: Final = options
         self._nodes: Final = nodes
-        self._ways: Final = ways
+        self._links: Final = links
         self._kinds: Final[Counter[str]] = Counter()
-        self.clients: Final = Clients(nodes.all, each=asked.clients, seed=asked.seed, retries=asked.retries)
+        self.clients: Final = CheckedClients(
+            nodes.all, each=options.clients, seed=options.seed, retries=options.retries
+        )
 
-    def holds(self) -> bool:
+    def run(self) -> bool:
         """Whether nothing was wrong; all is told on stdout."""
-        random = Random(f"{self._asked.seed}/kills")
-        until = time.monotonic() + self._asked.minutes * 60
-        chosen = [kind for kind in KILLS + CUTS if self._asked.only in kind]
+        random = Random(f"{self._options.seed}/kills")
+        until = time.monotonic() + self._options.minutes * 60
+        chosen = [kind for kind in NODE_FAULTS + NETWORK_FAULTS if self._options.only in kind]
         with self.clients:
-            rounds = Rounds(self._nodes, self._ways, self.clients, random)
-            while self._kinds.total() < self._asked.rounds and time.monotonic() < until and not self._nodes.failed:
+            rounds = FaultInjector(self._nodes, self._links, self.clients, random)
+            while self._kinds.total() < self._options.rounds and time.monotonic() < until and not self._nodes.failed:
                 kind = random.choice(chosen)
                 self._kinds[kind] += 1
-                self.clients.waits.during = kind
-                rounds.play(kind)
-        broken = tuple(self._broken())
+                self.clients.gaps.during = kind
+                rounds.run(kind)
+        broken = tuple(self._violations())
         print(self._report())
         print("\n".join(broken) or "Nothing acknowledged was lost, nothing was done twice, all is linearizable.")
         return not broken
 
-    def _broken(self) -> Iterator[str]:
+    def _violations(self) -> Iterator[str]:
         """What did not hold."""
         for node in self._nodes.failed:
-            yield f"Node {node.name} has ended by itself, and has said:\n{node.said[-SAID_MAX:]}"
+            yield f"Node {node.name} has ended by itself, and has said:\n{node.output[-OUTPUT_MAX:]}"
             node.start()
-            node.serves()
-        for kind, waited_s in self.clients.waits.longest_s.items():
+            node.wait_until_serving()
+        for kind, waited_s in self.clients.gaps.longest_s.items():
             if waited_s > GAP_S:
                 yield f"Clients of a node that ran, in touch with a majority, waited {waited_s:.2f} s: {kind}"
-        yield from self.clients.broken()
+        yield from self.clients.violations()
 
     def _report(self) -> str:
         kinds, outcomes = self._kinds, self.clients.outcomes
         listed = ", ".join(f"{kind} {count}" for kind, count in sorted(kinds.items()))
-        repeated = f", {self.clients.repeated:,} sent once more" if self._asked.retries else ""
+        repeated = f", {self.clients.repeated:,} sent once more" if self._options.retries else ""
         told = "".join(f"\n  {count:,} times: {words}" for words, count in self.clients.errors.most_common())
         return (
             f"{kinds.total()} rounds ({listed}).\n"
             f"{outcomes['done']:,} requests answered, {outcomes['not done']:,} refused, of "
             f"{outcomes['unknown'] + outcomes['lost']:,} nobody knows{repeated}.{told}\n"
             f"Clients of a node that ran, in touch with a majority, waited "
-            f"{max(self.clients.waits.longest_s.values()):.2f} s at most."
+            f"{max(self.clients.gaps.longest_s.values()):.2f} s at most."
         )

@@ -5,7 +5,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
 
-from benchmarks.families import PARTS, Part
+from benchmarks.support.simulator_families import PARTS, Part
 
 SECONDS_MIN: Final = 5
 """The simulator plays no shorter lifetime."""

@@ -13,16 +13,16 @@ from typing import Final, Literal, TypeAlias
 
 import redis
 
-from benchmarks.real_nodes import SERVES_S, Client, Node
-from benchmarks.waits import Waits
+from benchmarks.support.nodes import READY_TIMEOUT_S, Client, Node
+from benchmarks.support.reply_gaps import ReplyGaps
 from linearizability import Operation, check
 
 COUNTERS: Final = 3
 REGISTERS: Final = 4
-LARGE: Final = "x" * 200_000
+LARGE_SUFFIX: Final = "x" * 200_000
 """Behind some values, so that there are large messages between the nodes, too."""
 
-LARGE_EACH: Final = 40
+LARGE_EVERY: Final = 40
 """One in so many writes has it."""
 
 PAUSE_S: Final = 0.02
@@ -47,19 +47,19 @@ class Increment:
     value: int | None
     asked_at: float
     returned_at: float | None
-    sendings: int = 1
+    sends: int = 1
     """So often it was sent, and may have been done."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Asked:
+class _Attempt:
     """What came of one request."""
 
     outcome: Outcome
     answer: str
     asked_at: float
     at: float
-    sendings: int
+    sends: int
 
     @property
     def returned_at(self) -> float | None:
@@ -67,7 +67,7 @@ class _Asked:
         return self.at if self.outcome == "done" else None
 
 
-class Clients:
+class CheckedClients:
     """So many for each node, half of which count, and half read and write; they stop with the `with` statement.
 
     Those of each `seed` have keys of their own. With `retries`, they are as redis-py makes them by default, and send a
@@ -75,7 +75,7 @@ class Clients:
     """
 
     def __init__(self, nodes: Iterable[Node], *, each: int = 4, seed: int | str = 1, retries: bool = False) -> None:
-        self.waits: Final = Waits()
+        self.gaps: Final = ReplyGaps()
         self.increments: Final[list[Increment]] = []
         self.history: Final[list[Operation]] = []
         self.outcomes: Final[Counter[Outcome]] = Counter()
@@ -94,7 +94,7 @@ class Clients:
         self._threads: Final = ThreadPoolExecutor(each * len(self._nodes))
         self._asking: Final[list[Future[None]]] = []
 
-    def __enter__(self) -> "Clients":
+    def __enter__(self) -> "CheckedClients":
         """Begin to ask."""
         for node in self._nodes:
             for number in range(self._each):
@@ -114,18 +114,18 @@ class Clients:
         """What is in every key, and what is in the values that clients of each node write."""
         return f"count{self._seed}.", f"register{self._seed}.", *(f"{node.name}." for node in self._nodes)
 
-    def answered(self, count: int) -> None:
+    def wait_for_replies(self, count: int) -> None:
         """Return when so many more requests were answered well; raises TimeoutError."""
         with self._news:
             wanted = self.outcomes["done"] + count
-            if not self._news.wait_for(lambda: self.outcomes["done"] >= wanted, SERVES_S):
-                raise TimeoutError(f"Fewer than {count} requests were answered within {SERVES_S:.0f} s.")
+            if not self._news.wait_for(lambda: self.outcomes["done"] >= wanted, READY_TIMEOUT_S):
+                raise TimeoutError(f"Fewer than {count} requests were answered within {READY_TIMEOUT_S:.0f} s.")
 
     def _ask(self, node: Node, name: str, counts: bool, seed: int | str) -> None:
         """Ask one thing after another, on a new connection whenever the old one is lost."""
         random, numbers = Random(f"{seed}/{name}"), count(1)
         while not self._is_over.wait(random.uniform(0, self.pause_s)):
-            with contextlib.suppress(redis.RedisError), node.place.connect(retries=self._retries) as client:
+            with contextlib.suppress(redis.RedisError), node.endpoint.connect(retries=self._retries) as client:
                 outcome: Outcome = "done"
                 while outcome != "lost" and not self._is_over.wait(random.uniform(0, self.pause_s)):
                     if counts:
@@ -134,25 +134,25 @@ class Clients:
                         key, writes = f"register{seed}.{random.randrange(REGISTERS)}", random.random() < 0.5
                         outcome = self._use(client, node, key, name, f"{name}.{next(numbers)}", writes=writes)
 
-    def _do(self, client: Client, node: Node, ask: Callable[[], object]) -> "_Asked":
+    def _do(self, client: Client, node: Node, ask: Callable[[], object]) -> "_Attempt":
         """Ask once, and see what comes of it."""
-        asked_at, sent = time.monotonic(), client.sendings
+        asked_at, sent = time.monotonic(), client.sends
         answer = ""
         outcome: Outcome = "done"
         try:
             answer = str(ask() or "")
         except redis.RedisError as error:
-            outcome = outcome_of(error) if client.sendings > sent else "not done"
+            outcome = outcome_of(error) if client.sends > sent else "not done"
             with self._news:
                 self.errors[" ".join(str(error).split()[:6])] += 1
-        at, sendings = time.monotonic(), client.sendings - sent
+        at, sends = time.monotonic(), client.sends - sent
         if outcome == "done":
-            self.waits.answered(node, at)
+            self.gaps.answered(node, at)
         with self._news:
             self.outcomes[outcome] += 1
-            self.repeated += max(0, sendings - 1)
+            self.repeated += max(0, sends - 1)
             self._news.notify_all()
-        return _Asked(outcome=outcome, answer=answer, asked_at=asked_at, at=at, sendings=sendings)
+        return _Attempt(outcome=outcome, answer=answer, asked_at=asked_at, at=at, sends=sends)
 
     def _count(self, client: Client, node: Node, counter: str) -> Outcome:
         asked = self._do(client, node, lambda: client.incr(counter))
@@ -164,13 +164,13 @@ class Clients:
                     value=value,
                     asked_at=asked.asked_at,
                     returned_at=asked.returned_at,
-                    sendings=asked.sendings,
+                    sends=asked.sends,
                 )
             )
         return asked.outcome
 
     def _use(self, client: Client, node: Node, key: str, name: str, mid: str, *, writes: bool) -> Outcome:
-        value = mid + LARGE if int(mid.rpartition(".")[2]) % LARGE_EACH == 0 else mid
+        value = mid + LARGE_SUFFIX if int(mid.rpartition(".")[2]) % LARGE_EVERY == 0 else mid
         asked = self._do(client, node, lambda: client.set(key, value) if writes else client.get(key))
         if asked.outcome == "done" or (writes and asked.outcome != "not done"):
             operation = Operation(
@@ -178,19 +178,19 @@ class Clients:
                 mid=mid,
                 kind="put" if writes else "get",
                 key=key,
-                value=mid if writes else asked.answer.removesuffix(LARGE),
+                value=mid if writes else asked.answer.removesuffix(LARGE_SUFFIX),
                 invoked_at=asked.asked_at,
                 returned_at=asked.returned_at,
             )
             self.history.append(operation)
             if writes:  # each other sending may have been done, too, and at any time
-                self.history.extend([replace(operation, returned_at=None)] * (asked.sendings - 1))
+                self.history.extend([replace(operation, returned_at=None)] * (asked.sends - 1))
         return asked.outcome
 
-    def broken(self) -> Iterator[str]:
+    def violations(self) -> Iterator[str]:
         """What did not hold, once all clients have stopped and all nodes serve: a sentence each."""
         for node in self._nodes:
-            with node.place.connect() as client:
+            with node.endpoint.connect() as client:
                 for number in range(REGISTERS):
                     self._use(
                         client,
@@ -204,22 +204,22 @@ class Clients:
                     name: int(client.get(name) or 0)
                     for name in (f"count{self._seed}.{number}" for number in range(COUNTERS))
                 }
-            yield from (f"{wrong}, at node {node.name}" for wrong in wrong_counts(self.increments, final))
+            yield from (f"{wrong}, at node {node.name}" for wrong in counter_violations(self.increments, final))
         violation = check(self.history)
         if violation is not None:
             yield violation.explanation
 
 
-def wrong_counts(increments: Iterable[Increment], final: dict[str, int]) -> Iterator[str]:
+def counter_violations(increments: Iterable[Increment], final: dict[str, int]) -> Iterator[str]:
     """Whether counters tell of an increment that was lost, done twice, or answered out of order; a sentence each."""
     by_counter: defaultdict[str, list[Increment]] = defaultdict(list)
     for each in increments:
         by_counter[each.counter].append(each)
     for counter, asked in by_counter.items():
         known = [(each.value, each.asked_at, each.returned_at) for each in asked if each.value is not None]
-        sendings = sum(each.sendings for each in asked)
-        if not len(known) <= final[counter] <= sendings:
-            unknown = sendings - len(known)
+        sends = sum(each.sends for each in asked)
+        if not len(known) <= final[counter] <= sends:
+            unknown = sends - len(known)
             yield f"{counter} is {final[counter]}, with {len(known)} increments acknowledged and {unknown} unknown"
         later, behind = float("inf"), final[counter] + 1
         for value, asked_at, returned_at in sorted(known, reverse=True):

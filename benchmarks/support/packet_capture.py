@@ -16,7 +16,7 @@ busy, others would be lost.
 """
 
 
-class Listener:
+class PacketCapture:
     """A packet capture of one interface and some ports, in which words are looked for as it comes.
 
     `found` are those that were seen, and `bytes` is how much was.
@@ -31,7 +31,7 @@ class Listener:
         self._reading: Final = threading.Thread(target=self._read, daemon=True)
         self._process: subprocess.Popen[bytes]
 
-    def __enter__(self) -> "Listener":
+    def __enter__(self) -> "PacketCapture":
         """Return when it listens."""
         self._process = subprocess.Popen(  # noqa: S603  # our own
             self._command, stdout=subprocess.PIPE, stderr=subprocess.PIPE

@@ -8,21 +8,21 @@ from contextlib import contextmanager
 from itertools import permutations
 from typing import Final, TypeAlias
 
-from benchmarks.real_nodes import ROOT, Place, free_ports
-from benchmarks.relay import How
+from benchmarks.relay import LinkState
+from benchmarks.support.nodes import ROOT, Endpoint, free_ports
 
-Way: TypeAlias = tuple[int, int]
+Link: TypeAlias = tuple[int, int]
 """From one node to another, by their places in the cluster."""
 
 
-class Ways(ABC):
+class Links(ABC):
     """All of them between `count` nodes, open at first."""
 
     def __init__(self, count: int) -> None:
-        self.all: Final[tuple[Way, ...]] = tuple(permutations(range(count), 2))
+        self.all: Final[tuple[Link, ...]] = tuple(permutations(range(count), 2))
         self._count: Final = count
 
-    def reaching(self, cut: Iterable[Way]) -> tuple[int, ...]:
+    def reaching(self, cut: Iterable[Link]) -> tuple[int, ...]:
         """Which nodes reach a majority, there and back, when these ways are cut."""
         gone = set(cut)
         return tuple(
@@ -32,32 +32,32 @@ class Ways(ABC):
         )
 
     @abstractmethod
-    def become(self, way: Way, how: How) -> None:
+    def set_state(self, link: Link, state: LinkState) -> None:
         """Cut it, or open it again; return when that is so."""
 
     def open(self) -> None:
         """Open all."""
-        for way in self.all:
-            self.become(way, "open")
+        for link in self.all:
+            self.set_state(link, "open")
 
 
-class RelayedWays(Ways):
+class RelayedLinks(Links):
     """Those through `benchmarks.relay`, a process that ends with this one."""
 
     def __init__(self, relay: "subprocess.Popen[str]", advertised: tuple[int, ...], listening: tuple[int, ...]) -> None:
         super().__init__(len(advertised))
         self._relay: Final = relay
         self._advertised: Final = advertised
-        self.places: Final = tuple(
-            Place(port=port, address=f"127.0.0.1:{other}", options=("--listen", f"127.0.0.1:{port}"))
+        self.endpoints: Final = tuple(
+            Endpoint(port=port, address=f"127.0.0.1:{other}", options=("--listen", f"127.0.0.1:{port}"))
             for port, other in zip(listening, advertised, strict=True)
         )
 
-    def become(self, way: Way, how: How) -> None:
+    def set_state(self, link: Link, state: LinkState) -> None:
         """Tell the relay, and wait until it has answered."""
-        sender, receiver = (self._advertised[node] for node in way)
+        sender, receiver = (self._advertised[node] for node in link)
         assert self._relay.stdin is not None
-        self._relay.stdin.write(f"{sender} {receiver} {how}\n")
+        self._relay.stdin.write(f"{sender} {receiver} {state}\n")
         self._relay.stdin.flush()
         self.ready()
 
@@ -69,8 +69,8 @@ class RelayedWays(Ways):
 
 
 @contextmanager
-def relayed(count: int = 3) -> Iterator[RelayedWays]:
-    """A relay between so many nodes on loopback, whose places are its `places`."""
+def relayed(count: int = 3) -> Iterator[RelayedLinks]:
+    """A relay between so many nodes on loopback, whose places are its `endpoints`."""
     ports = free_ports(2 * count)
     advertised, listening = ports[:count], ports[count:]
     pairs = (f"{outside}={inside}" for outside, inside in zip(advertised, listening, strict=True))
@@ -79,8 +79,8 @@ def relayed(count: int = 3) -> Iterator[RelayedWays]:
         command, cwd=ROOT, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
     ) as relay:
         try:
-            ways = RelayedWays(relay, advertised, listening)
-            ways.ready()
-            yield ways
+            links = RelayedLinks(relay, advertised, listening)
+            links.ready()
+            yield links
         finally:
             relay.kill()

@@ -13,7 +13,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any, Final
 
-from benchmarks.real_nodes import SERVES_S, free_ports
+from benchmarks.support.nodes import READY_TIMEOUT_S, free_ports
 
 JOB: Final = "typed-raft"
 
@@ -59,10 +59,10 @@ class Prometheus:
         return self
 
     def _wait(self) -> None:
-        until = time.monotonic() + SERVES_S
+        until = time.monotonic() + READY_TIMEOUT_S
         while time.monotonic() < until:
             try:
-                self.ask("vector(1)")
+                self.query("vector(1)")
             except OSError:
                 time.sleep(0.05)
             else:
@@ -77,15 +77,17 @@ class Prometheus:
             self._process.terminate()
             self._process.wait()
 
-    def ask(self, expression: str) -> dict[str, float]:
+    def query(self, expression: str) -> dict[str, float]:
         """What an expression says now, by its labels; raises OSError, and ValueError when it is none."""
-        return {_name(each["metric"]): float(each["value"][1]) for each in self._ask(expression)}
+        return {_name(each["metric"]): float(each["value"][1]) for each in self._query(expression)}
 
     def samples(self, expression: str) -> dict[str, list[float]]:
         """All that was scraped within the time that it ends with (`up[10m]`), in order; raises likewise."""
-        return {_name(each["metric"]): [float(value) for _, value in each["values"]] for each in self._ask(expression)}
+        return {
+            _name(each["metric"]): [float(value) for _, value in each["values"]] for each in self._query(expression)
+        }
 
-    def _ask(self, expression: str) -> list[dict[str, Any]]:
+    def _query(self, expression: str) -> list[dict[str, Any]]:
         question = urllib.parse.urlencode({"query": expression})
         try:
             with urllib.request.urlopen(f"http://127.0.0.1:{self._port}/api/v1/query?{question}") as answer:

@@ -10,8 +10,8 @@ from pathlib import Path
 import msgspec
 
 from actors.settings import PROFILE
-from benchmarks.families import Family
 from benchmarks.latency import PROGRAMS, measure
+from benchmarks.support.simulator_families import Family
 from simulator.report.report import FailoverFigures, Report
 
 
@@ -20,7 +20,7 @@ def kills(run: Report) -> list[FailoverFigures]:
     return [failover for failover in run.failovers if failover.cause == "killed"]
 
 
-class Turn(msgspec.Struct, frozen=True, kw_only=True):
+class FamilyRun(msgspec.Struct, frozen=True, kw_only=True):
     """One program's run of one family, from one seed."""
 
     family: str
@@ -53,14 +53,14 @@ def milliseconds(value: float | None) -> str:
     return "without end" if value is None or math.isinf(value) else f"{value:,.0f} ms"
 
 
-def take_turn(family: Family, program: str, seed: int, directory: Path) -> Turn:
+def run_family(family: Family, program: str, seed: int, directory: Path) -> FamilyRun:
     """Run a program once; exits when the simulator could not run it."""
     configuration = directory / f"{family.name}.json"
     configuration.write_bytes(msgspec.json.encode(family.config))
     out = directory / f"{family.name}-{program}-{seed}.json"
     with _on_cores(family.cores_max):
         run = measure(PROGRAMS[program], configuration, seed, out, **{PROFILE: family.profile})
-    return Turn(family=family.name, program=program, seed=seed, run=run)
+    return FamilyRun(family=family.name, program=program, seed=seed, run=run)
 
 
 @contextmanager

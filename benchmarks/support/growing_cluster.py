@@ -4,25 +4,25 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from benchmarks.real_nodes import Node, Place, Together, free_ports, until
+from benchmarks.support.nodes import Endpoint, Node, NodeGroup, free_ports, until
 from cluster.address import Address
 from cluster.asking import Access
 from cluster.errors import ClusterError
 from cluster.members import members_of
 
 
-class Growing(Together):
+class GrowingCluster(NodeGroup):
     """Begins with one node; `access` is what commands need to speak with them."""
 
-    def __init__(self, directory: Path, places: Sequence[Place] = (), access: Access | None = None) -> None:
+    def __init__(self, directory: Path, endpoints: Sequence[Endpoint] = (), access: Access | None = None) -> None:
         self._directory: Final = directory
-        self._places: Final = list(places or [Place(port=port) for port in free_ports(6)])
+        self._places: Final = list(endpoints or [Endpoint(port=port) for port in free_ports(6)])
         self._access: Final = access or Access()
         self.all: list[Node] = []
 
     def _begin(self) -> None:
         """The first one founds the cluster."""
-        self.start().serves()
+        self.start().wait_until_serving()
 
     def start(self, *options: str) -> Node:
         """Start one more, at the next place; it joins by way of the nodes that `options` name."""
@@ -36,14 +36,14 @@ class Growing(Together):
     def joined(self, *options: str, by: Node | None = None) -> Node:
         """Start one more, and return when it votes."""
         known = by or self.all[0]
-        node = self.start("--join", known.place.advertised, *options)
-        until(lambda: self.standing(known).get(node.place.advertised) == "voter", "it has no vote")
+        node = self.start("--join", known.endpoint.advertised, *options)
+        until(lambda: self.standing(known).get(node.endpoint.advertised) == "voter", "it has no vote")
         return node
 
     def members(self, asked: Node) -> list[dict[str, Any]]:
         """Who belongs, as `typed-raft members` says it; nobody where that cannot be asked."""
         try:
-            found: list[dict[str, Any]] = members_of(Address.parse(asked.place.advertised), self._access)["members"]
+            found: list[dict[str, Any]] = members_of(Address.parse(asked.endpoint.advertised), self._access)["members"]
         except ClusterError:
             return []
         return found
@@ -55,4 +55,4 @@ class Growing(Together):
     def name(self, node: Node, asked: Node | None = None) -> str:
         """What the cluster calls a node."""
         known = self.members(asked or node)
-        return next(str(each["node"]) for each in known if each["address"] == node.place.advertised)
+        return next(str(each["node"]) for each in known if each["address"] == node.endpoint.advertised)

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from benchmarks.bars import Verdict, closing, table, verdicts
-from benchmarks.families import Family, Part, shortened
-from benchmarks.measuring import Turn
+from benchmarks.support.simulator_families import Family, Part, shortened
+from benchmarks.support.simulator_runs import FamilyRun
+from benchmarks.support.simulator_targets import Verdict, summary, table, verdicts
 from simulator.scenarios.config import Config
 from simulator.scenarios.events import KillLeader, KillNonLeader
 from tests.benchmarks.runs import run, turns
@@ -21,13 +21,13 @@ def family(part: Part, config: Config = STEADY, *, below: int | None = None, gap
     return Family(name="some", parts=(part,), config=config, messages_below=below, gap_max_ms=gap_ms)
 
 
-def first(of: Family, judged: list[Turn]) -> Verdict:
+def first(of: Family, results: list[FamilyRun]) -> Verdict:
     """The verdict on the bar that is the family's own."""
-    return verdicts(of, judged, of.parts)[0]
+    return verdicts(of, results, of.parts)[0]
 
 
-def by_bar(of: Family, judged: list[Turn]) -> dict[str, Verdict]:
-    return {verdict.bar: verdict for verdict in verdicts(of, judged, of.parts)}
+def by_bar(of: Family, results: list[FamilyRun]) -> dict[str, Verdict]:
+    return {verdict.bar: verdict for verdict in verdicts(of, results, of.parts)}
 
 
 def test_the_worst_run_decides_over_messages() -> None:
@@ -124,17 +124,17 @@ def test_bars_of_parts_that_were_not_asked_for_are_left_out() -> None:
 
 
 def test_the_table_has_a_row_for_each_bar() -> None:
-    judged = [
+    results = [
         Verdict(family="reads", bar="messages below 900", measured="850", held=True),
         Verdict(family="reads", bar="no failures", measured="1", held=False),
         Verdict(family="writes", bar="messages below 2,000", measured="400", held=None),
     ]
-    assert table(judged).splitlines() == [
+    assert table(results).splitlines() == [
         "| Family | Bar | Measured | Held |",
         "|---|---|---|---|",
         "| reads | messages below 900 | 850 | yes |",
         "| reads | no failures | 1 | **no** |",
         "| writes | messages below 2,000 | 400 | not judged |",
     ]
-    assert closing(judged) == "1 of 2 bars held. Bars on messages are for whole turns: 1 were not judged."
-    assert closing(judged[:2]) == "1 of 2 bars held."
+    assert summary(results) == "1 of 2 bars held. Bars on messages are for whole turns: 1 were not judged."
+    assert summary(results[:2]) == "1 of 2 bars held."

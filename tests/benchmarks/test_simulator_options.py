@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.families import PARTS
-from benchmarks.options import parse
+from benchmarks.support.simulator_families import PARTS
+from benchmarks.support.simulator_options import parse
 
 
 def test_everything_is_measured_when_nothing_is_said() -> None:

@@ -4,7 +4,16 @@ from __future__ import annotations
 
 import pytest
 
-from benchmarks.families import FAMILIES, PARTS, Family, Part, chosen, failover_families, schedule, shortened
+from benchmarks.support.simulator_families import (
+    FAMILIES,
+    PARTS,
+    Family,
+    Part,
+    chosen,
+    failover_families,
+    schedule,
+    shortened,
+)
 from simulator.scenarios.limits import problems
 
 FAILOVERS = failover_families({"simulator": 2_400, "cluster": 600})

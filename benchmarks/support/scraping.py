@@ -8,13 +8,13 @@ from typing import Final
 from prometheus_client.parser import text_string_to_metric_families
 
 PREFIX: Final = "typed_raft_"
-ANSWER_S: Final = 5.0
+TIMEOUT_S: Final = 5.0
 
 
-def look(address: str, path: str) -> tuple[int, str]:
+def http_get(address: str, path: str) -> tuple[int, str]:
     """What a node says at `path` of the address of its figures, and the status; raises OSError."""
     try:
-        with urllib.request.urlopen(f"http://{address}{path}", timeout=ANSWER_S) as answer:  # our own
+        with urllib.request.urlopen(f"http://{address}{path}", timeout=TIMEOUT_S) as answer:  # our own
             return answer.status, answer.read().decode()
     except urllib.error.HTTPError as refusal:
         with refusal:
@@ -27,7 +27,7 @@ class Scrape(dict[str, float]):
     @classmethod
     def of(cls, address: str) -> "Scrape":
         """Ask now; raises OSError."""
-        status, text = look(address, "/metrics")
+        status, text = http_get(address, "/metrics")
         if status != 200:
             raise OSError(text)
         found = cls()

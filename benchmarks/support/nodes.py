@@ -20,34 +20,34 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-from benchmarks.elections import ElectionCheck, Stalls
+from benchmarks.support.elections import ElectionCheck, Stalls
 from simulator.real.processes import waited_s
 
-ROOT: Final = Path(__file__).resolve().parent.parent
+ROOT: Final = Path(__file__).resolve().parents[2]
 PORTS: Final = range(20_000, 32_000)
 """The system gives none of these to a connection that leaves, so a node finds its own free when it comes back."""
 
-ANSWER_S: Final = 6.0
+REPLY_TIMEOUT_S: Final = 6.0
 """A node answers within 4 s whatever has happened, unless it is stopped."""
 
-SERVES_S: Final = 30.0
+READY_TIMEOUT_S: Final = 30.0
 """A machine may be busy; no node takes longer to come back."""
 
 
 class Client(redis.Redis):
     """Says how often it has sent a command: redis-py repeats one by itself when the connection closes."""
 
-    sendings = 0
+    sends = 0
 
     def _send_command_parse_response(self, conn, command_name, *args, **options):  # type: ignore[no-untyped-def]  # noqa: ANN001, ANN002, ANN003, ANN202  # as it is there
         if not conn.is_connected:
             conn.connect()  # what finds no connection is not sent
-        self.sendings += 1
+        self.sends += 1
         return super()._send_command_parse_response(conn, command_name, *args, **options)  # type: ignore[no-untyped-call]  # its
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Place:
+class Endpoint:
     """Where a node runs, and what clients need there."""
 
     port: int
@@ -75,16 +75,16 @@ class Place:
         settings = {"host": self.host, "port": self.port, "decode_responses": True, **self.access}
         if not retries:
             once = Retry(NoBackoff(), 0)
-            settings |= {"single_connection_client": True, "retry": once, "socket_timeout": ANSWER_S}
+            settings |= {"single_connection_client": True, "retry": once, "socket_timeout": REPLY_TIMEOUT_S}
         return Client(**settings)
 
 
 class Node:
     """One node: started, ended and started again on the same directory."""
 
-    def __init__(self, directory: Path, place: Place, cluster: str | None, more: tuple[str, ...] = ()) -> None:
+    def __init__(self, directory: Path, endpoint: Endpoint, cluster: str | None, more: tuple[str, ...] = ()) -> None:
         """`cluster` are the addresses of all founders; None where it founds none with others."""
-        self.place = place
+        self.endpoint = endpoint
         self.program: tuple[str, ...] = (sys.executable, "-m", "typed_raft")
         """What starts it: another release may go on with its directory."""
         self.directory: Final = directory
@@ -96,18 +96,18 @@ class Node:
 
     def start(self, *more: str) -> None:
         """Start it, perhaps with more options, and do not wait."""
-        self.run("--address", self.name, *self.place.options, *self._more, *more)
+        self.run("--address", self.name, *self.endpoint.options, *self._more, *more)
 
     def run(self, *options: str) -> None:
         """Start it with these options, and no others."""
-        command = (*self.place.inside, *self.program, "start", str(self.directory), *options)
+        command = (*self.endpoint.inside, *self.program, "start", str(self.directory), *options)
         with self._log.open("ab") as log:
             self._process = subprocess.Popen(command, cwd=ROOT, stdout=log, stderr=log)  # noqa: S603  # our own
 
     @property
     def name(self) -> str:
         """What others call it: its address."""
-        return self.place.advertised
+        return self.endpoint.advertised
 
     @property
     def waited_s(self) -> float:
@@ -121,7 +121,7 @@ class Node:
 
     def move(self, port: int) -> None:
         """It is at another port when it is started again; it must have ended."""
-        self.place = replace(self.place, port=port, address="")
+        self.endpoint = replace(self.endpoint, port=port, address="")
 
     def signal(self, number: signal.Signals) -> None:
         """Send it a signal, if it is there."""
@@ -134,7 +134,7 @@ class Node:
         self.signal(signal.SIGKILL)
         self.wait()
 
-    def wait(self, within_s: float = SERVES_S) -> int | None:
+    def wait(self, within_s: float = READY_TIMEOUT_S) -> int | None:
         """Wait until it has ended; its exit code."""
         return None if self._process is None else self._process.wait(within_s)
 
@@ -144,23 +144,23 @@ class Node:
         return self._process is not None and self._process.poll() not in {None, 0, -signal.SIGKILL}
 
     @property
-    def said(self) -> str:
+    def output(self) -> str:
         """All that it ever told people."""
         return self._log.read_text("utf-8", "replace") if self._log.exists() else ""
 
-    def runs(self) -> None:
+    def wait_until_running(self) -> None:
         """Return when it answers at all; raises TimeoutError."""
         self._until_answered("PING")
 
-    def serves(self) -> None:
+    def wait_until_serving(self) -> None:
         """Return when it answers for the cluster, and so is in touch with a majority; raises TimeoutError."""
         self._until_answered("GET", "serves")
 
     def _until_answered(self, *command: str) -> None:
-        until = time.monotonic() + SERVES_S
+        until = time.monotonic() + READY_TIMEOUT_S
         while time.monotonic() < until:
             try:
-                with self.place.connect() as client:
+                with self.endpoint.connect() as client:
                     client.execute_command(*command)
             except redis.RedisError:
                 time.sleep(0.02)
@@ -168,11 +168,11 @@ class Node:
                 return
         ended = f", for it has ended with {self.wait()}" if self.has_failed else ""
         raise TimeoutError(
-            f"Node {self.name} did not answer within {SERVES_S:.0f} s{ended}; it said: {self.said[-2000:]}"
+            f"Node {self.name} did not answer within {READY_TIMEOUT_S:.0f} s{ended}; it said: {self.output[-2000:]}"
         )
 
 
-class Together(ABC):
+class NodeGroup(ABC):
     """Several nodes, whose processes all end with the `with` statement, whatever they are doing.
 
     The statement raises UnexpectedElectionError if there was an election before the first fault. A signal to a node
@@ -215,7 +215,7 @@ class Together(ABC):
         """The highest term of the nodes that reply."""
         terms = []
         for node in self.all:
-            with suppress(redis.RedisError, KeyError), node.place.connect() as client:
+            with suppress(redis.RedisError, KeyError), node.endpoint.connect() as client:
                 terms.append(int(client.info("raft")["term"]))
         return max(terms, default=None)
 
@@ -225,19 +225,21 @@ class Together(ABC):
                 stack.callback(node.kill)
 
 
-class Nodes(Together):
+class Nodes(NodeGroup):
     """A cluster, by default of three on loopback."""
 
-    def __init__(self, directory: Path, places: Sequence[Place] = ()) -> None:
-        places = places or [Place(port=port) for port in free_ports(3)]
-        cluster = ",".join(place.advertised for place in places)
-        self.all = tuple(Node(directory / f"node{number}", place, cluster) for number, place in enumerate(places, 1))
+    def __init__(self, directory: Path, endpoints: Sequence[Endpoint] = ()) -> None:
+        endpoints = endpoints or [Endpoint(port=port) for port in free_ports(3)]
+        cluster = ",".join(endpoint.advertised for endpoint in endpoints)
+        self.all = tuple(
+            Node(directory / f"node{number}", endpoint, cluster) for number, endpoint in enumerate(endpoints, 1)
+        )
 
     def _begin(self) -> None:
         for node in self.all:
             node.start()
         for node in self.all:
-            node.serves()
+            node.wait_until_serving()
 
     @property
     def failed(self) -> tuple[Node, ...]:
@@ -246,26 +248,26 @@ class Nodes(Together):
 
     def leader(self) -> Node:
         """Who leads, as the nodes themselves say; raises TimeoutError."""
-        until = time.monotonic() + SERVES_S
+        until = time.monotonic() + READY_TIMEOUT_S
         while time.monotonic() < until:
             for node in self.all:
                 try:
-                    with node.place.connect() as client:
+                    with node.endpoint.connect() as client:
                         facts = client.info("raft")
                 except redis.RedisError:
                     continue
                 if facts["leader"] == facts["node"]:
                     return node
             time.sleep(0.02)
-        raise TimeoutError(f"Nobody led within {SERVES_S:.0f} s.")
+        raise TimeoutError(f"Nobody led within {READY_TIMEOUT_S:.0f} s.")
 
 
 def until(holds: Callable[[], object], otherwise: str) -> None:
     """Return when it holds; raises TimeoutError."""
-    end = time.monotonic() + SERVES_S
+    end = time.monotonic() + READY_TIMEOUT_S
     while not holds():
         if time.monotonic() > end:
-            raise TimeoutError(f"After {SERVES_S:.0f} s, {otherwise}.")
+            raise TimeoutError(f"After {READY_TIMEOUT_S:.0f} s, {otherwise}.")
         time.sleep(0.02)
 
 

@@ -12,7 +12,7 @@ from simulator.scenarios.events import AnyEvent, KillLeader, KillNonLeader, Part
 Part: TypeAlias = Literal["messages", "latency", "loss", "failover", "follower", "size"]
 PARTS: Final[tuple[Part, ...]] = get_args(Part)
 DEFAULT_PROFILE: Final = "simulator"
-TIMEOUTS_A_GAP: Final = 2
+GAP_MAX_TIMEOUTS: Final = 2
 """Without a leader, clients go without answers for at most so many of the longest election timeouts."""
 
 _MANY: Final = 21
@@ -132,7 +132,7 @@ def failover_families(timeouts_max_ms: Mapping[str, int]) -> tuple[Family, ...]:
             parts=("failover",),
             config=Config(lifetime=8, replicas=5, requests=104, mix=0.2, events=(KillLeader(time=3),)),
             profile=profile,
-            gap_max_ms=TIMEOUTS_A_GAP * timeout_max_ms,
+            gap_max_ms=GAP_MAX_TIMEOUTS * timeout_max_ms,
         )
         for profile, timeout_max_ms in timeouts_max_ms.items()
     )
