@@ -12,7 +12,7 @@ from cluster.errors import ClusterError
 from cluster.identity import Identity, Papers
 from cluster.plan import plan_of
 from cluster.protection import password_in
-from cluster.start import check_stopped, main, remarks
+from cluster.start import _options, check_stopped, main, remarks
 from cluster.start_arguments import parser
 from cluster.status import access_from
 from cluster.tls import CREDENTIALS
@@ -127,6 +127,12 @@ def test_a_password_is_read_as_editors_save_it(tmp_path) -> None:
         file.write_bytes("schlüssel\r\n".encode(encoding))
         access = access_from(Namespace(user="default", password_file=file, tls=None))
         assert (password_in(file), access.password) == ("schlüssel".encode(), "schlüssel")
+
+
+@pytest.mark.parametrize(("arguments", "lease_reads"), [((), 0), (("--reads=majority",), 0), (("--reads=lease",), 1)])
+def test_reads_use_leases_only_on_request(arguments, lease_reads, tmp_path) -> None:
+    parsed = parser().parse_args([str(tmp_path), *arguments])
+    assert _options(parsed, plan_of(parsed), None).settings.lease_reads == lease_reads
 
 
 def test_a_file_is_no_directory(tmp_path, capfd) -> None:

@@ -92,9 +92,10 @@ def drawn(seed: int, *, amnesia: bool = False) -> Config:
     With `amnesia`, replicas that keep nothing on disk are restarted under their old names, which breaks promises.
     """
     if is_small_cluster(seed) and not amnesia:
-        return small_cluster(
+        small = small_cluster(
             seed, start_wait=_START_WAIT_S, end_wait=_END_WAIT_S, max_packets=_PACKETS, tests=JUST_CORRECT
         )
+        return with_read_mode(seed, small)
     if changes_members(seed) and not amnesia:
         return with_read_mode(seed, members_scenario(seed, _of_replicas))
     if serves_redis(seed) and not amnesia:
