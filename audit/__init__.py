@@ -1,4 +1,5 @@
-"""Reading the audit trail: what happened, in the order of cause and effect; running it again; showing it.
+"""Tools that read, verify, replay and display the audit trail of a run.
 
-`typed-raft audit --help` lists what a person can ask. The trail is written by `trail`, at the seams of `actors`.
+`typed-raft audit --help` lists the commands. The `trail` package writes the trail, from wrappers around the mailboxes
+and ports of the actors.
 """

@@ -1,6 +1,6 @@
-"""`python -m audit`: the command, once it is known that what it needs is there.
+"""Entry point of `python -m audit`: checks the Python version and the dependencies, then runs the command.
 
-What stands here must parse and work on any Python 3, so the rest is imported late.
+This file must parse and run on any Python 3, so everything else is imported after that check.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ NEEDED = ("msgspec", "pykka", "structlog")
 
 
 def require_environment() -> None:
-    """End with a sentence and exit code 2 when this Python cannot run the commands."""
+    """Print an error and exit with code 2 if Python is older than 3.11 or a dependency is missing."""
     if sys.version_info >= (3, 11) and all(importlib.util.find_spec(name) for name in NEEDED):
         return
     root = Path(__file__).resolve().parent.parent
@@ -23,14 +23,14 @@ def require_environment() -> None:
 
 
 def main(arguments: list[str]) -> int:
-    """Do what the command line asks, and return the exit code."""
-    from util.lazy_imports import import_structlog  # noqa: PLC0415  # only when it is known that it can be imported
+    """Run the subcommand named in `arguments` and return its exit code."""
+    from util.lazy_imports import import_structlog  # noqa: PLC0415 # imported after the environment check
 
     import_structlog()
-    from audit.arguments import parse  # noqa: PLC0415  # the same
-    from audit.reading.files import ReadError  # noqa: PLC0415  # the same
-    from util.exit_codes import exit_code_of  # noqa: PLC0415  # the same
-    from util.terminal import show_any_character  # noqa: PLC0415  # the same
+    from audit.arguments import parse  # noqa: PLC0415
+    from audit.reading.files import ReadError  # noqa: PLC0415
+    from util.exit_codes import exit_code_of  # noqa: PLC0415
+    from util.terminal import show_any_character  # noqa: PLC0415
 
     def do() -> int:
         module, parsed = parse(arguments)

@@ -1,4 +1,4 @@
-"""The command line of `typed-raft audit`: which commands there are."""
+"""Argument parser and subcommand table of `typed-raft audit`."""
 
 import argparse
 from collections.abc import Sequence
@@ -25,18 +25,18 @@ read, or for a bad command line; verify also gives 3, when nothing wrong was fou
 
 
 class CommandModule(Protocol):
-    """What a command's module offers."""
+    """Interface of a module that implements an audit subcommand."""
 
     def add_arguments(self, parser: argparse.ArgumentParser, /) -> None:
-        """Say what the command takes, and describe it with examples."""
+        """Add the subcommand's options, description and examples to `parser`."""
 
     def run(self, parsed: argparse.Namespace, /) -> int:
-        """Do it; the exit code. ReadError is said in a sentence, with exit code 2."""
+        """Run the subcommand and return its exit code. The caller prints a ReadError and exits with code 2."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Command:
-    """A command: its name, the module that does it, and one line about it."""
+    """An audit subcommand: its name, the module that implements it, and its one-line help text."""
 
     name: str
     module: str
@@ -62,11 +62,11 @@ COMMANDS: Final = (
     Command(name="log", module="audit.data.log", line="of a data directory, not a trail: term, vote and log"),
     Command(name="check", module="audit.data.check", line="of a data directory, not a trail: is it what was written"),
 )
-"""A command is added by a line here and a module of that name, which is imported only when it is asked for."""
+"""All subcommands. To add one, add a row and its module; a module is imported only when its subcommand is used."""
 
 
 def parse(arguments: Sequence[str]) -> tuple[CommandModule, argparse.Namespace]:
-    """Understand the command line; ends the program with exit code 2 and a sentence when it makes no sense."""
+    """Return the subcommand's module and the parsed arguments. Exits with code 2 on a usage error."""
     parser = argparse.ArgumentParser(
         prog=f"{command()} audit",
         description=_DESCRIPTION,

@@ -1,7 +1,7 @@
-"""A run as a picture: one HTML file with everything in it, which opens from disk and asks no network.
+"""An interactive space-time diagram of a run, as one self-contained HTML file that needs no network.
 
-`picture` computes what is to be seen (`timing`, `messages`, `bands`, `requests`), `html` puts it into the page, and
-`assets/` is the page itself: what a browser draws, and how a person moves in it.
+`picture` computes the diagram's data (with `timing`, `messages`, `bands` and `requests`), `html` embeds it in the page,
+and `assets/` holds the template, style and scripts that draw it and handle input.
 """
 
 from audit.page.html import page, write_page

@@ -1,4 +1,4 @@
-"""Role and term of each replica over time, and how its trail ends."""
+"""The bands of the diagram, which show each replica's role and term over time, and the end of each trail."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -11,7 +11,7 @@ from audit.reading.times import PRINTED, SEEN, Incarnation
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Band:
-    """From one record to another, a replica had this role in this term; both are positions in the causal order."""
+    """An interval in which a replica had one role and term; `first` and `last` are positions in the causal order."""
 
     node: str
     first: int
@@ -22,7 +22,7 @@ class Band:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Ending:
-    """The last record of a process, and what it says of the end: `stopped`, `failed`, or nothing (`cut`)."""
+    """The last record of a process, and how it ended: `stopped`, `failed`, or `cut` if no stop was recorded."""
 
     node: str
     last: int
@@ -31,7 +31,7 @@ class Ending:
 
 @dataclass(slots=True, kw_only=True)
 class _Process:
-    """What is known of one process so far."""
+    """The current role and term, and the finished bands, of one replica process."""
 
     node: str
     begun: int
@@ -42,7 +42,7 @@ class _Process:
     bands: list[Band] = field(default_factory=list)
 
     def take(self, position: int, record: Record) -> None:
-        """The next record of this process; another role, or term, begins another band."""
+        """Process the next record of this process. A change of role or term starts a new band."""
         self.last = position
         if not isinstance(record, Event):
             return
@@ -53,14 +53,14 @@ class _Process:
             self.begun, self.role, self.term = position, role, term
 
     def close(self) -> None:
-        """The band ends with the last record."""
+        """End the current band at the latest record."""
         self.bands.append(Band(node=self.node, first=self.begun, last=self.last, role=self.role, term=self.term))
 
 
 def bands_and_endings(
     located: Sequence[Located], whose: Sequence[Incarnation]
 ) -> tuple[tuple[Band, ...], tuple[Ending, ...]]:
-    """All processes begin as followers (Raft §5.2), in term 0, until they say otherwise; each change begins a band."""
+    """Return the role bands and the ending of every process. Each starts as a follower (Raft §5.2) in term 0."""
     processes: dict[Incarnation, _Process] = {}
     own = {node for node, number in whose if number > SEEN}
     for position, (each, who) in enumerate(zip(located, whose, strict=True)):

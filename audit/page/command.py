@@ -1,4 +1,4 @@
-"""`typed-raft audit page`: the run as one HTML file."""
+"""`typed-raft audit page`: writes a diagram of the run as one HTML file."""
 
 import argparse
 import sys
@@ -23,7 +23,7 @@ from audit.timeline.command import check_span
 from audit.timeline.text import Painter
 
 SUMMARY_WIDTH: Final = 52
-"""Columns; as many as the panel shows."""
+"""Width of the summary text in characters, chosen to fit the page's side panel."""
 
 _DESCRIPTION: Final = """\
 Write one self-contained HTML file that shows the run: a lane for each replica with its roles and terms, messages as
@@ -38,7 +38,7 @@ exit code: 0; 1 when the trail is damaged, but the page is written; 2 when nothi
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    """Say what the command takes."""
+    """Add the options and help text of `audit page` to `parser`."""
     parser.description = _DESCRIPTION
     parser.epilog = _EPILOG
     add_directory(parser)
@@ -56,7 +56,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(parsed: argparse.Namespace) -> int:
-    """Write the page, and say where it is; 1 when the trail is damaged."""
+    """Write the page and print its path. Returns 1 if the trail is damaged, else 0."""
     check_span(parsed.begin, parsed.end)
     directory: Path = directory_of(parsed)
     out: Path = parsed.output or Path(f"{directory.resolve().name}.html")
@@ -72,9 +72,10 @@ def run(parsed: argparse.Namespace) -> int:
 
 
 def page_of(trails: Trails, out: Path, *, title: str, begin: float | None = None, end: float | None = None) -> str:
-    """Write the page of a run, or of a part of it, to `out`; raises OSError, or ReadError when no page can hold it.
+    """Write the page for a run, or for the seconds `begin` to `end`, to `out`.
 
-    What is missing in the page, because no browser would open it, is said in a sentence.
+    Returns a warning if records were left out to keep the page small enough for a browser, else an empty string. Raises
+    OSError, or ReadError if even the named events are too large.
     """
     since_start = times_of(trails).since_start
     first = min(since_start(trail.records[0].record) for trail in trails.nodes)
@@ -94,7 +95,7 @@ def page_of(trails: Trails, out: Path, *, title: str, begin: float | None = None
 
 
 def _shown(trails: Trails, begin: float | None, end: float | None) -> tuple[list[Located], str]:
-    """What the page shows: all that was asked for, or only the named events of it, and what is to be said of that."""
+    """Return the records for the page and a warning; if they exceed the size limit, only the named events."""
     how = f"no browser opens a page with more than {RECORDS_BYTES_MAX / 1e6:.0f} MB of records"
     try:
         return select_records(trails, begin=begin, end=end), ""

@@ -1,4 +1,4 @@
-"""What the page must know of a message: its term, the log indexes that it is about, and who wrote to whom."""
+"""Extraction of the fields that the page needs from a record: term, log index range, sender and receiver."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -12,13 +12,13 @@ from audit.reading.records import Did, Event, Fields, Record, Took
 
 
 class _Chunk(msgspec.Struct, kw_only=True, gc=False):
-    """A part of a snapshot: of it, where that ends."""
+    """Partial decoding of a snapshot chunk: only the last log index that the snapshot includes."""
 
     last_included_index: int = 0
 
 
 class _Inner(msgspec.Struct, kw_only=True, gc=False):
-    """A message between actors, or what was given to a port: of all its fields those that say term and index."""
+    """Partial decoding of an actor message or port call: only the fields that hold terms and log indexes."""
 
     term: int = 0
     first: int = 0
@@ -34,7 +34,7 @@ class _Inner(msgspec.Struct, kw_only=True, gc=False):
 
     @property
     def spans(self) -> Iterable[Span]:
-        """The stretches of the log that it speaks of, first and last index; a search by index finds it by them."""
+        """The log index ranges (first, last) that the message refers to, used by the page's search by index."""
         if self.entries:
             first = self.first or (self.after or 0) + 1
             yield first, first + len(self.entries) - 1
@@ -49,7 +49,7 @@ class _Inner(msgspec.Struct, kw_only=True, gc=False):
 
     @property
     def wires(self) -> tuple[Wire, ...]:
-        """The messages between replicas that it holds."""
+        """The replica-to-replica messages embedded in this message."""
         return self.peers if self.reply is None else (*self.peers, self.reply)
 
 
@@ -57,22 +57,22 @@ _inner: Final = msgspec.json.Decoder(_Inner)
 
 
 class _ThirdPartyWire(Wire, kw_only=True, gc=False):
-    """A message of any program: nothing that it says is about our log."""
+    """A message of a third-party replica, whose fields cannot be interpreted as log indexes."""
 
     @property
     def kind(self) -> str:
-        """What it calls itself."""
+        """The message's own `type` field, unchanged."""
         return self.type
 
     @property
     def span(self) -> Span:
-        """None that is known."""
+        """The empty range, because the log indexes of a third-party message are unknown."""
         return NOTHING
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Content:
-    """What one record is about; `sent` and `received` are the datagrams that it shows."""
+    """The kind, term and log index range of one record, and the datagrams that it `sent` or `received`."""
 
     kind: str
     term: int = 0
@@ -80,13 +80,13 @@ class Content:
     sent: Wire | None = None
     received: tuple[Wire, ...] = ()
     lost: str = ""
-    """Why what was sent did not arrive, where the record says so."""
+    """The reason why the sent datagram was lost, if the record gives one."""
     verdict: str = ""
-    """What a client found wrong with the answer that was sent."""
+    """The error that a client found in the sent reply, if any."""
 
 
 def content_of(record: Record) -> Content:  # noqa: PLR0911  # a case for each record
-    """Look into `record`; what cannot be decoded (a hostile datagram, a damaged line) is about nothing."""
+    """Decode the content of `record`. A malformed datagram or damaged line yields no term and no indexes."""
     seen = network_content(record)
     if seen is not None:
         return _of_seen(seen, is_sent=isinstance(record, Did))
@@ -120,7 +120,7 @@ def _of_event(event: Event) -> Content:
 
 
 def _span_of(event: Event) -> Span:
-    """A snapshot is about the last entry that it includes, whatever the log begins with."""
+    """Return the log index range of an event. For a snapshot event, this is the last included index alone."""
     fields = event.fields
     last = _number(fields, "last_included") or (_number(fields, "last") if event.event == "state.replaced" else 0)
     if last:
@@ -157,6 +157,6 @@ def _of_sending(did: Did) -> Content:
 
 
 def _union(spans: Iterable[Span]) -> Span:
-    """From the first index to the last of all."""
+    """Return the smallest index range that covers all non-empty `spans`."""
     real = [span for span in spans if span[1]]
     return (min(first for first, _ in real), max(last for _, last in real)) if real else NOTHING

@@ -1,4 +1,4 @@
-"""The page: template, style, script and data in one text."""
+"""Assembly of the template, style, scripts and run data into one HTML document."""
 
 import base64
 import gzip
@@ -32,7 +32,7 @@ SCRIPTS: Final = (
     "input.js",
     "main.js",
 )
-"""The parts of the page's one script, in the order in which they build on one another."""
+"""The files that are concatenated into the page's single script, in dependency order."""
 
 COMPRESSION: Final = 6
 
@@ -45,11 +45,11 @@ def page(
     part: tuple[float, float] | None = None,
     known: NetworkInfo | None = None,
 ) -> str:
-    """The page that shows `located`, which is in causal order; `summary` is plain text, shown beside the picture.
+    """Return the HTML page for the records `located`, which must be in causal order.
 
-    It begins with `part` in view, seconds since zero, when it has only that. `known` is what the network adds.
-
-    The same records give the same page, byte for byte.
+    `summary` is plain text for the side panel. `part` is the time range in seconds to show first, if the page holds
+    only part of the run. `known` is the data from the network trail. The same records give the same page, byte for
+    byte.
     """
     return Template(_asset("template.html")).substitute(
         title=escape(title),
@@ -70,20 +70,20 @@ def write_page(
     part: tuple[float, float] | None = None,
     known: NetworkInfo | None = None,
 ) -> None:
-    """Write the page to `out`; raises OSError."""
-    # A title or a summary may name a file whose name is no text.
+    """Render the HTML page (see `page`) and write it to `out`. Raises OSError."""
+    # The title or summary may contain a file name that is not valid UTF-8.
     text = page(located, title=title, summary=summary, part=part, known=known)
     out.write_text(text, encoding="utf-8", errors="replace", newline="\n")
 
 
 def _line(each: Located) -> bytes:
-    """The record as JSON on a line of its own: whatever JSON came with line ends between its tokens has lost them."""
+    """Encode a record as one line of JSON, replacing any newlines between the tokens of embedded raw JSON."""
     line = msgspec.json.encode(each.record)
     return line.replace(b"\n", b" ") if b"\n" in line else line
 
 
 def _packed(content: bytes) -> str:
-    """Compressed, in letters and digits: nothing in it can end a script, whatever the clients sent."""
+    """Compress with gzip and encode in base64, so that no client data can close the enclosing script element."""
     return base64.b64encode(gzip.compress(content, COMPRESSION, mtime=0)).decode("ascii")
 
 

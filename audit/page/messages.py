@@ -1,4 +1,4 @@
-"""The messages between replicas, for their arrows."""
+"""Matching of sent and received messages between replicas, for the arrows of the diagram."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
@@ -9,14 +9,14 @@ from audit.reading.records import Located
 
 
 def messages(located: Sequence[Located], contents: Sequence[Content], replicas: frozenset[str]) -> list[Message]:
-    """All of those between `replicas`, in the order of sending; what was received and never sent comes last."""
+    """Return all messages between `replicas` in sending order; those with no recorded send come last."""
     matching = Matching(replicas)
     found: list[Message | None] = []
     for position, (each, content) in enumerate(zip(located, contents, strict=True)):
         node, sent = each.record.node, content.sent
         matching.wrote(position, node)
         if sent is not None:
-            # The clock stands before the message in the datagram, and in the record as its own; strangers have numbers.
+            # A send is identified by its record's logical clock, or by datagram number for third-party replicas.
             clock = each.record.clock if sent.clock < 0 else sent.clock
             matching.sent(position, node, clock, sent.dst, sent.kind)
         found += [matching.received(position, wire.src, wire.clock, node, wire.kind) for wire in content.received]
@@ -25,7 +25,7 @@ def messages(located: Sequence[Located], contents: Sequence[Content], replicas: 
 
 
 def causes(messages: Iterable[Message]) -> dict[int, list[int]]:
-    """For each receipt the sendings of what it holds."""
+    """Map the position of each receive record to the positions of the send records of its messages."""
     found: dict[int, list[int]] = defaultdict(list)
     for message in messages:
         if NO_RECORD not in {message.send, message.receive}:

@@ -1,4 +1,4 @@
-"""What the network adds to the picture of a run: its zero, why messages were lost, and which requests are one wish."""
+"""Data that the simulator's network trail adds to the diagram: time zero, loss reasons and request retries."""
 
 from __future__ import annotations
 
@@ -16,22 +16,22 @@ from audit.reading.trails import Trails
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NetworkInfo:
-    """What is known of a run whose network was watched."""
+    """The timeline, message losses and request retries of a run, read from the simulator's network trail."""
 
     times: Times
     losses: Losses
     firsts: Mapping[str, str]
-    """Of each attempt that was not the first at what its client wanted: the MID of that."""
+    """Mapping from the MID of each retry to the MID of the operation's first attempt."""
 
     def reason(self, message: Message, located: Located, content: Content) -> str:
-        """Why a message that `located` sent was lost; empty where the network lost nothing."""
+        """Return why the network lost `message`, sent in record `located`, or an empty string if it did not."""
         if message.fate not in {Fate.LOST, Fate.UNRECORDED}:
             return ""
         return content.lost or self.losses.reason(message.source, located.record.clock)
 
 
 def read_network_info(trails: Trails) -> NetworkInfo | None:
-    """What the network knows of the run; None where nobody watched it. Raises OSError."""
+    """Read the network data of a run, or return None if it has no network trail. Raises OSError."""
     network = trails.network
     if network is None:
         return None
@@ -42,7 +42,7 @@ def read_network_info(trails: Trails) -> NetworkInfo | None:
 def loss_reasons(
     sent: Sequence[Message], located: Sequence[Located], contents: Sequence[Content], known: NetworkInfo | None
 ) -> list[str]:
-    """Of each message, why it was lost."""
+    """Return the loss reason for each message in `sent`; an empty string if it arrived or the reason is unknown."""
     if known is None:
         return [""] * len(sent)
     return [

@@ -1,4 +1,4 @@
-"""All that the page draws, as columns of numbers: small to embed, and quick to search in a browser."""
+"""The data of the diagram, as columns of numbers that are compact to embed and fast to search in a browser."""
 
 from collections.abc import Mapping, Sequence
 from itertools import pairwise
@@ -20,18 +20,18 @@ from audit.reading.times import Incarnation, incarnation_of
 C = TypeVar("C")
 
 _FORMS: Final = (Opened, Event, Took, Did)
-"""The forms of records; their order is the page's."""
+"""The record classes, in the order of the numeric codes that the page uses for them (`FORM` in `data.js`)."""
 
 
 class _Table:
-    """Names that stand in columns as numbers."""
+    """A string table that assigns consecutive numbers to names, so that columns hold only numbers."""
 
     def __init__(self, *known: str) -> None:
         self.names: Final = list(known)
         self._numbers: Final = {name: number for number, name in enumerate(known)}
 
     def number(self, name: str) -> int:
-        """That of `name`, which gets one if it has none."""
+        """Return the number of `name`, assigning the next free one if it is new."""
         number = self._numbers.setdefault(name, len(self.names))
         if number == len(self.names):
             self.names.append(name)
@@ -39,11 +39,11 @@ class _Table:
 
 
 class Picture(msgspec.Struct, kw_only=True, frozen=True):
-    """What `assets/data.js` reads.
+    """The diagram data that `assets/data.js` reads.
 
-    `records` has a column for each of: time (microseconds since the one before), form, lane, kind, actor, distance back
-    to the record that caused it (0: none), term, first index, last index, file, line. The others hold rows of
-    positions in the causal order, and numbers of names; the order of their fields is that of the classes' lists below.
+    `records` has these columns: time (microseconds since the previous record), form, lane, kind, actor, distance back
+    to the causing record (0: none), term, first index, last index, file, line. `messages`, `bands`, `endings` and
+    `requests` hold positions in the causal order and indexes into the name lists; `data.js` names their columns.
     """
 
     start_s: float
@@ -51,7 +51,7 @@ class Picture(msgspec.Struct, kw_only=True, frozen=True):
     moved: int
     moved_us_max: int
     part: tuple[float, float] | None
-    """Where the page begins and ends at first, in seconds, when only a part of the run is there."""
+    """The initial time range of the view in seconds, if the page holds only part of the run."""
     has_messages: bool
     lanes: list[str]
     kinds: list[str]
@@ -60,7 +60,7 @@ class Picture(msgspec.Struct, kw_only=True, frozen=True):
     roles: list[str]
     answers: list[str]
     losses: list[str]
-    """Why messages were lost."""
+    """The distinct reasons for message loss, indexed by the last column of `messages`."""
     records: tuple[list[int], ...]
     messages: tuple[list[int], ...]
     bands: tuple[list[int], ...]
@@ -82,9 +82,9 @@ class _Tables:
 def picture(
     located: Sequence[Located], part: tuple[float, float] | None = None, known: NetworkInfo | None = None
 ) -> Picture:
-    """Compute the picture of records that are in causal order; of what stands before `part` only the trails' begin.
+    """Compute the diagram data from records in causal order.
 
-    `known` is what the network knows, if anybody watched it.
+    `part` is the selected time range in seconds, if any. `known` is the data from the network trail, if there is one.
     """
     contents = [content_of(each.record) for each in located]
     whose = [incarnation_of(each) for each in located]
@@ -137,21 +137,21 @@ def _assemble(
 
 
 def _request_row(tables: _Tables, request: Request, firsts: Mapping[str, str]) -> tuple[int | str, ...]:
-    """A request, and under which MID its client asked for the same thing first."""
+    """Return the table row of a request, which ends with its MID and the MID of the operation's first attempt."""
     names = tables.kinds.number(request.kind), tables.answers.number(request.answer)
     mids = request.MID, firsts.get(request.MID, request.MID)
     return tables.lanes.number(request.node), request.came, request.answered, *names, request.row, *mids
 
 
 def _message_row(tables: _Tables, message: Message, why: str) -> tuple[int, ...]:
-    """A message; the network knows better than its receiver's trail whether it was lost."""
+    """Return the table row of a message. A loss reported by the network overrides the receiver's trail."""
     ends = tables.lanes.number(message.source), tables.lanes.number(message.target)
     fate = Fate.LOST if why else message.fate
     return message.send, message.receive, *ends, tables.kinds.number(message.kind), fate, tables.losses.number(why)
 
 
 def _lanes(located: Sequence[Located]) -> list[str]:
-    """Every replica that left a record, or that another one names as its peer."""
+    """Return the sorted ids of all replicas that wrote a record or are listed as a peer."""
     names = {each.record.node for each in located}
     for each in located:
         if isinstance(each.record, Opened):
@@ -160,7 +160,7 @@ def _lanes(located: Sequence[Located]) -> list[str]:
 
 
 def _causes(located: Sequence[Located], whose: Sequence[Incarnation]) -> list[int]:
-    """The position of the delivery in whose handling each record came about; -1 for none."""
+    """Return, for each record, the position of the delivery whose handling produced it, or -1."""
     deliveries: dict[tuple[Incarnation, str, int], int] = {}
     causes: list[int] = []
     for position, (each, who) in enumerate(zip(located, whose, strict=True)):
@@ -176,7 +176,7 @@ def _causes(located: Sequence[Located], whose: Sequence[Incarnation]) -> list[in
 
 
 def _spans(contents: Sequence[Content], causes: Sequence[int]) -> list[Span]:
-    """The indexes of each record; what is written to storage has those of the message that ordered it."""
+    """Return each record's log index range. A storage append takes the range of the message that requested it."""
     return [
         contents[cause].span if content.kind == "storage.append" and cause != NO_RECORD else content.span
         for content, cause in zip(contents, causes, strict=True)
@@ -215,5 +215,5 @@ def _actor(each: Located) -> str:
 
 
 def _columns(rows: Sequence[tuple[C, ...]]) -> tuple[list[C], ...]:
-    """Rows of one kind, as a list for each field: numbers that resemble one another stand, and shrink, together."""
+    """Transpose rows into columns, which compress better because similar numbers are adjacent."""
     return tuple(list(column) for column in zip(*rows, strict=True))

@@ -1,4 +1,4 @@
-"""The clients' requests at each replica: when one came, when and how it was answered."""
+"""The client request bars of the diagram: arrival, reply and outcome of each request at each replica."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
@@ -10,15 +10,15 @@ from audit.reading.records import Event, Located
 
 ASKED: Final = frozenset({"get", "put"})
 WRONG: Final = frozenset({"duplicate", "wrong"})
-"""Answers to which the client objected."""
+"""Outcomes of replies that the client rejected as incorrect."""
 
 ROWS: Final = 3
-"""Requests that are open at the same time stand above one another, in so many rows."""
+"""Number of rows per replica in which concurrent requests are stacked."""
 
 
 @dataclass(slots=True, kw_only=True)
 class Request:
-    """One request at one replica; `came` and `answered` are positions in the causal order, -1 where no record says."""
+    """One request at one replica. `came` and `answered` are positions in the causal order, or -1 if not recorded."""
 
     node: str
     MID: str
@@ -30,12 +30,12 @@ class Request:
 
     @property
     def begun(self) -> int:
-        """The first that is known of it."""
+        """Position of the request's first known record: its arrival, or else its reply."""
         return self.came if self.came != NO_RECORD else self.answered
 
 
 def requests(located: Sequence[Located], contents: Sequence[Content], times_us: Sequence[int]) -> tuple[Request, ...]:
-    """In the order in which they came; from datagrams, and from named events where only these were recorded."""
+    """Return the requests in arrival order, from datagrams or, if only events were recorded, from named events."""
     found: dict[tuple[str, str], Request] = {}
     for position, (each, content) in enumerate(zip(located, contents, strict=True)):
         node = each.record.node
@@ -54,7 +54,7 @@ def requests(located: Sequence[Located], contents: Sequence[Content], times_us: 
 
 
 def _end_elsewhere(found: Iterable[Request]) -> None:
-    """Any replica may answer, not only the one that was asked."""
+    """Complete unanswered requests with replies that were sent by a replica other than the one that received them."""
     elsewhere = {each.MID: each for each in found if each.came == NO_RECORD}
     for request in found:
         if request.answered == NO_RECORD and (answered := elsewhere.get(request.MID)) is not None:
@@ -83,7 +83,7 @@ def _wrong(verdict: str) -> str:
 
 
 def _stack(in_order: Sequence[Request], times_us: Sequence[int]) -> None:
-    """Give each the first row that is free; where none is, the last."""
+    """Assign each request the first display row that is free at its arrival, or the last row if none is."""
     busy_until: dict[str, list[int]] = {}
     for request in in_order:
         rows = busy_until.setdefault(request.node, [-1] * ROWS)

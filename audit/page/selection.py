@@ -1,4 +1,4 @@
-"""As much of a run as one page can show: a browser opens no text of more than half a gigabyte."""
+"""Selection of the records for a page, by time range and within the size that a browser can load."""
 
 from itertools import chain
 from typing import Final
@@ -11,21 +11,21 @@ from audit.reading.trails import Trails
 from audit.reading.whole_run import whole_run
 
 RECORDS_BYTES_MAX: Final = 500_000_000
-"""A browser holds all records as one text, and a text of at most 2^29 characters."""
+"""Maximum total size of the records in bytes. The page holds them in one string, limited to 2^29 characters."""
 
 _ROLES: Final = frozenset({"role.changed", "term.advanced", "state.restored", "members.replaced"})
 
 
 class TooLargeError(Exception):
-    """There is more than a page can show."""
+    """The selected records exceed `RECORDS_BYTES_MAX`."""
 
 
 def select_records(
     trails: Trails, *, begin: float | None = None, end: float | None = None, events_only: bool = False
 ) -> list[Located]:
-    """The records from `begin` to `end`, in seconds since the run began, in causal order; raises TooLargeError.
+    """Return the records from `begin` to `end` (seconds since the run began) in causal order. Raises TooLargeError.
 
-    Of what came before, the trails' beginnings and the latest role, term and members of each replica are there, too.
+    The result also includes each trail's header and each replica's latest role, term and membership before `begin`.
     """
     since_start = times_of(trails).since_start
     before: dict[tuple[str, str, str], tuple[int, Located]] = {}

@@ -1,4 +1,4 @@
-"""Where each record stands on the axis of time: what the clocks say, unless a cause would then follow its effect."""
+"""Placement of records on the time axis: by timestamp, adjusted so that no effect precedes its cause."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -8,15 +8,19 @@ from audit.reading.records import Located
 from audit.reading.times import ONE_MACHINE_MAX_S, Incarnation, Times, clock_spread_s, lifetimes_in, offsets_of
 
 STEP_BACK_S_MAX: Final = 1.0
-"""Threads of one replica write a little out of order; a record further ahead of its successors is damaged."""
+"""Maximum seconds by which a timestamp may exceed later ones in its trail.
+
+Threads write slightly out of order; a larger difference means that the timestamp is damaged.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Timing:
-    """Microseconds since `start_s` for each record, in causal order.
+    """The display time of each record, in microseconds since `start_s`, listed in causal order.
 
-    `is_wall` says whether the axis is wall time, because the replicas' monotonic clocks are not of one machine. `moved`
-    counts the records that were put later than their clock says, for their causes' sake, `moved_us_max` by how much.
+    `is_wall` is True if the axis uses wall-clock time because the replicas' monotonic clocks are from different
+    machines. `moved` counts the records that were shifted later to follow their causes, and `moved_us_max` is the
+    largest shift.
     """
 
     times_us: list[int]
@@ -32,9 +36,9 @@ def timing(
     causes: Mapping[int, Sequence[int]],
     known: Times | None = None,
 ) -> Timing:
-    """Place all records; `causes` gives the sendings of what a record received.
+    """Compute the display time of all records. `causes` maps each receive record to its send records.
 
-    Where `known` says what the time of each is, the axis has its zero, too, and records may come before that.
+    If `known` is given, it supplies the times and the zero of the axis, so records may have negative times.
     """
     if known is not None:
         return _placed([known.since_start(each.record) for each in located], 0.0, whose, causes, not known.is_one_clock)
@@ -63,7 +67,9 @@ def _placed(
 
 
 def _pull_back(said: list[float], whose: Sequence[Incarnation]) -> None:
-    """One damaged time must not push all that follows it."""
+    """Clamp timestamps that are far ahead of their successors, so that one damaged time does not shift all
+    later ones.
+    """
     earliest: dict[Incarnation, float] = {}
     for position in range(len(said) - 1, -1, -1):
         who = whose[position]
@@ -73,13 +79,13 @@ def _pull_back(said: list[float], whose: Sequence[Incarnation]) -> None:
 
 
 def _pushed(wanted: Sequence[int], whose: Sequence[Incarnation], causes: Mapping[int, Sequence[int]]) -> list[int]:
-    """No record before the one before it in its trail, nor before the sending of what it received."""
+    """Shift each record to no earlier than its predecessor in its trail and the sends of the messages it received."""
     placed: list[int] = []
     latest: dict[Incarnation, int] = {}
     for position, moment in enumerate(wanted):
         who = whose[position]
         after = max((placed[cause] for cause in causes.get(position, ()) if cause < position), default=moment)
-        moment = max(moment, after, latest.get(who, moment))  # noqa: PLW2901  # the moment, moved
+        moment = max(moment, after, latest.get(who, moment))  # noqa: PLW2901 # the adjusted time
         latest[who] = moment
         placed.append(moment)
     return placed

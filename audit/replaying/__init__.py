@@ -1,1 +1,1 @@
-"""Running the actors of a trail again: to compare what they do, to see their states, to make tests."""
+"""Replay of the actors recorded in a trail, to verify their output, inspect their state or generate tests."""

@@ -1,4 +1,4 @@
-"""What must be said of a point of the run, so that the states shown at it are not misread."""
+"""Caveats printed with actor states, for example that the requested point lies outside a replica's trail."""
 
 from collections.abc import Iterator
 from typing import Final
@@ -8,11 +8,11 @@ from audit.reading.trails import NodeTrail, Trails
 from audit.replaying.points import Cut
 
 _TOGETHER_S: Final = 0.5
-"""Replicas that are stopped together end within less."""
+"""Maximum difference, in seconds, between the trail ends of replicas that were stopped together."""
 
 
 class Caveats:
-    """Looks at one run; times are in seconds since zero."""
+    """Generator of caveats about points in one run. Times are in seconds on the run's timeline."""
 
     def __init__(self, trails: Trails) -> None:
         self._times: Final[Times] = times_of(trails)
@@ -20,7 +20,7 @@ class Caveats:
         self._began_s: Final = min(self._times.since_start(trail.records[0].record) for trail in trails.nodes)
 
     def of_run(self, cut: Cut) -> Iterator[str]:
-        """Whether the point lies outside the run."""
+        """Yield a caveat if the point lies before the start or after the end of the run."""
         at, end = self._at(cut), max(map(self._end, self._trails.nodes))
         if at < self._began_s:
             began = f"{self._began_s:.3f} s" if self._began_s else "0"
@@ -29,7 +29,7 @@ class Caveats:
             yield f"{cut.point} lies after the run, which ended at {end:.3f} s: its end is shown."
 
     def of_replica(self, trail: NodeTrail, cut: Cut) -> Iterator[str]:
-        """Whether the replica was not there at the point."""
+        """Yield a caveat if the replica's trail starts after the point or ends before it."""
         at = min(self._at(cut), max(map(self._end, self._trails.nodes)))
         begin, end = self._times.since_start(trail.records[0].record), self._end(trail)
         if self._began_s <= at < begin:
@@ -38,11 +38,11 @@ class Caveats:
             yield f"its trail ends at {end:.3f} s, before this point: this is what it knew last"
 
     def clock(self, trail: NodeTrail) -> str:
-        """How the times in its state (`core.now`) are to be read."""
+        """Describe the replica's clock reading at second 0, needed to interpret times in its state (`core.now`)."""
         return f"its clock was {self._times.at(trail.node, 0):.3f} when {self._times.zero}"
 
     def _at(self, cut: Cut) -> float:
-        """When the point is; a record, when it was written, which of all before it is the last by the clocks."""
+        """Return the time of the point in seconds. For a record, this is the latest timestamp in the cut."""
         if cut.seconds is not None:
             return cut.seconds
         lasts = (last.record for trail in self._trails.nodes if (last := cut.last(trail)) is not None)

@@ -1,9 +1,9 @@
-"""Running a replica again, and holding what its actors do now against what its trail says they did.
+"""Replay of a replica, comparing its actors' output with the output recorded in its trail.
 
-Each actor takes the messages that it took then. What it tells another actor must be what that one took of it, in order;
-what it does through its ports must be what the trail says, all of it, before it takes its next message. What is told
-and not yet taken when the trail ends was still on its way, unless something that was told later has arrived, or the
-receiver has stood idle.
+Each actor receives its recorded messages. The messages that it sends to another actor must equal those that the
+receiver recorded from it, in order. Its port calls must all match the trail before its next delivery. A message that is
+sent but undelivered when the trail ends counts as in flight, unless a later message has arrived or the receiver has
+been idle.
 """
 
 from collections import defaultdict, deque
@@ -49,20 +49,21 @@ _FROM_OUTSIDE: Final = frozenset(
         "Traffic",
     }
 )
-"""What no actor tells: it comes from the network, the timers and the wiring."""
+"""Message classes that have no sending actor: they come from the network, the timers or the start-up wiring."""
 
 IDLE_S: Final = 1.0
-"""An actor that has taken nothing for so long, while its replica worked, has nothing left to take."""
+"""Seconds without a delivery, while its replica was active, after which an actor's mailbox is assumed to be empty."""
 
 _GAP_MAX_S: Final = 0.25
-"""A replica that writes nothing for longer may be standing still: no pause between records counts for more."""
+"""Maximum seconds that one gap between records counts as activity; in a longer gap the process may be suspended."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReplayResult:
-    """What came of running one replica again: how many records agreed, and the first that did not.
+    """Result of replaying one replica: the number of matching records, and the first divergence if any.
 
-    `stopped` says why it could not be run to its end, though nothing disagreed; `failure`, that it ended by one.
+    `stopped` is the reason why the replay ended early without a divergence. `failure` is the exception that stopped the
+    replica, if any.
     """
 
     trail: NodeTrail
@@ -80,11 +81,11 @@ class _DivergedError(Exception):
 
 
 class _StoppedError(Exception):
-    """From here on it cannot be run again; one sentence says why."""
+    """The replay cannot continue past this record; the message gives the reason."""
 
 
 def check_replay(trail: NodeTrail) -> ReplayResult:
-    """Run one replica again, as far as its trail allows."""
+    """Replay one replica as far as its trail allows, and compare its output with the trail."""
     if trail.opened is None or not trail.is_complete_from_start:
         return _not_run(trail, "its beginning is missing")
     if trail.level != "full":
@@ -100,7 +101,7 @@ def _not_run(trail: NodeTrail, why: str) -> ReplayResult:
 
 
 class _Pending(msgspec.Struct, Generic[D], frozen=True, kw_only=True):
-    """Something that an actor does now, in its delivery `n`, which is `by`; the trail has not shown it yet."""
+    """Output of the replayed delivery number `n` (record `by`) that has not yet been matched with a trail record."""
 
     by: Located
     n: int
@@ -108,7 +109,7 @@ class _Pending(msgspec.Struct, Generic[D], frozen=True, kw_only=True):
 
 
 class _Comparison:
-    """The re-run under way."""
+    """State of the comparison between one replica's replay and its trail."""
 
     def __init__(self, trail: NodeTrail, replay: Replay) -> None:
         self._trail: Final = trail
@@ -116,15 +117,15 @@ class _Comparison:
         self._replayed = 0
         self._taken: Final[dict[str, int]] = {}
         self._told: Final[defaultdict[tuple[str, str], deque[_Pending[SentMessage]]]] = defaultdict(deque)
-        """By teller and receiver: what was told, and has not been taken."""
+        """Messages sent during replay whose delivery has not yet appeared in the trail, by sender and receiver."""
         self._acted: Final[defaultdict[str, deque[_Pending[PortCall]]]] = defaultdict(deque)
-        """By actor: what it did through ports, and the trail has not shown."""
+        """Port calls made during replay that have not yet appeared in the trail, by actor."""
         self._before = trail.records[0]
         self._part = 0
         self._failure = failure_in(trail)
 
     def result(self) -> ReplayResult:
-        """Go through the trail, to its end or to the first divergence."""
+        """Compare the records in order, up to the end of the trail or the first divergence."""
         divergence, stopped = None, None
         try:
             for located in self._trail.records:
@@ -157,7 +158,7 @@ class _Comparison:
         self._replayed += 1
 
     def _check_nothing_missing(self, located: Located) -> None:
-        """Up to here the trail is what was written, all of it."""
+        """Stop the replay if this record is damaged or records are missing before it."""
         record, before = located.record, self._before
         if located.position in self._trail.damaged:
             raise _StoppedError(f"the record at {located.place} is damaged")
@@ -202,7 +203,9 @@ class _Comparison:
         self._taken[took.actor] = took.n
 
     def _check_teller(self, located: Located, took: Took) -> None:
-        """What was taken is what its teller tells now, and all that it told before has been taken."""
+        """Check that a recorded delivery equals the oldest undelivered message that its sender produced in the
+        replay.
+        """
         if took.by is None:
             if took.type not in _FROM_OUTSIDE:
                 raise self._diverged(located, None, f"a {took.type} that an actor tells", "one that nobody told")
@@ -219,9 +222,10 @@ class _Comparison:
             raise self._diverged(located, pending.by, expected, describe_send(teller, n, took))
 
     def _check_all_arrived(self) -> None:
-        """Mailboxes keep their order: what is told after something else is not taken before it.
+        """Check that no message undelivered at the end of the trail was overtaken by a later one: mailboxes are FIFO.
 
-        It was told after, when it was told in a delivery that came after its teller had gone on to another one.
+        A message is certainly later if the delivery that sent it began after the first sender started its next
+        delivery.
         """
         lost = [(receiver, waiting[0]) for (_, receiver), waiting in self._told.items() if waiting]
         deliveries = self._deliveries() if lost else []
@@ -240,9 +244,9 @@ class _Comparison:
     def _check_not_idle(
         self, receiver: str, pending: _Pending[SentMessage], gone_on: int, deliveries: list[tuple[int, Took]]
     ) -> None:
-        """What was told long before the trail ends has been taken, if its receiver takes nothing any more.
+        """Report a divergence if a message sent long before the end of the trail never reached its idle receiver.
 
-        A log store may be waiting for its disk, and nothing shows that.
+        A log store with a disk is exempt: it may be blocked on I/O, which the trail does not show.
         """
         idle_from = self._idle_from()
         if receiver == "log_store" and self._trail.opened is not None and self._trail.opened.storage != MEMORY:
@@ -255,7 +259,7 @@ class _Comparison:
         )
 
     def _idle_from(self) -> int:
-        """Where the last `IDLE_S` begin in which the replica worked."""
+        """Return the position of the record at which the replica's last `IDLE_S` seconds of activity begin."""
         records, awake_s = self._trail.records, 0.0
         for place in range(len(records) - 1, 0, -1):
             awake_s += min(records[place].record.at - records[place - 1].record.at, _GAP_MAX_S)
@@ -269,7 +273,7 @@ class _Comparison:
     # --- what was done -----------------------------------------------------------------------------------------
 
     def _check_all_done(self, located: Located, took: Took) -> None:
-        """Whatever an actor did for its last message left before it took this one."""
+        """Check that all port calls of an actor's previous delivery appear in the trail before its next delivery."""
         waiting = self._acted[took.actor]
         if waiting:
             pending = waiting[0]
@@ -289,7 +293,7 @@ class _Comparison:
     # --- failures ----------------------------------------------------------------------------------------------
 
     def _failed_now(self, located: Located, took: Took, error: Exception) -> Exception:
-        """An actor raises: then it did so in the trail, too, and has taken nothing more."""
+        """Handle an exception during replay. It is a divergence if the trail has further deliveries to that actor."""
         rest = self._trail.records[located.position + 1 :]
         if any(isinstance(each.record, Took) and each.record.actor == took.actor for each in rest):
             return self._diverged(located, located, f"{took.actor} fails with {error!r}", "it goes on")
@@ -298,13 +302,13 @@ class _Comparison:
         return _StoppedError("it fails, as it did then")
 
     def _failed_then(self, located: Located) -> None:
-        """The replica failed, and none of its actors has done so now."""
+        """Report a divergence: the trail records a failure, but no actor raised an exception during replay."""
         failure = self._failure
         assert failure is not None, "here it is said"
         raise self._diverged(located, failure.handling, "no actor fails", f"one fails with {failure.error}")
 
     def _delivery(self, actor: str, n: int) -> Located | None:
-        """Looked up only to show it."""
+        """Find a delivery's record by linear search, which is only needed to report a divergence."""
         return find_delivery(self._trail, actor, n)
 
     def _diverged(self, at: Located, handling: Located | None, expected: str, got: str) -> _DivergedError:

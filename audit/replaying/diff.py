@@ -1,4 +1,4 @@
-"""`typed-raft audit diff`: how two states differ, of one replica at two points, or of two replicas at one."""
+"""`typed-raft audit diff`: compares actor states of one replica at two points, or of two replicas at one point."""
 
 import argparse
 import sys
@@ -27,11 +27,11 @@ examples:
 
 _ABSENT: Final = "(absent)"
 _SHORT_MAX: Final = 60
-"""A list whose JSON has no more characters is shown whole."""
+"""Maximum length, in characters of JSON, of a list that is printed in full."""
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    """Say what the command takes."""
+    """Add the options and help text of `audit diff` to `parser`."""
     parser.description = _DESCRIPTION
     parser.epilog = _EPILOG
     add_directory(parser)
@@ -43,7 +43,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(parsed: argparse.Namespace) -> int:
-    """Show the differences; 1 when a state could not be reached."""
+    """Print the differences. Returns 1 if a replay stopped before the requested point, else 0."""
     if parsed.to is not None and parsed.other is not None:
         raise ReadError("Name another point with --to, or another replica with --with, not both.")
     if parsed.to is None and parsed.other is None:
@@ -58,7 +58,7 @@ def run(parsed: argparse.Namespace) -> int:
     for sentence in _remarks_of_run(trails, parsed):
         sys.stderr.write(f"{sentence}\n")
     for before, after in moments:
-        print("\n".join(_lines(before, after, parsed, trails)))  # it is the product
+        print("\n".join(_lines(before, after, parsed, trails)))
     return 1 if any(each.stopped for pair in moments for each in pair) else 0
 
 
@@ -82,7 +82,7 @@ def _remarks_of_run(trails: Trails, parsed: argparse.Namespace) -> list[str]:
 
 
 def _remarks(before: ReplicaState, after: ReplicaState, parsed: argparse.Namespace, trails: Trails) -> Iterator[str]:
-    """What each replica's clock was, and whether it was there at each point."""
+    """Yield each replica's clock offset, and a caveat for each point that its trail does not cover."""
     remarks = Caveats(trails)
     for name in dict.fromkeys((before.node, after.node)):
         trail = find_trail(trails, name)
@@ -112,10 +112,10 @@ def _lines(before: ReplicaState, after: ReplicaState, parsed: argparse.Namespace
 
 
 def differences(before: Plain, after: Plain, path: str = "") -> Iterator[tuple[str, str, str]]:
-    """Every path at which two states differ, and what each has there.
+    """Yield `(path, old value, new value)` for every path at which two states differ.
 
-    Of long lists it is told what has gone and what has come, wherever it stood: a log that begins later has the same
-    entries at other places.
+    Long lists are compared as multisets and reported as items removed and added, because log compaction shifts the same
+    entries to other positions.
     """
     if before == after:
         return
@@ -145,7 +145,7 @@ def _is_short(value: list[Plain]) -> bool:
 
 
 def _changes(before: Sequence[Plain], after: Sequence[Plain]) -> str:
-    """How many items have gone and have come, and the last of each."""
+    """Describe how many items were removed and added, with the last item of each group."""
     old, new = ([msgspec.json.encode(each) for each in items] for items in (before, after))
     gone, come = Counter(old) - Counter(new), Counter(new) - Counter(old)
     told = [

@@ -1,4 +1,4 @@
-"""How a replica's trail can differ from what its actors do when they are run again, in words for people."""
+"""A mismatch between a replica's trail and its replay, and the phrases used to report it."""
 
 from dataclasses import dataclass
 
@@ -8,10 +8,10 @@ from audit.replaying.replay import PortCall, SentMessage
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Divergence:
-    """The first place where a replica's trail is not what its actors do when they are run again.
+    """The first mismatch between a replica's trail and the replay of its actors.
 
-    `at` is the record that shows it; `handling` is what the actor that is not as it should be took, and handled
-    otherwise; None when no actor is to blame, but the record itself.
+    `at` is the record that reveals the mismatch. `handling` is the delivery that the actor handled differently, or None
+    if the record itself is invalid and no actor is at fault.
     """
 
     node: str
@@ -22,7 +22,7 @@ class Divergence:
 
     @property
     def guilty(self) -> str:
-        """The actor, and the message in whose handling it did something else."""
+        """Report text that names the diverging actor and the delivery that it handled differently."""
         took = self.blamed.record
         if not isinstance(took, Took):
             return f"no actor of {self.node}, but a record"
@@ -30,26 +30,26 @@ class Divergence:
 
     @property
     def blamed(self) -> Located:
-        """The record with which it went wrong, which may have shown only later."""
+        """The record at which the divergence originated; it may only have become visible in a later record."""
         return self.at if self.handling is None else self.handling
 
 
 def describe_delivery(took: Took) -> str:
-    """An actor took a message."""
+    """Format a recorded delivery: the receiving actor, the message class and its JSON."""
     return f"{took.actor} took {took.type} {bytes(took.message).decode()}"
 
 
 def describe_send(teller: str, n: int, told: SentMessage | Took) -> str:
-    """An actor tells another one something."""
+    """Format a message that actor `teller` sends to another actor while handling its delivery number `n`."""
     to = told.to if isinstance(told, SentMessage) else told.actor
     return f"{teller}, in its delivery {n}, tells {to} {told.type} {bytes(told.message).decode()}"
 
 
 def describe_port_call(actor: str, acted: PortCall) -> str:
-    """An actor does something through a port."""
+    """Format a port call (datagram, storage or timer) that an actor makes during replay."""
     return f"{actor} does {acted.port}.{acted.call} {acted.value.decode()}"
 
 
 def describe_recorded_call(did: Did) -> str:
-    """The same, as the trail has it."""
+    """Format a port call (datagram, storage or timer) that is recorded in the trail."""
     return f"{did.actor} does {did.port}.{did.call} {bytes(did.value).decode()}"

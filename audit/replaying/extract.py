@@ -1,4 +1,4 @@
-"""`typed-raft audit extract`: a stretch of one actor's life, as a test that replays it."""
+"""`typed-raft audit extract`: generates a pytest test that replays a range of one actor's deliveries."""
 
 import argparse
 import contextlib
@@ -33,9 +33,9 @@ _PORTS: Final = frozenset({"datagrams", "storage", "timer"})
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DeliveryRange:
-    """Deliveries `first` to `last` of an actor: those before, and each of its own with what came of it.
+    """Deliveries `first` to `last` of one actor, each with its expected output, and all deliveries before them.
 
-    `restored` is what Consensus was told of what the replica's storage held when it was started.
+    `restored` holds the start-up messages that gave Consensus the contents of the replica's storage.
     """
 
     opened: Opened
@@ -48,7 +48,7 @@ class DeliveryRange:
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    """Say what the command takes."""
+    """Add the options and help text of `audit extract` to `parser`."""
     parser.description = _DESCRIPTION
     parser.epilog = _EPILOG
     add_directory(parser)
@@ -68,7 +68,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(parsed: argparse.Namespace) -> int:
-    """Write the test, and say where it is."""
+    """Write the generated test to a new file and print its path."""
     directory: Path = directory_of(parsed)
     trails = read_replica_trails(directory, "extract")
     check_memory("extract", trails)
@@ -79,12 +79,12 @@ def run(parsed: argparse.Namespace) -> int:
             file.write(generate_test(stretch))
     except OSError as error:
         raise ReadError(f"{path}: the test cannot be written: {reason_of(error)}.") from error
-    print(f"Wrote {path}; it runs with: python -m pytest {path}")  # it is the product
+    print(f"Wrote {path}; it runs with: python -m pytest {path}")
     return 0
 
 
 def extract_range(trail: NodeTrail, actor: str, first: int, last: int | None) -> DeliveryRange:
-    """Cut a stretch out of a trail; raises ReadError when it is not all there."""
+    """Extract deliveries `first` to `last` of `actor`. Raises ReadError if any is missing or damaged."""
     if trail.opened is None or not trail.is_complete_from_start:
         raise ReadError(
             f"The beginning of the trail of {trail.name} is missing: its actors cannot be built as they were."
@@ -110,13 +110,13 @@ def extract_range(trail: NodeTrail, actor: str, first: int, last: int | None) ->
 
 
 def _restored(trail: NodeTrail) -> tuple[Took, ...]:
-    """What the storage held of which the log store was told nothing: it is Consensus that is told."""
+    """Return the start-up messages that hold the storage contents. Consensus receives them, not the log store."""
     taken = (each.record for each in trail.records if isinstance(each.record, Took))
     return tuple(took for took in taken if took.type in {"RestoredChunk", "Restored"})
 
 
 def _check_numbers(name: str, actor: str, there: Sequence[int], first: int, last: int) -> None:
-    """All deliveries up to the last must be there, for an actor is what it has taken."""
+    """Raise ReadError unless deliveries 1 to `last` are all present: an actor's state depends on all of them."""
     whole = next((n - 1 for n, found in enumerate(there, start=1) if found != n), len(there))
     for asked in (first, last):
         if whole < asked <= there[-1]:
@@ -130,7 +130,7 @@ def _check_numbers(name: str, actor: str, there: Sequence[int], first: int, last
 
 
 def _check_damage(trail: NodeTrail, actor: str) -> None:
-    """A test of what nobody recorded so would prove nothing."""
+    """Raise ReadError if any input or output record of `actor` is damaged: a test built on it would prove nothing."""
     for each in trail.records:
         match each.record:
             case Took(actor=name, by=by) if actor in {name, by and by[0]} and each.position in trail.damaged:
@@ -147,7 +147,7 @@ def _actors(trail: NodeTrail) -> str:
 
 
 def _recorded(trail: NodeTrail, actor: str) -> dict[int, Doings]:
-    """What the trail says the actor did in each of its deliveries."""
+    """Return the recorded output of `actor`, by delivery number."""
     found: dict[int, Doings] = {}
     for located in trail.records:
         match located.record:
@@ -161,9 +161,9 @@ def _recorded(trail: NodeTrail, actor: str) -> dict[int, Doings]:
 
 
 def _replayed(opened: Opened, restored: Sequence[Took], taken: Sequence[Took]) -> dict[int, Doings]:
-    """What it does now; whatever it raises ends that."""
+    """Replay the deliveries with the current code and return their output. An exception ends the replay early."""
     found: dict[int, Doings] = {took.n: {} for took in taken}
-    with contextlib.suppress(Exception):  # whatever an actor raises, the test will show
+    with contextlib.suppress(Exception):  # the generated test will show the exception
         replay = Replay(opened)
         for took in restored:
             replay.restore(took.type, took.message)
@@ -173,10 +173,10 @@ def _replayed(opened: Opened, restored: Sequence[Took], taken: Sequence[Took]) -
 
 
 def _completed(recorded: dict[int, Doings], now: dict[int, Doings], last: int, *, gaps: bool) -> dict[int, Doings]:
-    """What the trail does not show because it ended before that: there, what is done now counts.
+    """Fill in, from the replay, the output that the trail lacks because it ended first or has gaps.
 
-    Messages are taken in the order in which they were told, and an actor is done with its ports before it takes the
-    next one: so that is known of what an actor told another one at the end, and of its very `last` delivery.
+    Mailboxes are FIFO, and an actor finishes its port calls before its next delivery. So without gaps, only the final
+    messages to each receiver and the port calls of delivery `last` can be missing.
     """
     latest = {receiver: n for n in sorted(recorded) for receiver in recorded[n]}
     complete: dict[int, Doings] = {}
@@ -191,12 +191,12 @@ def _completed(recorded: dict[int, Doings], now: dict[int, Doings], last: int, *
 
 
 def generate_test(stretch: DeliveryRange) -> str:
-    """The test's source."""
+    """Return the source code of the pytest test for a range of deliveries."""
     return "\n".join(_source(stretch)) + "\n"
 
 
 def _source(stretch: DeliveryRange) -> Iterator[str]:
-    """Plain ASCII, and left alone by formatters, for it is data more than a program."""
+    """Yield the lines of the test: plain ASCII, with formatting turned off because it is mostly recorded data."""
     opened = stretch.opened
     numbers = f"{stretch.first} to {stretch.last}"
     yield f'"""Deliveries {numbers} of {stretch.actor}, replica {opened.node}, from its trail."""'

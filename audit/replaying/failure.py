@@ -1,4 +1,4 @@
-"""A replica that stopped because one of its actors raised something: what its trail says of that."""
+"""Extraction from a trail of the actor exception that stopped a replica."""
 
 from dataclasses import dataclass
 
@@ -8,7 +8,10 @@ from audit.reading.trails import NodeTrail
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Failure:
-    """An actor raised `error`, which `at` says, while it was handling `handling`; None when the trail does not say."""
+    """An exception that stopped a replica.
+
+    `at` is the `node.failed` record and `handling` the delivery that raised `error`; each is None if not recorded.
+    """
 
     node: str
     error: str
@@ -23,7 +26,7 @@ class Failure:
 
 
 def failure_in(trail: NodeTrail) -> Failure | None:
-    """How the replica failed, as it says itself; None when it says nothing of it."""
+    """Return the failure reported by the trail's last `node.failed` event, or None if there is no such event."""
     for located in reversed(trail.records):
         event = located.record
         if isinstance(event, Event) and event.event == "node.failed":
@@ -41,7 +44,7 @@ def _handled(trail: NodeTrail, event: Event) -> Located | None:
 
 
 def find_delivery(trail: NodeTrail, actor: str, n: int) -> Located | None:
-    """The record of an actor's delivery `n`; None when it is not there."""
+    """Return the record of delivery number `n` to `actor`, or None if the trail does not contain it."""
     for located in trail.records:
         took = located.record
         if isinstance(took, Took) and took.n == n and took.actor == actor:

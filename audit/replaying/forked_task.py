@@ -1,4 +1,4 @@
-"""Doing a part of the work in a process of its own, while this one goes on."""
+"""Execution of a function in a forked child process, in parallel with the parent."""
 
 import multiprocessing
 import os
@@ -13,12 +13,12 @@ T = TypeVar("T")
 
 
 def can_fork_task() -> bool:
-    """Whether there is another processor, and this process can be copied as it is: threads are not."""
+    """Return True on Linux with a second CPU and only one thread: `fork` does not copy other threads."""
     return sys.platform == "linux" and len(os.sched_getaffinity(0)) > 1 and threading.active_count() == 1
 
 
 class ForkedTask(Generic[T]):
-    """`work` is begun by a copy of this process, which has all that was read by now."""
+    """A call of `work` in a forked child process, which inherits all data that the parent has already loaded."""
 
     def __init__(self, work: Callable[[], T]) -> None:
         context = multiprocessing.get_context("fork")
@@ -30,7 +30,9 @@ class ForkedTask(Generic[T]):
         sending.close()
 
     def result(self) -> T:
-        """Wait for it; where the copy has ended without one, this process does the work, and raises what is wrong."""
+        """Wait for the child's result. If the child exits without one, run the work here so that its error is
+        raised.
+        """
         try:
             done: T = self._receiving.recv()
         except EOFError:
@@ -42,8 +44,8 @@ class ForkedTask(Generic[T]):
 
 
 def _send(work: Callable[[], T], sending: Connection) -> None:
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # who is interrupted ends this one, too
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # on Ctrl-C, the parent ends this daemon process
     try:
         sending.send(work())
-    except Exception:  # noqa: BLE001  # it is raised again where somebody can hear of it
+    except Exception:  # noqa: BLE001 # the parent repeats the work and raises the error
         os._exit(1)

@@ -1,4 +1,4 @@
-"""The state of an actor as plain data, read off its attributes; nothing has to be written for a new one."""
+"""Conversion of an actor's state to JSON-like data by reflection, so that a new actor needs no extra code."""
 
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence, Set
@@ -29,21 +29,21 @@ _NOT_STATE: Final = frozenset(
         "superior",
     }
 )
-"""What an actor was built with: names, policy, ports, addresses; it is the same at every point."""
+"""Attributes left out of a state because they are fixed at construction: names, settings, ports and addresses."""
 _DERIVED: Final = frozenset({"names"})
-"""What a storage works out from its records whenever somebody reads them: it says nothing new."""
+"""Attributes left out of a state because the storage derives them from its records on demand."""
 _PYKKA_PREFIX: Final = "actor_"
 
 
 class _Nothing:
-    """What is no state: an address, a port."""
+    """Marker for a value that is not state, such as an actor address or a port."""
 
 
 _NOTHING: Final = _Nothing()
 
 
 def state_of(actor: object) -> Plain:
-    """Everything that `actor` remembers, but for what it was built with; parts that are shared are shown once."""
+    """Return the state of `actor` as plain data, without its fixed dependencies. Shared objects appear only once."""
     shown = _plain(actor, {id(actor)})
     return None if isinstance(shown, _Nothing) else shown
 
@@ -63,7 +63,7 @@ def _plain(value: object, seen: set[int]) -> Plain | _Nothing:
 
 
 def _collection(value: Mapping[object, object] | Set[object] | Sequence[object], seen: set[int]) -> Plain:
-    """The members of a set in the order of their names, so that two states can be compared."""
+    """Convert a collection to plain data. Sets are sorted so that two states can be compared."""
     match value:
         case Mapping():
             return _kept((_key(key), _plain(each, seen)) for key, each in value.items())
@@ -78,7 +78,7 @@ def _key(key: object) -> str:
 
 
 def _object(value: object, seen: set[int]) -> Plain | _Nothing:
-    """A message or another record of plain data, or a part of an actor; everything else is no state."""
+    """Convert a dataclass or a component of an actor to a dict. Any other object yields the not-state marker."""
     if is_dataclass(value) and not isinstance(value, type):
         return _kept((field.name, _plain(getattr(value, field.name), seen)) for field in fields(value))
     if not type(value).__module__.startswith(_INSPECTED_MODULES):
@@ -95,7 +95,7 @@ def _object(value: object, seen: set[int]) -> Plain | _Nothing:
 
 
 def _is_shown(value: object, seen: set[int]) -> bool:
-    """Whether a part has been shown; if not, it will be now. Data is shown wherever it stands."""
+    """Return True if this actor component was already visited, else mark it. Dataclasses and enums always repeat."""
     if not type(value).__module__.startswith(_INSPECTED_MODULES) or is_dataclass(value) or isinstance(value, Enum):
         return False
     if id(value) in seen:
@@ -111,7 +111,7 @@ def _kept(items: Iterator[tuple[str, Plain | _Nothing]]) -> dict[str, Plain]:
 def leaves(
     state: Plain, path: str = "", *, is_leaf: Callable[[Plain], bool] | None = None
 ) -> Iterator[tuple[str, Plain]]:
-    """Every value of a state with its path (`core.log.commit_index`); what `is_leaf` holds for is not taken apart."""
+    """Yield each leaf of a state with its path (`core.log.commit_index`). `is_leaf` can stop the descent early."""
     if is_leaf is not None and path and is_leaf(state):
         yield path, state
     elif isinstance(state, dict) and state:

@@ -1,4 +1,4 @@
-"""Points of a run, as people name them, and what each replica had written by then."""
+"""Parsing of a point in a run (`--at`), and its resolution to a prefix of each replica's trail."""
 
 import re
 from collections import Counter
@@ -21,34 +21,34 @@ HELP: Final = (
 _PLACE: Final = re.compile(r"(?P<file>[^/:]+\.jsonl):(?P<line>\d{1,15})", re.ASCII)
 _DELIVERY: Final = re.compile(r"(?P<node>[^/]+)/(?P<actor>.+)/(?P<n>\d{1,15})", re.ASCII)
 _SECONDS: Final = re.compile(r"-?(0|[1-9]\d*)(\.\d+)?", re.ASCII)
-"""Without zeros in front: `0001` is a replica."""
+"""A number of seconds. Leading zeros are rejected, because `0001` is a replica id."""
 _SHOWN_MAX: Final = 60
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Cut:
-    """How many records of each replica (by `NodeTrail.name`) lie before a point, that of the point included."""
+    """A point in a run, as the number of records up to and including it in each trail (by `NodeTrail.name`)."""
 
     point: str
     counts: dict[str, int]
     seconds: float | None = None
-    """Since the run began, when the point was named so."""
+    """Seconds since the start of the run if the point was given as a time, else None."""
 
     def of(self, trail: NodeTrail) -> Iterator[Located]:
-        """What `trail` holds up to the point."""
+        """Iterate over the records of `trail` up to and including the point."""
         return islice(trail.records, self.counts[trail.name])
 
     def last(self, trail: NodeTrail) -> Located | None:
-        """The last of that, if there is any."""
+        """Return the last record of `trail` at or before the point, or None if there is none."""
         count = self.counts[trail.name]
         return trail.records[count - 1] if count else None
 
 
 def cut_at(trails: Trails, point: str) -> Cut:
-    """Find a point; raises ReadError when it is none, or is not in the trail.
+    """Resolve a point given on the command line. Raises ReadError if it is malformed or not in the trail.
 
-    At a record or delivery, the cut is consistent: all records before it in the order of cause and effect, of every
-    replica. At a time, it is what the clocks say.
+    For a record or a delivery the cut is consistent: it includes every replica's records that precede it in causal
+    order. For a time it follows the recorded timestamps.
     """
     seconds = float(point) if _SECONDS.fullmatch(point) else None
     if point == "end":
@@ -110,7 +110,7 @@ def _deliveries(trails: Trails, node: str, actor: str, n: int) -> Iterator[Locat
 
 
 def find_trail(trails: Trails, name: str) -> NodeTrail:
-    """The trail of the replica `name`; raises ReadError."""
+    """Return the trail of the replica `name`. Raises ReadError if there is none."""
     for trail in trails.nodes:
         if trail.name == name:
             return trail

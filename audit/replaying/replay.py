@@ -1,4 +1,4 @@
-"""One replica, run again from its trail: the same classes, wired by the same wiring, told what they were told then."""
+"""Reconstruction of one replica's actors from its trail, with the production classes and wiring but no I/O."""
 
 from collections.abc import Callable, Iterable, Mapping
 from typing import Final, Generic, ParamSpec, TypeVar
@@ -32,7 +32,7 @@ _encoder: Final = msgspec.json.Encoder()
 
 
 class SentMessage(Message, frozen=True, kw_only=True):
-    """An actor told the actor `to` a message of the class `type`; `message` is its JSON."""
+    """A message that a replayed actor sent to the actor `to`; `type` is its class name and `message` its JSON."""
 
     to: str
     type: str
@@ -40,7 +40,7 @@ class SentMessage(Message, frozen=True, kw_only=True):
 
 
 class PortCall(Message, frozen=True, kw_only=True):
-    """An actor called `call` of a port; `value` is the JSON of what it gave it."""
+    """A call of the method `call` on a port by a replayed actor; `value` is the JSON of the arguments."""
 
     port: str
     call: str
@@ -48,7 +48,7 @@ class PortCall(Message, frozen=True, kw_only=True):
 
 
 class StorageExtent(Message, frozen=True, kw_only=True):
-    """What a storage keeps: entries from `first_index` to `last_index`, and a snapshot of so many records, if any.
+    """Extent of a storage: log entries `first_index` to `last_index`, and the number of records in its snapshot.
 
     The snapshot includes the entries up to `snapshot_index`, whose term is `snapshot_term`; both are 0 without one.
     """
@@ -61,14 +61,14 @@ class StorageExtent(Message, frozen=True, kw_only=True):
 
 
 class ReplayError(Exception):
-    """A replica cannot be run again; one sentence says why."""
+    """A replica cannot be replayed by this version; the message gives the reason."""
 
 
 class Replay:
-    """The actors of one replica, as its trail's beginning describes them, without threads, network and clock.
+    """The actors of one replica, built from the trail's `Opened` record, without threads, network or clock.
 
-    `deliver` has an actor take what it took then; what it does is given back instead of being done. `failures` are the
-    deliveries of its log store in which the disk failed (`sync_failures`).
+    `deliver` passes a recorded message to an actor and returns the actor's sends and port calls instead of performing
+    them. `failures` maps log store delivery numbers to the disk errors to reproduce (see `sync_failures`).
     """
 
     def __init__(self, opened: Opened, failures: Mapping[int, SyncFailed] | None = None) -> None:
@@ -79,7 +79,7 @@ class Replay:
         self._done: list[SentMessage | PortCall] = []
         self._failures: Final = failures or {}
         self._failing: SyncFailed | None = None
-        """What the disk said then, in the delivery that is being handled."""
+        """The recorded disk error to reproduce in the current delivery, if any."""
         self.storage: Final = (_Storage if opened.storage == MEMORY else _SyncedStorage)(self._acted, self._failing_now)
         replica = Replica(
             me=NodeId(opened.node),
@@ -94,12 +94,12 @@ class Replay:
         wire(self, replica, started_at=Instant(opened.at), application=_application(opened))
 
     def deliver(self, took: Took) -> tuple[SentMessage | PortCall, ...]:
-        """Have an actor take a recorded message; raises UndecodableError, and whatever the actor raises."""
+        """Decode a recorded message and deliver it. Raises UndecodableError, or whatever the actor raises."""
         self._failing = self._failures.get(took.n) if took.actor == "log_store" else None
         return self.take(took.actor, decoded(took.type, took.message))
 
     def take(self, actor: str, message: object) -> tuple[SentMessage | PortCall, ...]:
-        """Have an actor take a message; what it tells and does, in order."""
+        """Deliver `message` to `actor` and return the messages and port calls that it produces, in order."""
         self._done = []
         if isinstance(message, RestoredChunk | Restored):
             self.storage.restore(message)
@@ -107,7 +107,9 @@ class Replay:
         return tuple(self._done)
 
     def restore(self, type_name: str, message: msgspec.Raw) -> None:
-        """Fill the storage with what Consensus was told that it held, without telling Consensus."""
+        """Load a recorded `Restored` or `RestoredChunk` message into the storage, without delivering it to
+        Consensus.
+        """
         part = decoded(type_name, message)
         assert isinstance(part, RestoredChunk | Restored), "what a storage held is told so"
         self.storage.restore(part)
@@ -115,39 +117,39 @@ class Replay:
     # --- the runtime -------------------------------------------------------------------------------------------
 
     def spawn(self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs) -> Address[M]:
-        """Build an actor that runs when it is told to."""
+        """Build an actor without a thread; it runs only when `deliver` or `take` is called."""
         built = actor(*args, **kwargs)
         self.actors[name] = built
-        self._handle[name] = built.on_receive  # type: ignore[assignment]  # it is given only what its trail says
+        self._handle[name] = built.on_receive  # type: ignore[assignment] # it only receives recorded messages
         return _Address(name, self._told)
 
     def spawn_beside(
         self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
-        """The same."""
+        """Build an actor exactly like `spawn`, because replay has no threads."""
         return self.spawn(name, actor, *args, **kwargs)
 
     def spawn_core(
         self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
-        """The same."""
+        """Build a core actor exactly like `spawn`, because replay has no threads."""
         return self.spawn(name, actor, *args, **kwargs)
 
     def spawn_reader(
         self, name: str, reader: Callable[P, Receives[Datagrams | M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
-        """The same."""
+        """Build the socket reader exactly like `spawn`, because replay has no sockets."""
         return self.spawn(name, reader, *args, **kwargs)
 
     def timer(self, owner: Address[Rang], /) -> Timer:
-        """A timer that never rings by itself."""
+        """Return a timer that records `set` calls and never fires; expiries come from the trail."""
         del owner
         return _Timer(self._acted)
 
     # --- the ports ---------------------------------------------------------------------------------------------
 
     def send(self, message: Outbound, /) -> None:
-        """Note a datagram."""
+        """Record an outgoing datagram instead of sending it."""
         self._acted("datagrams", "send", message)
 
     def _told(self, to: str, message: object) -> None:
@@ -161,53 +163,53 @@ class Replay:
 
 
 def _application(opened: Opened) -> Application | None:
-    """What stood on the log: for the contract's clients nothing, for those of the Redis protocol store and gateway."""
+    """Return the store and gateway actors for a Redis server's trail, or None for a simulator-protocol replica."""
     if opened.process is msgspec.UNSET:
         return None
-    from serving.wiring import ServingActors  # noqa: PLC0415  # most trails need none of what that brings along
+    from serving.wiring import ServingActors  # noqa: PLC0415 # a heavy import that most trails do not need
     from sessions.node import QuietNode  # noqa: PLC0415
 
     return ServingActors(process=opened.process, connections=_Connections(), node=QuietNode())
 
 
 class _Connections:
-    """What clients are sent is no record, and goes nowhere."""
+    """Stub for client connections. Replies to clients are not in the trail, so replay discards them."""
 
     def send(self, connection: int, data: bytes, /) -> None:
-        """Do nothing."""
+        """Discard the reply."""
 
     def close(self, connection: int, /) -> None:
-        """Do nothing."""
+        """Ignore the request to close a connection."""
 
     def hold(self, connection: int, held: bool, /) -> None:
-        """Do nothing."""
+        """Ignore the request to pause or resume reading."""
 
 
 class _Address(Generic[M]):
-    """Where a message goes is noted; it is taken when the trail says so."""
+    """An actor address that records messages instead of delivering them; the trail determines delivery."""
 
     def __init__(self, name: str, told: Callable[[str, object], None]) -> None:
         self._name: Final = name
         self._told: Final = told
 
     def tell(self, message: M, /) -> None:
-        """Note `message`."""
+        """Record `message` as sent to this address."""
         self._told(self._name, message)
 
 
 class _Timer:
-    """Notes when it is set."""
+    """A timer that records `set` calls and never fires."""
 
     def __init__(self, acted: Callable[[str, str, object], None]) -> None:
         self._acted: Final = acted
 
     def set(self, due: Instant, epoch: int) -> None:
-        """Note it."""
+        """Record the call as output of the current delivery."""
         self._acted("timer", "set", {"due": due, "epoch": epoch})
 
 
 class _Storage(MemoryStorage):
-    """A storage in memory, as the replica had; what is written is noted, too."""
+    """In-memory storage for replay that also records every write as a port call."""
 
     def __init__(self, acted: Callable[[str, str, object], None], failing: Callable[[], SyncFailed | None]) -> None:
         super().__init__()
@@ -215,7 +217,7 @@ class _Storage(MemoryStorage):
         self._failing: Final = failing
 
     def kept(self) -> StorageExtent:
-        """What it holds now."""
+        """Return the current extent of the log and the snapshot."""
         return StorageExtent(
             first_index=self.first_index(),
             last_index=self.last_index(),
@@ -225,42 +227,42 @@ class _Storage(MemoryStorage):
         )
 
     def save_hard_state(self, term: Term, voted_for: NodeId | None) -> None:
-        """Keep term and vote."""
+        """Record the call, then store the term and vote."""
         self._acted("storage", "save_hard_state", {"term": term, "voted_for": voted_for})
         super().save_hard_state(term, voted_for)
 
     def save_disk(self, replica: NodeId, disk: DiskId) -> None:
-        """Keep which disk a replica has."""
+        """Record the call, then store the disk id of `replica`."""
         self._acted("storage", "save_disk", {"replica": replica, "disk": disk})
         super().save_disk(replica, disk)
 
     def save_members(self, members: tuple[NodeId, ...]) -> None:
-        """Keep who belongs to the cluster."""
+        """Record the call, then store the cluster membership."""
         self._acted("storage", "save_members", {"members": members})
         super().save_members(members)
 
     def append(self, entries: tuple[Entry, ...]) -> None:
-        """Keep entries."""
+        """Record the call, then append the log entries."""
         self._acted("storage", "append", {"entries": entries})
         super().append(entries)
 
     def truncate(self, after: LogIndex) -> None:
-        """Drop entries."""
+        """Record the call, then delete the log entries after index `after`."""
         self._acted("storage", "truncate", {"after": after})
         super().truncate(after)
 
     def save_snapshot(self, last_included: LogIndex, changes: tuple[Change, ...], first: LogIndex) -> None:
-        """Change the snapshot, and drop entries."""
+        """Record the call, then apply `changes` to the snapshot and compact the log before index `first`."""
         self._acted("storage", "save_snapshot", {"last_included": last_included, "changes": changes, "first": first})
         super().save_snapshot(last_included, changes, first)
 
     def install_snapshot(self, last_included: LogIndex, term: Term, records: tuple[Record, ...]) -> None:
-        """Begin anew with a snapshot."""
+        """Record the call, then replace the stored state with the snapshot."""
         self._acted("storage", "install_snapshot", {"last_included": last_included, "term": term, "records": records})
         super().install_snapshot(last_included, term, records)
 
     def sync(self) -> None:
-        """Note it; fail as it did then."""
+        """Record the sync, or raise the disk error that the trail recorded for this delivery."""
         failing = self._failing()
         if failing is not None:
             self._acted("storage", "sync_failed", {"full": failing.full, "reason": failing.reason})
@@ -270,11 +272,11 @@ class _Storage(MemoryStorage):
 
 
 class _SyncedStorage(_Storage, SyncedMemoryStorage):
-    """The same, of a replica whose storage had to be told to sync."""
+    """Replay storage for a replica whose writes became durable only after an explicit `sync`."""
 
 
 def sync_failures(records: Iterable[Located]) -> dict[int, SyncFailed]:
-    """The deliveries of the log store in which the disk failed, and how; what cannot be understood is left out."""
+    """Return the recorded disk errors by log store delivery number, skipping records that cannot be decoded."""
     failed = {}
     for record in (located.record for located in records):
         if isinstance(record, Did) and (record.actor, record.call) == ("log_store", "sync_failed"):
@@ -292,4 +294,4 @@ def _settings(recorded: Mapping[str, int]) -> Settings:
 
 
 def _forget(_record: object) -> None:
-    """What is run again writes no trail."""
+    """Discard an audit record: a replay writes no trail."""

@@ -1,4 +1,4 @@
-"""One actor on a stage, for tests: it is told what a trail says it took, and what it does is there to be compared."""
+"""Test harness that delivers recorded messages to a single actor and returns its output for comparison."""
 
 from collections.abc import Iterable, Sequence
 from typing import Final, TypeAlias
@@ -10,14 +10,14 @@ from audit.reading.records import Opened
 from audit.replaying.replay import PortCall, Replay, SentMessage
 
 Doings: TypeAlias = dict[str, list[tuple[str, str]]]
-"""What an actor did, by whom it told (`log_store`) or which port it used (`datagrams`, `storage`, `timer`).
+"""The output of one delivery, keyed by receiving actor (`log_store`) or port (`datagrams`, `storage`, `timer`).
 
-Each doing is a message's class, or a port's call, and its JSON; those for one receiver are in order.
+Each item is a message class or port method name with its JSON. The items for one receiver are in order.
 """
 
 
 def group_by_receiver(done: Iterable[SentMessage | PortCall]) -> Doings:
-    """The same, sorted by receiver."""
+    """Group an actor's sent messages and port calls by receiving actor or port, keeping their order."""
     found: Doings = {}
     for each in done:
         if isinstance(each, SentMessage):
@@ -28,10 +28,11 @@ def group_by_receiver(done: Iterable[SentMessage | PortCall]) -> Doings:
 
 
 class ActorStage:
-    """The actor `actor` of the replica that wrote the record `opened` (its JSON), with probes in place of all others.
+    """Test harness for one actor of the replica described by `opened`, the JSON of the trail's first record.
 
-    It has taken `before` already: messages as pairs of class and JSON. A log store's storage held what `restored`
-    says, likewise, when the replica was started.
+    Messages to other actors and port calls are captured instead of performed. `before` lists `(class name, JSON)`
+    messages that are delivered first. For a log store, `restored` gives the storage contents at start-up in the same
+    form.
     """
 
     def __init__(
@@ -49,6 +50,6 @@ class ActorStage:
             self.take(type_name, message)
 
     def take(self, type_name: str, message: str) -> Doings:
-        """Tell it a message, given as its class and its JSON; what it does."""
+        """Deliver a message, given as class name and JSON, and return the actor's output."""
         told = decoded(type_name, msgspec.Raw(message.encode()))
         return group_by_receiver(self._replay.take(self._actor, told))

@@ -1,4 +1,4 @@
-"""`typed-raft audit state`: what every actor knew at a point of the run."""
+"""`typed-raft audit state`: prints the state of every actor at a point in the run."""
 
 import argparse
 import sys
@@ -33,7 +33,7 @@ examples:
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    """Say what the command takes."""
+    """Add the options and help text of `audit state` to `parser`."""
     parser.description = _DESCRIPTION
     parser.epilog = _EPILOG
     add_directory(parser)
@@ -44,7 +44,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(parsed: argparse.Namespace) -> int:
-    """Show the states; 1 when some could not be reached."""
+    """Print the actor states. Returns 1 if a replay stopped before the requested point, else 0."""
     directory: Path = directory_of(parsed)
     trails = read_replica_trails(directory, "state")
     check_memory("state", trails)
@@ -52,7 +52,7 @@ def run(parsed: argparse.Namespace) -> int:
     chosen = [find_trail(trails, name) for name in parsed.node] if parsed.node else list(trails.nodes)
     actors: list[str] = parsed.actor or []
     if not (parsed.json or parsed.node or actors):
-        print(_members(trails, cut))  # it is the product; named events say it, too, where nothing else is known
+        print(_members(trails, cut))  # derived from named events, so it works without a replay
     moments = [replay_to(trail, cut) for trail in chosen]
     check_states(moments, actors)
     remarks = Caveats(trails)
@@ -68,7 +68,7 @@ def run(parsed: argparse.Namespace) -> int:
 
 
 def _members(trails: Trails, cut: Cut) -> str:
-    """Who belonged to the cluster at the point, each with its role, in one line."""
+    """Format the cluster members and their roles at the point, on one line."""
     members = Members()
     for trail in trails.nodes:
         for located in cut.of(trail):
@@ -99,7 +99,7 @@ def _lines(moment: ReplicaState, actors: list[str]) -> Iterator[str]:
 
 
 def _kept(kept: StorageExtent) -> str:
-    """Where the log begins and ends that is kept, and what the snapshot includes."""
+    """Format the index range of the stored log and the extent of the snapshot."""
     entries = f"entries {kept.first_index:,} to {kept.last_index:,}"
     if kept.last_index < kept.first_index:
         entries = "no entries" if kept.last_index == 0 else f"no entries behind {kept.last_index:,}"
@@ -109,14 +109,14 @@ def _kept(kept: StorageExtent) -> str:
 
 
 def _fits(value: Plain) -> bool:
-    """Whether a value is best shown in one line: it is short, or a large collection, of which the end tells most."""
+    """Return True if a value is printed on one line: it is short, or a list or large dict that gets abbreviated."""
     if isinstance(value, list) or (isinstance(value, dict) and len(value) > _KEYS_MAX):
         return True
     return len(msgspec.json.encode(value)) <= _WIDTH_MAX
 
 
 def format_value(value: Plain) -> str:
-    """A value in one line; of a large collection, its size and its last item."""
+    """Format a value on one line. A large collection is abbreviated to its size and its last item."""
     text = msgspec.json.encode(value).decode()
     if len(text) <= _WIDTH_MAX:
         return text

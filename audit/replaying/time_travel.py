@@ -1,4 +1,4 @@
-"""Travelling in time: the states of all actors at a point, by running them again up to it."""
+"""Reconstruction of the state of all actors at a point in the run, by replaying the trail up to it."""
 
 from collections import Counter
 from collections.abc import Sequence
@@ -15,10 +15,10 @@ from audit.replaying.replay import Replay, ReplayError, StorageExtent, sync_fail
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReplicaState:
-    """The actors of one replica at a point: each one's state, and how many messages it had taken.
+    """The actors of one replica at a point: the state of each, and the number of messages that it had handled.
 
-    `kept` is what its storage holds. `stopped` says where the re-run ended before the point, and why; None when it did
-    not. There are no actors when it could not even begin.
+    `kept` is the extent of the storage. `stopped` says where and why the replay ended before the point, or is None.
+    `states` is empty if the replay could not start.
     """
 
     node: str
@@ -29,7 +29,7 @@ class ReplicaState:
 
 
 def replay_to(trail: NodeTrail, cut: Cut) -> ReplicaState:
-    """Run `trail` again up to the cut, or as far as that is possible."""
+    """Replay `trail` up to the cut, or as far as possible, and return the state of its actors."""
     if trail.opened is None or not trail.is_complete_from_start:
         return _unknown(trail, "the beginning of its trail is missing")
     if trail.level != "full":
@@ -40,7 +40,7 @@ def replay_to(trail: NodeTrail, cut: Cut) -> ReplicaState:
         return _unknown(trail, str(error).removesuffix("."))
     counts: Counter[str] = Counter()
     stopped = _run_to(trail, cut, replay, counts)
-    taken = {name: counts[name] for name in sorted(replay.actors)}  # one that was built meanwhile, too
+    taken = {name: counts[name] for name in sorted(replay.actors)}  # includes actors spawned during replay
     states = {name: state_of(replay.actors[name]) for name in taken}
     return ReplicaState(node=trail.name, taken=taken, states=states, kept=replay.storage.kept(), stopped=stopped)
 
@@ -50,7 +50,7 @@ def _unknown(trail: NodeTrail, why: str) -> ReplicaState:
 
 
 def check_states(moments: Sequence[ReplicaState], actors: Sequence[str]) -> None:
-    """Raise ReadError when there is nothing to show: no state can be known, or an actor of `actors` is nowhere."""
+    """Raise ReadError if no state could be reconstructed, or if one of `actors` exists in no replica."""
     known = {name for each in moments for name in each.states}
     if not known:
         why = "; ".join(f"the state of {each.node} cannot be known: {each.stopped}" for each in moments)
@@ -61,7 +61,7 @@ def check_states(moments: Sequence[ReplicaState], actors: Sequence[str]) -> None
 
 
 def _run_to(trail: NodeTrail, cut: Cut, replay: Replay, taken: Counter[str]) -> str | None:
-    """Deliver what was delivered; why that ended early, if it did."""
+    """Deliver the recorded messages up to the cut. Returns the reason for stopping early, or None."""
     for located in cut.of(trail):
         record = located.record
         if isinstance(record, Event) and record.event == "trail.shed":
@@ -74,7 +74,7 @@ def _run_to(trail: NodeTrail, cut: Cut, replay: Replay, taken: Counter[str]) -> 
             replay.deliver(record)
         except UndecodableError as error:
             return f"{located.place} cannot be understood: {error}"
-        except Exception as error:  # noqa: BLE001  # whatever an actor raises ends it
+        except Exception as error:  # noqa: BLE001 # any exception of an actor ends the replay
             return f"{record.actor} fails at {located.place}: {error!r}"
         taken[record.actor] = record.n
     return None

@@ -1,1 +1,1 @@
-"""What happened in a run, on a page of text: anomalies first."""
+"""The report of `typed-raft audit summary`: anomalies, elections, commits, requests and traffic of a run."""

@@ -1,4 +1,4 @@
-"""What in a run a person should look at first."""
+"""Detection of the errors and unusual events that are listed at the top of a run's summary."""
 
 from collections import Counter
 from collections.abc import Iterator
@@ -11,19 +11,19 @@ from audit.summary.collector import IncarnationSummary, Summary
 _MIDS_SHOWN: Final = 5
 _LEADERS_SHOWN: Final = 6
 _ENDS_EARLY_S: Final = 0.5
-"""Replicas that are stopped together end within less."""
+"""Maximum difference, in seconds, between the trail ends of replicas that were stopped together."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Anomaly:
-    """A sentence; `is_wrong` when nothing that happens to a cluster from outside explains it."""
+    """One finding of a summary. `is_wrong` marks an error that no external fault (crash, partition) can explain."""
 
     is_wrong: bool
     sentence: str
 
 
 def anomalies_of(summary: Summary) -> tuple[Anomaly, ...]:
-    """What is wrong, and then what is unusual."""
+    """Return the anomalies of a run: errors first, then events that are merely unusual."""
     found = [
         *_of_trails(summary),
         *_of_replicas(summary),
@@ -45,7 +45,7 @@ def _unusual(sentence: str) -> Anomaly:
 
 
 def _is_usual(dropped: str) -> bool:
-    """What is late, or comes in another order, is dropped in any run."""
+    """Return True for drop reasons that occur in any run, because messages arrive late or out of order."""
     return dropped.startswith(("outdated", "append.", "report.", "snapshot.")) and not dropped.endswith("checksum")
 
 
@@ -75,14 +75,14 @@ def _of_losses(summary: Summary) -> Iterator[Anomaly]:
 
 
 def _next_life(summary: Summary, life: IncarnationSummary) -> IncarnationSummary | None:
-    """The incarnation after this one, if there is one."""
+    """Return the same replica's next incarnation (its process after a restart), or None."""
     node = life.name.partition(".")[0]
     lives = [each for each in summary.lives if each.name.partition(".")[0] == node]
     return next(iter(lives[lives.index(life) + 1 :]), None)
 
 
 def _early_end(life: IncarnationSummary) -> str:
-    """How a replica ended whose trail ends before those of the others."""
+    """Describe how a replica ended whose trail stops before those of the others."""
     match life.ending:
         case "stopped":
             return f"was stopped at {life.ended_at:.3f} s, before the others."
@@ -115,7 +115,7 @@ def _of_elections(summary: Summary) -> Iterator[Anomaly]:
 
 
 def _in_turn(summary: Summary) -> str:
-    """The leaders one after another, as far as they can be taken in."""
+    """Format the leaders in chronological order, truncated to `_LEADERS_SHOWN` of them."""
     names = [f"{each.node} (term {each.term})" for each in summary.leaderships]
     more = f", and {len(names) - _LEADERS_SHOWN} more" if len(names) > _LEADERS_SHOWN else ""
     return ", then ".join(names[:_LEADERS_SHOWN]) + more

@@ -1,4 +1,4 @@
-"""Everything that a summary says of a run, gathered in one pass over its records."""
+"""The data of a run's summary, collected in one pass over its records."""
 
 from collections import Counter, defaultdict
 from dataclasses import dataclass
@@ -24,23 +24,23 @@ from audit.timeline.text import name_of
 Names: TypeAlias = tuple[str, ...]
 
 _ENDED: Final = {"killed": "killed", "lost": "lost"}
-"""What the network says of ends that a replica itself cannot tell from others."""
+"""Endings that only the simulator's network trail reports, because a replica cannot record them itself."""
 
 _FRESH_MAX_S: Final = 5.0
-"""A replica that lives writes more often than that, but for one that nobody speaks to."""
+"""Maximum age, in seconds, of a running replica's trail file. Only a replica without traffic writes less often."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class IncarnationSummary:
-    """One incarnation of a replica: from when to when its trail is, in seconds since the run began, and how it ends."""
+    """One process lifetime of a replica: the time span (seconds since the run began), ending and size of its trail."""
 
     name: str
     began_at: float
     ended_at: float
     ending: str
-    """`stopped` when it said so, `failed` with why, `running` when its file was written to just now, else `cut off`.
+    """`stopped` after a clean shutdown, `failed: <error>`, `running` if the file was just written, else `cut off`.
 
-    Of replicas that are seen from outside only, also `killed`, and `lost` when others spoke to it before its hello.
+    A replica known only from the network trail can also be `killed`, or `lost` if others sent to it before its hello.
     """
     level: str
     records: int
@@ -51,7 +51,7 @@ class IncarnationSummary:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Summary:
-    """A run; times are in seconds since it began."""
+    """All data in the summary of a run. Times are in seconds since the run began."""
 
     directory: Path
     duration_s: float
@@ -64,42 +64,42 @@ class Summary:
     terms_with_two_leaders: tuple[tuple[int, Names], ...]
     progress: Progress
     commit_rate: float | None
-    """Entries a second, between the first commit and the last."""
+    """Committed entries per second, between the first commit and the last."""
     snapshots: dict[str, SnapshotCounts]
     requests: dict[str, RequestCounts]
     latencies: dict[str, Latency]
     fails: dict[str, int]
     messages: tuple[TypeCount, ...]
-    """Empty where messages were not recorded."""
+    """Message counts by type; empty if the trail level does not record messages."""
     dropped: dict[str, int]
     losses: tuple[Loss, ...] = ()
-    """Of what followers had acknowledged."""
+    """Cases in which a follower lost entries that it had acknowledged."""
     memberships: tuple[Membership, ...] = ()
-    """Who belonged to the cluster, where its log says so."""
+    """Successive cluster memberships; empty if the log contains no membership entries."""
 
     @property
     def began_at(self) -> float:
-        """The first record; before zero where that is the first request."""
+        """Time of the first record; negative if second 0 is the first client request."""
         return min(life.began_at for life in self.lives)
 
     @property
     def ended_at(self) -> float:
-        """The last record."""
+        """Time of the last record, in seconds."""
         return self.began_at + self.duration_s
 
     @property
     def names(self) -> Names:
-        """The trails, in order."""
+        """Names of the trails, one for each replica incarnation, in order."""
         return tuple(life.name for life in self.lives)
 
 
 def summary_of(trails: Trails, *, now_s: float) -> Summary:
-    """Gather everything; `now_s`, in seconds since 1970, tells a run that goes on from one that is over."""
+    """Build the summary of a run. `now_s` (Unix time) is used to detect replicas that are still running."""
     return _Collector(trails).summary(now_s)
 
 
 class _Collector:
-    """One pass over the records in the order of cause and effect; each part looks at what concerns it."""
+    """A single pass over all records in causal order, feeding each record to the collector of each section."""
 
     def __init__(self, trails: Trails) -> None:
         self._trails: Final = trails
@@ -133,7 +133,7 @@ class _Collector:
         self._traffic.look(event)
 
     def summary(self, now_s: float) -> Summary:
-        """What came of it."""
+        """Assemble the summary from the collected data; `now_s` is the current Unix time."""
         trails = self._trails
         lives = tuple(self._life(trail, now_s) for trail in trails.nodes)
         begin, end = min(life.began_at for life in lives), max(life.ended_at for life in lives)
@@ -175,13 +175,13 @@ class _Collector:
 
 
 def _replicas(trails: Trails) -> set[str]:
-    """Those that left a trail, and whom they name."""
+    """Return the ids of all replicas that have a trail or are listed as a peer in one."""
     named = (trail.opened.peers for trail in trails.nodes if trail.opened is not None)
     return {trail.node for trail in trails.nodes}.union(*named)
 
 
 def _ending(trail: NodeTrail, *, is_fresh: bool) -> str:
-    """Its last words, which may not be quite the last record: other threads go on for a moment."""
+    """Classify how a trail ends. The stop event need not be the last record, as other threads keep writing briefly."""
     for located in reversed(trail.records[-100:]):
         event = located.record
         if isinstance(event, Event) and event.event == "node.failed":

@@ -1,4 +1,4 @@
-"""`typed-raft audit summary`: what happened in a run, anomalies first."""
+"""`typed-raft audit summary`: prints an overview of a run, anomalies first."""
 
 import argparse
 import shutil
@@ -31,7 +31,7 @@ exit code: 0; 1 when something is wrong (marked WRONG), damage of the trail incl
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    """Take a directory."""
+    """Add the options and help text of `audit summary` to `parser`."""
     parser.description = _DESCRIPTION
     parser.epilog = _EPILOG
     add_directory(parser)
@@ -39,7 +39,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(parsed: argparse.Namespace) -> int:
-    """Print the summary; raises ReadError."""
+    """Print the summary. Returns 1 if it contains an error, else 0; raises ReadError if nothing can be read."""
     trails = read(directory_of(parsed))
     summary = summary_of(trails, now_s=time.time())
     seen = None if trails.network is None else summarize_network(trails.network)

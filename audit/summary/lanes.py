@@ -1,4 +1,4 @@
-"""Who was in which role, as lines of text: a lane for each replica, time to the right."""
+"""Text chart of Raft roles over time, with one line for each replica."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _BETWEEN: Final = "   "
 
 
 class _Scale:
-    """Where times are on a line."""
+    """Linear mapping from run time to the columns of the chart."""
 
     def __init__(self, summary: Summary, columns: int) -> None:
         self.columns: Final = columns
@@ -31,13 +31,13 @@ class _Scale:
         self.duration_s: Final = summary.duration_s
 
     def column(self, at: float) -> int:
-        """That of a time."""
+        """Return the chart column for the time `at`, in seconds."""
         share = (at - self.begin_s) / self.duration_s if self.duration_s > 0 else 0.0
         return min(int(share * self.columns), self.columns - 1)
 
 
 def lanes_of(summary: Summary, width: int) -> Iterator[str]:
-    """The lanes in at most `width` columns, the time below them, and the legend."""
+    """Yield the role chart, its time axis and its legend, at most `width` columns wide."""
     margin = max(map(len, summary.names)) + 2
     columns = max(width - margin, _WIDTH_MIN)
     for life in summary.lives:
@@ -47,7 +47,7 @@ def lanes_of(summary: Summary, width: int) -> Iterator[str]:
 
 
 def _legend(columns: int) -> Iterator[str]:
-    """What the signs mean, in as many lines as it takes."""
+    """Yield the legend of the chart's symbols, wrapped to `columns`."""
     line = LEGEND[0]
     for sign in LEGEND[1:]:
         if len(line) + len(_BETWEEN) + len(sign) > columns:
@@ -59,7 +59,7 @@ def _legend(columns: int) -> Iterator[str]:
 
 
 def _lane(life: IncarnationSummary, turns: list[RoleChange], scale: _Scale) -> str:
-    """In each column the highest role that the replica had there; a term where it begins to lead."""
+    """Render one replica's line: the highest role in each column, and the term number where it becomes leader."""
     lane = [" "] * scale.columns
     begins = [RoleChange(at=life.began_at, role="follower", term=0), *turns]
     ends = [turn.at for turn in turns] + [life.ended_at]
@@ -84,7 +84,7 @@ def _write(lane: list[str], column: int, text: str) -> None:
 
 
 def _axis(scale: _Scale) -> str:
-    """A few times, each beginning where it is; the last ends where the run does."""
+    """Render the time axis. Labels start at their column, except the last, which ends at the right edge."""
     columns = scale.columns
     axis = [" "] * columns
     last = f"{scale.begin_s + scale.duration_s:.1f} s"

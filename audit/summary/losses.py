@@ -1,4 +1,4 @@
-"""Followers that came back with less than they had acknowledged: from the named events of their leaders."""
+"""Detection of followers that lost acknowledged log entries, from their leaders' `follower.lost_entries` events."""
 
 from dataclasses import dataclass
 from typing import Final
@@ -8,23 +8,23 @@ from audit.reading.records import Event
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Loss:
-    """`leader` found out, `at` seconds after the run began, that `node` lacks entries that it had acknowledged."""
+    """A report by `leader`, `at` seconds after the run began, that `node` lacks entries that it had acknowledged."""
 
     node: str
     leader: str
     at: float
     match_index: int
-    """So far its log had agreed."""
+    """The highest log index that the follower had acknowledged."""
 
 
 class Losses:
-    """Gathers them."""
+    """Collector of the `follower.lost_entries` events of a run."""
 
     def __init__(self) -> None:
         self.found: Final[list[Loss]] = []
 
     def look(self, name: str, event: Event, at: float) -> None:
-        """A leader may say so."""
+        """Record a loss if `event`, from the trail `name`, is `follower.lost_entries`."""
         if event.event == "follower.lost_entries":
             node, match_index = str(event.fields.get("peer")), event.fields.get("match_index")
             self.found.append(

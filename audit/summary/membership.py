@@ -1,4 +1,4 @@
-"""How the members of a cluster changed: from the named events of its leaders."""
+"""History of cluster membership changes, derived from the leaders' named events."""
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
@@ -10,7 +10,7 @@ from audit.reading.records import Event
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Membership:
-    """From `at` on, in seconds since the run began, these belong to the cluster; learners have no vote."""
+    """The voters and (non-voting) learners of the cluster from time `at` on, in seconds since the run began."""
 
     at: float
     voters: tuple[str, ...]
@@ -18,7 +18,7 @@ class Membership:
 
 
 class Memberships:
-    """Notes each that is another than the one before; none where no log says who belongs."""
+    """Collector of successive distinct memberships. It stays empty if the log contains no membership entries."""
 
     def __init__(self) -> None:
         self.found: Final[list[Membership]] = []
@@ -26,7 +26,7 @@ class Memberships:
         self._are_told = False
 
     def look(self, name: str, event: Event, at: float) -> None:
-        """Take the next event, of the trail `name`."""
+        """Process the next event of the trail `name`, and record the membership if it changed."""
         self._members.look(name, event)
         self._are_told = self._are_told or event.event == "members.replaced"
         if self._are_told and event.event in {"members.replaced", "role.changed"}:
@@ -42,7 +42,7 @@ def _who(membership: Membership) -> tuple[tuple[str, ...], tuple[str, ...]]:
 
 
 def lines_of(memberships: Iterable[Membership]) -> Iterator[str]:
-    """The first one, and what has changed with each that follows."""
+    """Yield one line for the initial membership and one for each change."""
     before: Membership | None = None
     for each in memberships:
         if before is None:
@@ -60,7 +60,7 @@ def lines_of(memberships: Iterable[Membership]) -> Iterator[str]:
 
 
 def _told(names: Iterable[str], several: str, one: str) -> Iterator[str]:
-    """`0001 and 0002 vote`."""
+    """Yield the names with the singular or plural verb (`0001 and 0002 vote`), or nothing if there are no names."""
     listed = sorted(names)
     if listed:
         yield f"{' and '.join(listed)} {one if len(listed) == 1 else several}"

@@ -1,4 +1,4 @@
-"""What the network knows of a run, for the summary: whoever the replicas are."""
+"""Summary of a run from the simulator's network trail, which works for any replica implementation."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ WRONG_KEPT: Final = 100
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WrongAnswer:
-    """An answer that a client objected to, `at_s` seconds after the first request."""
+    """A reply that a simulated client rejected as incorrect, `at_s` seconds after the first request."""
 
     at_s: float
     node: str
@@ -31,18 +31,18 @@ class WrongAnswer:
 
 @dataclass(slots=True, kw_only=True)
 class ObservedRequests:
-    """What clients asked one replica, and how it answered."""
+    """Counts of the client requests to one replica and of its replies, as observed on the network."""
 
     requests: int = 0
     answers: Counter[str] = field(default_factory=Counter)
     wrong: int = 0
     open: int = 0
-    """Requests that nobody answered."""
+    """Number of requests that never got a reply."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OutputLineCounts:
-    """How much a replica printed, as far as it was kept."""
+    """Number of captured stdout and stderr lines of one replica."""
 
     out: int
     err: int
@@ -50,34 +50,34 @@ class OutputLineCounts:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NetworkSummary:
-    """A run as its network saw it; messages between replicas by type, and what became of them."""
+    """A run as observed by the simulator's network: check results, message delivery counts, requests and output."""
 
     is_alone: bool
-    """Whether no replica left a trail of its own."""
+    """True if no replica wrote a trail of its own."""
     scenario: str
     program: str
     seed: int | None
     passed: bool | None
-    """None where the simulator was ended before it judged."""
+    """The simulator's verdict, or None if it was terminated before it checked the run."""
     broken: tuple[Judgement, ...]
     tracebacks: tuple[Traceback, ...]
     messages: dict[str, Counter[str]]
     requests: dict[str, ObservedRequests]
     wandered: dict[str, int]
-    """Wishes that took several attempts, by their first MID: how many."""
+    """Number of attempts of each client operation that was retried, keyed by the MID of its first attempt."""
     answered: Latency | None
-    """From the first attempt at something to the answer `ok`."""
+    """Latency from the first attempt of an operation to its `ok` reply."""
     wrong: tuple[WrongAnswer, ...]
     printed: dict[str, OutputLineCounts]
 
     @property
     def is_wrong(self) -> bool:
-        """Whether the replicas did something that no network can be blamed for."""
+        """True if a simulator check failed or a replica printed a traceback; network faults excuse neither."""
         return bool(self.broken or self.tracebacks)
 
 
 def summarize_network(network: NetworkTrail) -> NetworkSummary:
-    """Gather it, in one pass over the network's trail."""
+    """Build the network summary in one pass over the network trail."""
     gathering = _Collector(network.requests_began_at or 0.0)
     for _, seen in events_of(network.directory):
         gathering.look(seen)
@@ -106,7 +106,7 @@ def summarize_network(network: NetworkTrail) -> NetworkSummary:
 
 
 class _Collector:
-    """Counts what passes; of requests it remembers those that are open, and of wishes how many attempts they took."""
+    """Counters over network events, with the pending requests and the number of attempts of each operation."""
 
     def __init__(self, zero: float) -> None:
         self.messages: Final[defaultdict[str, Counter[str]]] = defaultdict(Counter)
@@ -115,13 +115,13 @@ class _Collector:
         self.latencies_ms: Final = array("d")
         self.wrong: Final[list[WrongAnswer]] = []
         self.open: Final[dict[str, tuple[str, str]]] = {}
-        """By MID: whom the client asked, and its first attempt."""
+        """Pending requests by MID: the target replica and the MID of the operation's first attempt."""
         self._began: Final[dict[str, float]] = {}
         self._under_way: Final[dict[int, str]] = {}
         self._zero: Final = zero
 
     def look(self, seen: Event) -> None:
-        """Take the next event."""
+        """Count the next event of the network trail."""
         match seen:
             case events.DatagramSent():
                 self._sent(seen)
@@ -141,7 +141,7 @@ class _Collector:
         fates[seen.fate if seen.fate in LOST else "delivered"] += 1
 
     def _arrived(self, seen: events.DatagramArrived) -> None:
-        """A second time, a message is no other one."""
+        """Count a datagram that arrived with no process to receive it. Duplicate arrivals are ignored."""
         kind = self._under_way.pop(seen.number, None)
         if kind is not None and not seen.is_received:
             self.messages[kind].subtract(["delivered"])

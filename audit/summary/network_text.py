@@ -1,4 +1,4 @@
-"""What the network knows of a run, in lines for people."""
+"""Rendering of the network summary as sections of text."""
 
 from __future__ import annotations
 
@@ -17,11 +17,11 @@ _RED: Final = 31
 _FATES: Final = ("delivered", "dropped", "cut off", "to nobody", "before hello")
 
 Sections = Iterator[tuple[str, Sequence[str]]]
-"""Titles, and what stands below each."""
+"""Report sections, each a title with its lines."""
 
 
 def first_sections(seen: NetworkSummary, painter: Painter) -> Sections:
-    """What a person should read first: why a replica failed, and what did not hold; nothing where all is well."""
+    """Yield the sections that open the report: tracebacks, failed checks and incorrect replies, if there are any."""
     if seen.tracebacks:
         yield "Printed when it failed", list(_tracebacks(seen))
     if seen.broken:
@@ -31,14 +31,14 @@ def first_sections(seen: NetworkSummary, painter: Painter) -> Sections:
 
 
 def network_only_sections(seen: NetworkSummary) -> Sections:
-    """The whole run, where nothing else tells of it."""
+    """Yield the request, message and output sections for a run whose replicas wrote no trails."""
     yield "Client requests", list(_requests(seen))
     yield "Messages between replicas", list(_messages(seen))
     yield "Printed lines", list(_printed(seen))
 
 
 def last_sections(seen: NetworkSummary) -> Sections:
-    """What replicas' own trails do not say, where there are any."""
+    """Yield the sections that supplement the replicas' own trails: network losses and printed output."""
     lost = sum(seen.messages.values(), Counter[str]())
     reasons = [f"{lost[fate]} {fate}" for fate in _FATES[1:] if lost[fate]]
     yield "Lost by the network", [", ".join(reasons) or "nothing"]

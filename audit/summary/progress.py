@@ -1,4 +1,4 @@
-"""How far each replica had applied the log at regular times."""
+"""Each replica's last applied log index, sampled at regular times over the run."""
 
 from array import array
 from bisect import bisect_right
@@ -20,43 +20,43 @@ class Progress:
 
 
 class _Steps:
-    """What one replica committed up to when: 16 bytes for each time, for there may be millions."""
+    """One replica's commit index over time, in arrays of 16 bytes per sample because there may be millions."""
 
     def __init__(self) -> None:
         self.times: Final = array("d")
         self.lasts: Final = array("q")
 
     def add(self, at: float, last: int) -> None:
-        """One step further."""
+        """Record that the commit index reached `last` at time `at`."""
         self.times.append(at)
         self.lasts.append(last)
 
 
 class Commits:
-    """Follows what each replica applies."""
+    """Collector of each replica's applied log index over time."""
 
     def __init__(self) -> None:
         self._steps: Final[defaultdict[str, _Steps]] = defaultdict(_Steps)
 
     def look(self, name: str, event: Event, at: float) -> None:
-        """The replica `name` says what it has applied, entry by entry, or with a snapshot that includes all of it."""
+        """Record the index that replica `name` reached by applying committed entries or by loading a snapshot."""
         last = event.fields.get("last")
         if event.event in {"entry.committed", "state.replaced"} and isinstance(last, int):
             self._steps[name].add(at, last)
 
     @property
     def highest(self) -> int:
-        """The last entry that any replica applied."""
+        """The highest log index that any replica applied."""
         return max((steps.lasts[-1] for steps in self._steps.values()), default=0)
 
     def rate(self) -> float | None:
-        """Entries a second between the first commit and the last anywhere; None when that is no time."""
+        """Return entries per second between the first and last commit of the run, or None if no time passed."""
         begin, first = min(((steps.times[0], steps.lasts[0]) for steps in self._steps.values()), default=(0.0, 0))
         end = max((steps.times[-1] for steps in self._steps.values()), default=0.0)
         return (self.highest - first) / (end - begin) if end > begin else None
 
     def progress(self, names: tuple[str, ...], begin: float, end: float) -> Progress:
-        """The whole run, which lasted from `begin` to `end`, in a few points."""
+        """Sample each replica's applied index at `POINTS` evenly spaced times between `begin` and `end`."""
         times = tuple(begin + (end - begin) * point / POINTS for point in range(1, POINTS + 1))
         return Progress(times=times, applied={name: self._at(name, times) for name in names})
 

@@ -1,4 +1,4 @@
-"""What clients asked, and what became of it, at the replicas that took it."""
+"""Counts, outcomes and latencies of client requests, measured at the replicas that received them."""
 
 from collections import Counter
 from contextlib import suppress
@@ -22,7 +22,7 @@ class _Requests(msgspec.Struct):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Latency:
-    """How long answers took, from when the request was read to when it was answered, in milliseconds."""
+    """Latency statistics in milliseconds, from reading a request to sending its reply."""
 
     count: int
     median_ms: float
@@ -32,7 +32,7 @@ class Latency:
 
 @dataclass(slots=True, kw_only=True)
 class RequestCounts:
-    """The requests that one replica took; `taken` is 0 where messages were not recorded."""
+    """Client request counts of one replica. `taken` (received) is 0 if the trail level does not record messages."""
 
     taken: int = 0
     held: int = 0
@@ -45,21 +45,21 @@ _decoder: Final = msgspec.json.Decoder(_Requests)
 
 
 class Requests:
-    """Follows requests from their arrival to their answer."""
+    """Collector that tracks each client request from its arrival to its reply."""
 
     def __init__(self) -> None:
         self.nodes: Final[dict[str, RequestCounts]] = {}
         self.fails: Final[Counter[str]] = Counter()
-        """Answers `fail`, by reason."""
+        """Number of `fail` replies, by reason."""
         self.latencies_ms: Final[dict[str, list[float]]] = {}
-        """Of answers `ok`, by the type of the request; of the others, by the answer."""
+        """Latencies in milliseconds, keyed by request type for `ok` replies and by reply type otherwise."""
         self._came: Final[dict[tuple[str, str], tuple[str, float]]] = {}
 
     def take(self, name: str, took: Took) -> None:
-        """Consensus of the replica `name` takes a batch."""
+        """Register the client requests in an `Inbound` batch delivered to Consensus of replica `name`."""
         if took.type != "Inbound" or b'"MID"' not in bytes(took.message):
             return
-        with suppress(msgspec.MsgspecError):  # a damaged record; that is said elsewhere
+        with suppress(msgspec.MsgspecError):  # a damaged record is reported elsewhere
             self._take_all(name, _decoder.decode(took.message), took.at)
 
     def _take_all(self, name: str, inbound: _Requests, at: float) -> None:
@@ -70,7 +70,7 @@ class Requests:
             self._came[name, request.MID] = request.type, at
 
     def look(self, name: str, event: Event) -> None:
-        """The replica `name` says what became of a request."""
+        """Count a `request.held` or `request.answered` event of replica `name`."""
         match event.event, event.fields:
             case "request.held", {"mid": str()}:
                 self._node(name).held += 1
@@ -95,7 +95,7 @@ class Requests:
 
 
 def latency_of(latencies_ms: list[float]) -> Latency | None:
-    """The figures that say most about some latencies; None when there are none."""
+    """Return the count, median, p99 and maximum of the latencies, or None if there are none."""
     if not latencies_ms:
         return None
     cuts = quantiles(latencies_ms, n=100, method="inclusive") if len(latencies_ms) > 1 else [latencies_ms[0]] * 99

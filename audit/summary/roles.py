@@ -1,4 +1,4 @@
-"""Who led when, and how each election came about and ended: from the named events."""
+"""Reconstruction of role changes, elections and leaderships from the named events of a run."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -11,9 +11,9 @@ Outcome: TypeAlias = Literal["won", "lost", "open"]
 
 @dataclass(slots=True, kw_only=True)
 class Campaign:
-    """One attempt of a replica to lead: a pre-vote for `term`, and, if that was won, the vote itself.
+    """One replica's attempt to become leader: a pre-vote for `term` and, if that succeeds, the election itself.
 
-    Times are in seconds since the run began. `against` says why, by replica.
+    Times are in seconds since the run began. `against` maps each replica that refused its vote to the reason.
     """
 
     node: str
@@ -21,7 +21,7 @@ class Campaign:
     began_at: float
     why: str
     voted: bool = False
-    """Whether it came to the vote itself."""
+    """True if the campaign got past the pre-vote to the real election."""
     pre_votes: set[str] = field(default_factory=set)
     votes: set[str] = field(default_factory=set)
     against: dict[str, str] = field(default_factory=dict)
@@ -31,13 +31,13 @@ class Campaign:
 
     @property
     def took_ms(self) -> float | None:
-        """From the timeout to its end."""
+        """Milliseconds from the election timeout to the end of the campaign; None while it is undecided."""
         return None if self.ended_at is None else (self.ended_at - self.began_at) * 1000
 
 
 @dataclass(slots=True, kw_only=True)
 class Leadership:
-    """A replica leads a term, until it steps down, or its trail ends (`ended_at` None)."""
+    """The period in which a replica leads a term. `ended_at` is None if its trail ends before it steps down."""
 
     node: str
     term: int
@@ -48,7 +48,7 @@ class Leadership:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RoleChange:
-    """A replica is in a role from then on."""
+    """A replica's change to `role` in `term`, at `at` seconds since the run began."""
 
     at: float
     role: str
@@ -56,19 +56,19 @@ class RoleChange:
 
 
 class Roles:
-    """Follows the roles of all replicas; replicas are told apart by the names of their trails (`0001`, `0001.2`)."""
+    """Collector of all replicas' roles and elections, keyed by trail name (`0001`, or `0001.2` after a restart)."""
 
     def __init__(self) -> None:
         self.campaigns: Final[list[Campaign]] = []
         self.leaderships: Final[list[Leadership]] = []
         self.turns: Final[dict[str, list[RoleChange]]] = {}
         self.terms: Final[dict[int, float]] = {}
-        """When each term was first heard of."""
+        """Time at which any replica first entered each term."""
         self._campaign: Final[dict[str, Campaign]] = {}
         self._leadership: Final[dict[str, Leadership]] = {}
 
     def look(self, name: str, event: Event, at: float) -> None:
-        """Take the next event, of the trail `name`."""
+        """Process the next event of the trail `name`; events other than role, term and vote events are ignored."""
         match event.event, event.fields:
             case "role.changed", {"role": str() as role, "term": int() as term, "reason": str() as reason}:
                 self._change(name, RoleChange(at=at, role=role, term=term), reason)
@@ -85,12 +85,12 @@ class Roles:
                 pass
 
     def terms_without_leader(self) -> tuple[int, ...]:
-        """Those that began, and in which nobody was elected."""
+        """Return the terms that began but elected no leader."""
         led = {leadership.term for leadership in self.leaderships}
         return tuple(sorted(term for term in self.terms if term not in led))
 
     def terms_with_two_leaders(self) -> Iterator[tuple[int, tuple[str, ...]]]:
-        """What election safety forbids (Raft §5.2)."""
+        """Yield each term with more than one leader, and those leaders: a violation of election safety (Raft §5.2)."""
         leaders: dict[int, list[str]] = {}
         for leadership in self.leaderships:
             leaders.setdefault(leadership.term, []).append(leadership.node)
@@ -127,7 +127,7 @@ class Roles:
             campaign.ended_at, campaign.outcome, campaign.ending = at, outcome, reason
 
     def _enter(self, name: str, term: int) -> None:
-        """A term may be over before the vote begins; the one that is voted in is what counts."""
+        """Update a campaign to the term of its real election, which can be later than the term of its pre-vote."""
         campaign = self._campaign.get(name)
         if campaign is not None and campaign.voted and campaign.outcome == "open":
             campaign.term = term
@@ -143,6 +143,6 @@ class Roles:
             campaign.against[voter] = str(refusal)
 
     def _latest(self, candidate: str, term: int) -> Campaign | None:
-        """The campaign of any incarnation that is answered: the last one for that term."""
+        """Return the latest campaign of `candidate` for `term`, in any of its incarnations."""
         found = (each for each in reversed(self.campaigns) if each.node.partition(".")[0] == candidate)
         return next((each for each in found if each.term == term), None)

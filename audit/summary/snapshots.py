@@ -1,4 +1,4 @@
-"""Which snapshots each replica took, sent and installed, and where its log begins for that: from the named events."""
+"""Per-replica counts of snapshots taken, sent and installed, and the start of the compacted log, from named events."""
 
 from collections import Counter
 from contextlib import suppress
@@ -19,10 +19,10 @@ _restored: Final = msgspec.json.Decoder(_Restored)
 
 @dataclass(slots=True, kw_only=True)
 class SnapshotCounts:
-    """The snapshots of one replica.
+    """Snapshot statistics of one replica.
 
-    Its latest includes the entries up to `last_included`; its log is kept from `first` on, None where that is not
-    known. `sent` counts, by peer, those that it began to send.
+    Its latest snapshot includes the entries up to `last_included`. Its log starts at index `first` (None if unknown).
+    `sent` counts the snapshot transfers that it started, by peer.
     """
 
     taken: int = 0
@@ -33,24 +33,24 @@ class SnapshotCounts:
     parts_again: int = 0
     installed: int = 0
     refused: Counter[str] = field(default_factory=Counter)
-    """Parts that it did not take, by reason."""
+    """Number of snapshot chunks that it rejected, by reason."""
 
 
 class Snapshots:
-    """Follows what replicas say of their snapshots; those that say nothing of any are not in `nodes`."""
+    """Collector of snapshot statistics. Replicas without snapshot events are absent from `nodes`."""
 
     def __init__(self) -> None:
         self.nodes: Final[dict[str, SnapshotCounts]] = {}
         self._begins: Final[dict[str, int]] = {}
 
     def take(self, name: str, took: Took) -> None:
-        """The replica `name` begins with what it had stored."""
+        """Record the first log index that replica `name` restored from storage at start-up."""
         if took.type == "Restored":
-            with suppress(msgspec.MsgspecError):  # a damaged record; that is said elsewhere
+            with suppress(msgspec.MsgspecError):  # a damaged record is reported elsewhere
                 self._begins.setdefault(name, _restored.decode(took.message).first)
 
     def look(self, name: str, event: Event) -> None:
-        """The replica `name` says something of a snapshot."""
+        """Count a snapshot event of replica `name`; other events are ignored."""
         match event.event, event.fields:
             case "snapshot.saved", {"last_included": int() as last, "first": int() as first}:
                 self._of(name).taken += 1
@@ -72,7 +72,9 @@ class Snapshots:
                 pass
 
     def _moves(self, name: str, last_included: int, first: int | None) -> None:
-        """Two actors of a replica say so: whichever comes later says nothing older."""
+        """Advance the replica's snapshot position. Two actors report it, so an older value that comes later is
+        ignored.
+        """
         node = self._of(name)
         if last_included >= node.last_included:
             node.last_included, node.first = last_included, first

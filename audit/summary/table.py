@@ -1,4 +1,4 @@
-"""Figures for people: rows in columns, and how long answers took."""
+"""Text formatting of tables and latency statistics."""
 
 from collections.abc import Iterator, Sequence
 
@@ -6,7 +6,7 @@ from audit.summary.requests import Latency
 
 
 def latency_line(kind: str, latency: Latency, where: str) -> str:
-    """How long answers of one kind took; `where` says from when to when."""
+    """Format the latencies of one kind of request; `where` describes where they were measured."""
     return (
         f"{kind:<9} answered in {latency.median_ms:.2f} ms (median), {latency.p99_ms:.2f} ms (p99), "
         f"{latency.worst_ms:.2f} ms (worst of {latency.count}) {where}"
@@ -14,7 +14,7 @@ def latency_line(kind: str, latency: Latency, where: str) -> str:
 
 
 def table(rows: Sequence[Sequence[str]]) -> Iterator[str]:
-    """Rows in columns: the first to the left, all others to the right."""
+    """Yield `rows` as aligned text: the first column is left-aligned and all others are right-aligned."""
     widths = [max(len(row[column]) for row in rows) for column in range(len(rows[0]))]
     for first, *others in rows:
         cells = [first.ljust(widths[0]), *(cell.rjust(width) for cell, width in zip(others, widths[1:], strict=True))]

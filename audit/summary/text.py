@@ -1,4 +1,4 @@
-"""A summary for people: what is wrong, and then what happened."""
+"""Rendering of a run's summary as text: errors first, then one section for each topic."""
 
 import textwrap
 from collections import Counter
@@ -28,10 +28,10 @@ _HANGING: Final = " " * 9
 def text_of(
     summary: Summary, *, width: int, painter: Painter, folds: bool = False, seen: NetworkSummary | None = None
 ) -> str:
-    """The whole summary, for `width` columns; a terminal folds long sentences by itself, for others it is done here.
+    """Render the summary for `width` columns. With `folds`, long sentences are wrapped; tables never are.
 
-    Tables are as wide as they are. What was `seen` by the network comes before and behind what replicas say, or in the
-    place of that.
+    The sections of the network summary `seen` surround those from the replicas' trails, or replace them if the replicas
+    wrote no trails.
     """
     return "\n".join(_lines(summary, seen, width, painter, folds=folds)) + "\n"
 

@@ -1,4 +1,4 @@
-"""What replicas printed when they failed: the beginning of a traceback is known in any language that students use."""
+"""Detection of Python, Go, Java, C and C++ crash reports in the output of replicas."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import Final
 from audit.reading.network.printed import PrintedLine
 
 LINES_MAX: Final = 12
-"""So many lines of one are shown: in the middle of a longer one there is least to see."""
+"""Maximum number of lines shown of one traceback. A longer one is cut in the middle, which is least informative."""
 
 _LINES_KEPT: Final = 200
 _BEGINNING: Final = re.compile(
@@ -28,7 +28,7 @@ _CHAINS: Final = ("During handling of", "The above exception")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Traceback:
-    """What a replica printed of a failure, from `at_s` seconds after the first request on."""
+    """A crash report that a replica printed, starting `at_s` seconds after the first request."""
 
     node: str
     at_s: float
@@ -37,7 +37,7 @@ class Traceback:
 
 
 def tracebacks_in(printed: Iterable[PrintedLine]) -> Iterator[Traceback]:
-    """All of them, by time; lines of one stream of one replica follow one another."""
+    """Yield all tracebacks in time order. Each replica's stdout and stderr are scanned separately."""
     streams: dict[tuple[str, str], list[PrintedLine]] = {}
     for line in printed:
         streams.setdefault((line.node, line.stream), []).append(line)
@@ -52,7 +52,7 @@ def _in_stream(lines: list[PrintedLine]) -> Iterator[Traceback]:
         text = line.text
         if begun and len(begun) < _LINES_KEPT and (waits or is_chained or _CONTINUATION.match(text)):
             begun.append(line)
-            # In Python, the line that says what was wrong is the first that is not indented.
+            # A Python traceback ends with its first unindented line, which holds the exception message.
             waits = text.startswith(_PYTHON) or (waits and bool(_CONTINUATION.match(text)))
             is_chained = text.startswith(_CHAINS) or (is_chained and not text.strip())
             continue

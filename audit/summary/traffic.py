@@ -1,4 +1,4 @@
-"""What went over the network between replicas, what of it was lost, and what was not believed."""
+"""Counts of the messages between replicas: sent, received, lost, duplicated, and dropped by the receiver."""
 
 from collections import Counter
 from collections.abc import Collection
@@ -12,9 +12,10 @@ from audit.reading.records import Did, Event, Record, Took
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TypeCount:
-    """How many messages of a type there were between replicas; broadcasts count once, and are never counted as lost.
+    """Counts for one message type between replicas. A broadcast counts once and is never counted as lost.
 
-    `lost` were not seen to arrive; of these, `unrecorded` when no trail of the receiver goes on: they may have arrived.
+    `lost` messages have no recorded receipt. They include the `unrecorded` ones, which may have arrived after the
+    receiver's trail ended.
     """
 
     type: str
@@ -26,20 +27,20 @@ class TypeCount:
 
 
 class Traffic:
-    """Counts what became of the datagrams between `replicas`, told of their records in causal order."""
+    """Collector that matches sent and received datagrams between `replicas`. It needs records in causal order."""
 
     def __init__(self, replicas: Collection[str]) -> None:
         self.dropped: Final[Counter[str]] = Counter()
-        """Datagrams and messages that were dropped where they arrived, by reason."""
+        """Number of datagrams and messages that their receiver dropped, by reason."""
         self._repeated: Final[set[object]] = set()
-        """The indexes of writes that changed nothing, for they had been applied before."""
+        """Log indexes of duplicate writes, which changed nothing because they had already been applied."""
         self._replicas: Final = frozenset(replicas)
         self._matching: Final = Matching(replicas)
         self._sent: Final[Counter[str]] = Counter()
         self._fates: Final[Counter[tuple[str, Fate]]] = Counter()
 
     def record(self, position: int, record: Record) -> None:
-        """Take the next record."""
+        """Count the datagrams sent or received in `record`, which is at `position` in the causal order."""
         self._matching.wrote(position, record.node)
         if isinstance(record, Did):
             if record.port == "datagrams" and (wire := wire_in(record.value)) is not None:
@@ -54,7 +55,7 @@ class Traffic:
             self._fates[message.kind, message.fate] += 1
 
     def look(self, event: Event) -> None:
-        """A replica says why it dropped something."""
+        """Count `event` by reason if it reports a dropped or rejected message."""
         fields = event.fields
         match event.event:
             case "datagram.rejected":
@@ -76,7 +77,9 @@ class Traffic:
                 pass
 
     def types(self) -> tuple[TypeCount, ...]:
-        """Every type of message, most frequent first; nothing more comes."""
+        """Finish matching and return the counts by message type, most frequent first. Call this after the last
+        record.
+        """
         for message in self._matching.rest():
             self._count(message)
         return tuple(self._of(kind, count) for kind, count in self._sent.most_common() if count)

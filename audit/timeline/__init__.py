@@ -1,1 +1,1 @@
-"""The records of all replicas as lines for people, in the order of cause and effect."""
+"""The listing of `typed-raft audit timeline`: all replicas' records as readable lines, in causal order."""

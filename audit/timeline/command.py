@@ -1,4 +1,4 @@
-"""`typed-raft audit timeline`: the records of all replicas in the order of cause and effect, filtered, a line each."""
+"""`typed-raft audit timeline`: prints the records of all replicas in causal order, filtered, one per line."""
 
 import argparse
 import math
@@ -59,7 +59,7 @@ _NO_SUCH_MID: Final = (
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    """Take a directory, and what of it is to be shown."""
+    """Add the options and help text of `audit timeline` to `parser`."""
     parser.description = _DESCRIPTION
     parser.epilog = _EPILOG
     add_directory(parser)
@@ -90,7 +90,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(parsed: argparse.Namespace) -> int:
-    """Show what was asked for; raises ReadError."""
+    """Print the matching records. Returns 1 if the trail is damaged, else 0; raises ReadError on invalid input."""
     _check_numbers(parsed)
     asked = Filter(
         nodes=tuple(parsed.node),
@@ -109,7 +109,7 @@ def run(parsed: argparse.Namespace) -> int:
 
 
 def _check_numbers(parsed: argparse.Namespace) -> None:
-    """What no record can be is a mistake, and no question."""
+    """Raise ReadError for a time range, limit, index or term that no record could match."""
     check_span(parsed.begin, parsed.end)
     if parsed.limit is not None and parsed.limit < 1:
         raise ReadError(f"--limit {parsed.limit}: at least 1 line must be allowed.")
@@ -122,7 +122,7 @@ def _check_numbers(parsed: argparse.Namespace) -> None:
 
 
 def check_span(begin: float | None, end: float | None) -> None:
-    """Raise ReadError when nothing can be between --from and --to."""
+    """Raise ReadError if --from or --to is NaN, or if --from is later than --to."""
     for option, seconds in (("--from", begin), ("--to", end)):
         if seconds is not None and math.isnan(seconds):
             raise ReadError(f"{option} {seconds}: so many seconds since the run began must be a number.")
@@ -131,7 +131,7 @@ def check_span(begin: float | None, end: float | None) -> None:
 
 
 class _Formatter:
-    """What a record becomes: a line for people, with its place if asked for, or JSON."""
+    """Formatter of records, as readable lines (optionally with file position) or as JSON."""
 
     def __init__(self, painter: Painter, *, json: bool, places: bool) -> None:
         self.is_json: Final = json
@@ -140,14 +140,14 @@ class _Formatter:
         self._places: Final = places
 
     def line(self, located: Located, content: object, at: float, relevant: Relevant) -> str:
-        """The line of a record that was written `at` seconds after the run began."""
+        """Format a record that was written `at` seconds after the run began."""
         if self.is_json:
             return json_of(located)
         line = line_of(located, content, at, self._painter, relevant, self._remark(located, content))
         return f"{place_of(located)}  {line}" if self._places else line
 
     def _remark(self, located: Located, content: object) -> str:
-        """Why a datagram was lost, where the network says so."""
+        """Return a suffix with the reason why a sent datagram was lost, if the network trail gives one."""
         if self.losses is None or not isinstance(content, Sent):
             return ""
         reason = self.losses.reason(located.record.node, content.clock)
@@ -155,7 +155,7 @@ class _Formatter:
 
 
 class View:
-    """Makes lines of those records that were asked for; `is_over` once there were enough."""
+    """Selection and formatting of timeline records, by filter and optional request trace, up to a line limit."""
 
     def __init__(self, asked: Filter, story: RequestTrace | None, form: _Formatter, *, limit: int | None) -> None:
         self.story = story
@@ -166,25 +166,25 @@ class View:
 
     @property
     def is_for_machines(self) -> bool:
-        """Whether the lines are JSON."""
+        """True if the output is JSON."""
         return self._form.is_json
 
     @property
     def asked(self) -> Filter:
-        """What is to be shown."""
+        """The filter built from the command-line options."""
         return self._asked
 
     def explain(self, losses: Losses) -> None:
-        """Say behind what was sent and lost why it was."""
+        """Append the reason from `losses` to the line of each lost datagram from now on."""
         self._form.losses = losses
 
     @property
     def is_over(self) -> bool:
-        """Whether as many lines were shown as were asked for."""
+        """True once the `--limit` on output lines has been reached."""
         return self._limit is not None and self.lines >= self._limit
 
     def lines_of(self, order: Iterable[Located], times: Times) -> Iterator[str]:
-        """The lines of those that were asked for."""
+        """Yield the formatted lines of the matching records, until the line limit is reached."""
         for located in order:
             if self.is_over:
                 return
@@ -195,7 +195,7 @@ class View:
                 yield line
 
     def _line(self, located: Located, at: float) -> str | None:
-        """The line of a record; None when it was not asked for. A story has to see everything to be understood."""
+        """Format a record, or return None if it is filtered out. A request trace must see filtered records too."""
         record, story = located.record, self.story
         is_let_through = self._asked.lets_through(record, at)
         if story is None and not is_let_through:
@@ -237,7 +237,10 @@ def _show(directory: Path, view: View) -> int:
 
 
 def _known(order: Iterable[Located], story: RequestTrace) -> tuple[RequestTrace, int]:
-    """The story with what only its end tells (where the entry stands, what arrived), and how many records belong."""
+    """Run the trace over all records once to learn its log indexes and the datagrams that arrived.
+
+    Returns a restarted trace with that knowledge, and the number of records that matched.
+    """
     belonging = sum(story.has(located, content_of(located.record)) for located in order)
     return story.again(), belonging
 
@@ -249,7 +252,7 @@ def _check_nodes(asked: Iterable[str], there: list[str], *, is_watched: bool) ->
 
 
 def _follow(directory: Path, view: View) -> int:
-    """Until Ctrl-C, which is how it is meant to end."""
+    """Print records as they are written, until the line limit or Ctrl-C, which is a normal exit."""
     check_patterns(view.asked, ())
     is_alone = not listing(directory).files and (directory / FILE).exists()
     follower = NetworkFollower(directory) if is_alone else Follower(directory)

@@ -1,4 +1,4 @@
-"""What a record says, in few words for people: what it is, and its essentials."""
+"""Short descriptions of trail records for the timeline."""
 
 from collections.abc import Callable
 from typing import Final, NamedTuple, TypeVar
@@ -26,28 +26,28 @@ from messages.state_machine import Read
 T = TypeVar("T")
 
 BATCH_SHOWN: Final = 3
-"""Of a batch, so many messages are shown, and the others counted."""
+"""Maximum number of messages shown from one batch; the rest are only counted."""
 
 _TEXT_SHOWN: Final = 60
 
 Relevant = Callable[[object], bool]
-"""Whether a message, of several in a batch, is worth showing."""
+"""Predicate that selects which messages of a batch are shown."""
 
 
 class Description(NamedTuple):
-    """What a record is, and what it is about."""
+    """The two text columns of a timeline line: the kind of the record and its details."""
 
     what: str
     essentials: str
 
 
 def everything(_message: object) -> bool:
-    """Every message is worth showing."""
+    """Return True for any message: the default `Relevant` predicate."""
     return True
 
 
 def describe_record(record: Record, content: object, relevant: Relevant = everything) -> Description:
-    """The words for `record`, whose content is `content`; of batches, the relevant messages are shown."""
+    """Describe `record`, given its decoded `content`. Of a batch, only the `relevant` messages are shown."""
     if isinstance(content, PrintedText):
         return Description("prints", content.text)
     if isinstance(content, Carried):
@@ -67,7 +67,7 @@ def describe_record(record: Record, content: object, relevant: Relevant = everyt
 
 
 def _call(record: Did, content: object) -> str:
-    """What was done at which port."""
+    """Return the label of a port call: `sends TYPE`, `timer CALL` or `stores CALL`."""
     if isinstance(content, Sent):
         return f"sends {content.message.type}"
     return f"timer {record.call}" if record.port == "timer" else f"stores {record.call}"
@@ -81,7 +81,7 @@ def _opened_words(opened: Opened) -> str:
 
 
 def _event_words(event: Event) -> str:
-    """Its fields, without those of several lines; a note is a sentence."""
+    """Format an event's fields, except a traceback. For a `run.noted` event, return just its text."""
     if event.event == "run.noted":
         return str(event.fields.get("text"))
     shown = ((name, value) for name, value in event.fields.items() if name != "traceback")
@@ -129,7 +129,7 @@ def _arrived_words(arrived: Arrived) -> str:
 
 
 def _batch(messages: tuple[T, ...], words: Callable[[T], str], relevant: Callable[[T], bool]) -> str:
-    """The first few relevant messages, and how many there are besides."""
+    """Format the first few relevant messages of a batch, followed by the number of others."""
     shown = [words(each) for each in messages if relevant(each)][:BATCH_SHOWN]
     others = len(messages) - len(shown)
     more = f" (and {others} more)" if others else ""

@@ -1,4 +1,4 @@
-"""Messages in few words: what is said, with the terms and indexes that matter, and to whom."""
+"""Short descriptions of network and actor messages for the timeline, with their terms, indexes and peers."""
 
 from collections.abc import Sequence
 from typing import Final
@@ -46,13 +46,13 @@ _ENTRIES_SHOWN: Final = 3
 
 
 def shortened(text: str) -> str:
-    """A key or a value, as far as there is room for it."""
+    """Truncate a key or value for display, and quote it if it is empty or has spaces or unprintable characters."""
     shown = text if len(text) <= _TEXT_SHOWN else f"{text[: _TEXT_SHOWN - 1]}…"
     return shown if shown.isprintable() and shown and " " not in shown else ascii(shown)
 
 
 def describe_entries(entries: Sequence[Entry], first: int | None = None) -> str:
-    """How many entries, where they stand, and whose requests they are."""
+    """Describe log entries: their index range (or count, without `first`), and the term and MID of the first few."""
     if not entries:
         return "no entries"
     if first is None:
@@ -76,18 +76,18 @@ def _indexes(first: int, last: int) -> str:
 
 
 def describe_received(message: Inbound) -> str:
-    """What was said by whom, as its receiver sees it."""
+    """Describe a received message: its type, its main fields and its sender."""
     return f"{message.type} {describe_fields(message)}".rstrip() + f" ← {message.src}"
 
 
 def describe_sent(message: Outbound) -> str:
-    """What is said to whom."""
+    """Describe a sent message: its main fields and its destination."""
     to = "everybody" if message.dst == NOBODY else message.dst
     return f"{describe_fields(message)} → {to}".lstrip()
 
 
 def describe_fields(message: Inbound | Outbound) -> str:  # noqa: PLR0911  # a case for each message
-    """What a message says, without its type and its ends."""
+    """Describe the main fields of a network message, without its type, sender and destination."""
     match message:
         case Get():
             return f"{message.MID} key {shortened(message.key)}{_since(message)}"
@@ -187,7 +187,7 @@ def _granted(*, granted: bool) -> str:
 
 
 def describe_actor_message(message: object) -> str:
-    """What one actor tells another of the same replica."""
+    """Describe the main fields of a message between two actors of the same replica."""
     match message:
         case ElectionTimeout() | Reset() | ResetShort() | Rang():
             return f"epoch {message.epoch}"

@@ -1,4 +1,4 @@
-"""What is said of snapshots, in few words for people: where one ends, and which of its records are meant."""
+"""Short descriptions of snapshot messages for the timeline: the last included index and the range of records."""
 
 from audit.decoding.contents import InstalledSnapshot, SavedSnapshot
 from messages.consensus import RestoredChunk
@@ -10,7 +10,7 @@ from messages.wire import InstallSnapshot, SnapshotReply
 
 
 def describe_snapshot_message(message: object) -> str | None:  # noqa: PLR0911  # a case for each message
-    """What actors tell each other of snapshots, and what their storage is told; None for anything else."""
+    """Describe a snapshot-related actor message or storage call. Returns None for any other message."""
     match message:
         case SaveSnapshot():
             return f"up to {message.last_included_index}, {_counted(len(message.changes), 'change')}"
@@ -33,7 +33,7 @@ def describe_snapshot_message(message: object) -> str | None:  # noqa: PLR0911  
 
 
 def describe_chunk(part: InstallSnapshot | Chunk) -> str:
-    """A part of a snapshot: where that ends, and which of its records these are."""
+    """Describe a snapshot chunk: the last included index and term, and the range of records in the chunk."""
     first, last = part.offset + 1, part.offset + len(part.records)
     which = {0: "no records", 1: f"record {first}"}.get(len(part.records), f"records {first} to {last}")
     end = ", the last" if part.done else ""
@@ -41,7 +41,7 @@ def describe_chunk(part: InstallSnapshot | Chunk) -> str:
 
 
 def describe_chunk_reply(taken: SnapshotReply | ChunkTaken) -> str:
-    """How much of a snapshot a follower has."""
+    """Describe a reply to a snapshot chunk: the last included index, and how many records the follower has."""
     return f"up to {taken.last_included_index}, has {_counted(taken.offset, 'record')}"
 
 

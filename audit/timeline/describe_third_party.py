@@ -1,4 +1,4 @@
-"""What any program's messages say, in few words: the term, and then what is short, as far as there is room."""
+"""Short descriptions of arbitrary JSON messages of third-party replicas: the term, then as many fields as fit."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import msgspec
 from audit.reading.network.carried import Carried
 
 _WIDTH: Final = 100
-"""Columns that a message may take; who wants all of it has `--json`, or the page."""
+"""Maximum width of a message description, in characters. `--json` and the HTML page show the full message."""
 
 _TEXT_SHOWN: Final = 12
 _PLAIN: Final = frozenset({"src", "dst", "type", "leader", "crc", "MID", "key", "value"})
@@ -20,7 +20,7 @@ _fields: Final = msgspec.json.Decoder(dict[str, object]).decode
 
 
 def describe_observed(message: Carried, *, is_sent: bool) -> str:
-    """What it says, who is at the other end, and what became of it."""
+    """Describe a message observed on the network: its fields, its peer, and any loss reason or client verdict."""
     other = f"→ {message.dst}" if is_sent else f"← {message.src}"
     lost = f", lost: {message.lost}" if message.lost and is_sent else ""
     verdict = f"  {message.verdict}" if message.verdict else ""
@@ -44,7 +44,7 @@ def _said(message: Carried) -> str:
 
 
 def _words(message: Carried, fields: dict[str, object]) -> Iterator[str]:
-    """The term, what names the request, then numbers and texts, and what holds others last."""
+    """Yield a message's fields in display order: term, request fields, scalars, and finally lists and objects."""
     if message.term is not None:
         yield f"t{message.term}"
     if "MID" in fields:
@@ -58,7 +58,7 @@ def _words(message: Carried, fields: dict[str, object]) -> Iterator[str]:
 
 
 def _shown(value: object, width: int = _TEXT_SHOWN) -> str:
-    """A text as far as there is room; of what holds others, what is in it."""
+    """Format a JSON value briefly: strings are truncated, lists show their length and objects their first level."""
     match value:
         case str():
             return _cut(value, width) if value and " " not in value else repr(_cut(value, width))
@@ -72,7 +72,7 @@ def _shown(value: object, width: int = _TEXT_SHOWN) -> str:
 
 
 def _inner(value: object) -> str:
-    """No deeper than that: it has to end somewhere."""
+    """Format a value inside an object, replacing nested lists and objects with an ellipsis to bound the depth."""
     return "…" if isinstance(value, dict | list) else _shown(value)
 
 

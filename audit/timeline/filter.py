@@ -1,4 +1,4 @@
-"""Which records a person asked for."""
+"""Filtering of timeline records by replica, actor, kind, term and time."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -18,9 +18,9 @@ from messages.state_machine import Read
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Filter:
-    """What is to be shown: everything that all of these let through; an empty one lets everything through.
+    """Criteria that a record must all meet to be shown. An empty criterion matches everything.
 
-    Patterns are those of file names (`*`, `?`). Times are in seconds since the run began.
+    Patterns are globs (`*`, `?`). Times are in seconds since the run began.
     """
 
     nodes: tuple[str, ...] = ()
@@ -32,7 +32,7 @@ class Filter:
     events_only: bool = False
 
     def lets_through(self, record: Record, at: float) -> bool:
-        """Whether `record`, of the time `at`, may be shown, as far as that is known without decoding it."""
+        """Check the criteria that need no decoding of the record: replica, actor, time `at` and events only."""
         return (
             (not self.events_only or isinstance(record, Event))
             and (not self.nodes or record.node in self.nodes)
@@ -43,17 +43,17 @@ class Filter:
 
     @property
     def looks_inside(self) -> bool:
-        """Whether it depends on what a record says."""
+        """True if the filter needs the decoded content of records, because it selects by kind or term."""
         return bool(self.kinds or self.terms)
 
     def lets_content_through(self, record: Record, content: object) -> bool:
-        """Whether a record is of a wanted kind, and about a wanted term."""
+        """Check the criteria that need the decoded content of the record: kind and term."""
         if self.kinds and not any(_matches(kind, self.kinds) for kind in kinds_of(record, content)):
             return False
         return not self.terms or not self.terms.isdisjoint(terms_of(content))
 
     def relevant_in(self, record: Record) -> Relevant:
-        """Which messages of a batch are why it is shown: all, when the batch itself was asked for."""
+        """Return a predicate for the messages to show from a batch; all of them if the record itself matched."""
         by_itself = not self.kinds or any(_matches(kind, self.kinds) for kind in own_kinds_of(record))
         if by_itself and not self.terms:
             return everything
@@ -67,23 +67,23 @@ class Filter:
 
 
 def actor_of(record: Record) -> str:
-    """Whose record it is; the beginning of a trail is the node's own."""
+    """Return the name of the actor that a record belongs to, or `node` for a trail's header record."""
     return "node" if isinstance(record, Opened) else record.actor
 
 
 @lru_cache(maxsize=4096)
 def _matches(name: str, patterns: tuple[str, ...]) -> bool:
-    """Whether a name fits any of the patterns."""
+    """Return True if `name` matches any of the glob patterns."""
     return any(matches_pattern(name, pattern) for pattern in patterns)
 
 
 def matches_pattern(name: str, pattern: str) -> bool:
-    """Whether a name fits a pattern; `replicator` fits all replicators."""
+    """Return True if `name` matches a glob pattern. The pattern `replicator` also matches every `replicator/PEER`."""
     return fnmatchcase(name, pattern) or name.partition("/")[0] == pattern
 
 
 def own_kinds_of(record: Record) -> tuple[str, ...]:
-    """What a record itself may be asked for by: what it is, its event, its class of message, its port and call."""
+    """Return the `--kind` names of a record: its record type, and its event name, message class, or port and call."""
     match record:
         case Opened():
             return ("opened",)
@@ -96,14 +96,14 @@ def own_kinds_of(record: Record) -> tuple[str, ...]:
 
 
 def kinds_of(record: Record, content: object) -> Iterator[str]:
-    """The same, and the types of the messages in it."""
+    """Yield the `--kind` names of a record, and the types of the network messages that it contains."""
     yield from own_kinds_of(record)
     for message in messages_in(content):
         yield getattr(message, "type", "")
 
 
 def messages_in(content: object) -> tuple[object, ...]:  # noqa: PLR0911  # a case for each content
-    """The messages, of those that cross the network, that a record shows."""
+    """Return the network messages (between replicas or with clients) in a record's decoded content."""
     match content:
         case Arrivals():
             return tuple(each.message for each in content.datagrams)
@@ -122,7 +122,7 @@ def messages_in(content: object) -> tuple[object, ...]:  # noqa: PLR0911  # a ca
 
 
 def terms_of(content: object) -> frozenset[int]:
-    """The terms that something is about: its own; where it has none, those of its entries or messages."""
+    """Return the Raft terms in an event or message; for one without a term, those of its entries or inner messages."""
     if isinstance(content, Event):
         named = (content.fields.get(name) for name in ("term", "previous", "proposed"))
         return frozenset(term for term in named if isinstance(term, int))

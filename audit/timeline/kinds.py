@@ -1,4 +1,4 @@
-"""Which names there are to ask for: kinds of records and messages, and actors."""
+"""The known values of `--kind` and `--actor`, used to reject misspelled patterns."""
 
 import difflib
 from collections.abc import Collection, Iterable
@@ -80,7 +80,7 @@ EVENTS: Final = frozenset(
         "write.repeated",
     }
 )
-"""Every event that a replica may write."""
+"""Names of all events that a replica can write."""
 
 NETWORK_EVENTS: Final = frozenset(
     {
@@ -94,7 +94,7 @@ NETWORK_EVENTS: Final = frozenset(
         "run.noted",
     }
 )
-"""Every event that only the network tells."""
+"""Names of the events that come only from the simulator's network trail."""
 
 _RECORDS: Final = frozenset({"opened", "event", "took", "did"})
 
@@ -113,18 +113,19 @@ KINDS: Final = frozenset(
         ),
     }
 )
-"""What a record may be asked for by, whether any trail has one or not."""
+"""Values that `--kind` always accepts, even if the trail contains no such record."""
 
 ACTORS: Final = frozenset(
     {"node", "socket_reader", "consensus", "log_store", "state_machine", "election_timer", "replicator"}
 )
-"""Those that every replica has; of a replicator's name, what stands before its peer's."""
+"""Names of the actors that every replica has; `replicator` stands for all `replicator/PEER`."""
 
 
 def check_patterns(asked: Filter, records: Iterable[Record]) -> None:
-    """Raise ReadError when a pattern fits no name that there is: what fits nothing in a trail is no question, then.
+    """Raise ReadError if a `--kind` or `--actor` pattern matches no known name.
 
-    Other code may have written `records`, and then names of its own count; without any, replicators' are not known.
+    Names that occur in `records` also count, because other code may have written them. Without records, the peers are
+    unknown, so `replicator/PEER` patterns are not checked.
     """
     if not (asked.kinds or asked.actors):
         return

@@ -1,4 +1,4 @@
-"""The life of one request, or of one entry of the log, through all replicas: what belongs to it, and what does not."""
+"""Tracing of one client request or log entry through all replicas, for `timeline --mid` and `--index`."""
 
 from collections.abc import Iterable
 from typing import Final, TypeAlias
@@ -26,46 +26,48 @@ from messages.wire import (
 )
 
 Delivery: TypeAlias = tuple[str, str, int]
-"""A replica, an actor of it, and which of its deliveries."""
+"""Identifier of a delivery: replica id, actor name and delivery number."""
 
 _OfClient: Final = Get | Put | GetOk | PutOk | Redirect | Fail
 
 
 class RequestTrace:
-    """Tells, record by record in the order of cause and effect, what belongs to some requests and entries.
+    """Stateful filter that selects the records about given requests and log entries. It needs records in causal order.
 
-    That is: what a client sent and was answered; everything that carries the entry; what else shows how far it has
-    come, each time the first that does: acknowledgements that cover it, reports that it is durable, word of its commit,
-    a snapshot that includes it, and one that it is dropped behind; refusals of what carried it; and truncations that
-    took it away. Heartbeats, timers, and what only says again inside a replica what a datagram said, do not belong; of
-    a snapshot that brings it to a replica, only the last part does.
+    It selects the client's request and reply, every message that carries the entry, rejections of those messages, and
+    truncations that remove the entry. It also selects the first record of each step of progress: an acknowledgement,
+    durable storage, notice of the commit, a snapshot that includes the entry, and its removal by log compaction. It
+    skips heartbeats, timers and internal messages that only repeat a datagram. Of a snapshot transfer it selects only
+    the last chunk.
     """
 
     def __init__(self, mids: Iterable[str] = (), indexes: Iterable[int] = ()) -> None:
         self.mids: Final = set(mids)
         self.indexes: Final = set(indexes)
         self._asked: Final = frozenset(indexes)
-        """The indexes whose requests belong, too; what is found out on the way are indexes of requests."""
+        """The indexes given by the user, whose requests are traced too. `indexes` also gains those of traced
+        requests.
+        """
         self.arrived: set[tuple[str, int]] = set()
-        """The datagrams, by sender and stamp, that arrived and belong."""
+        """The traced datagrams that arrived, as (sender, logical clock)."""
         self._firsts: set[tuple[str, str]] = set()
         self._carried: set[tuple[str, float]] = set()
-        """The AppendEntries that carried it, by leader and the instant that an answer echoes."""
+        """The AppendEntries that carried a traced entry, as (leader, send time that the reply echoes)."""
         self._holders: set[str] = set()
         self._applied: set[str] = set()
         self._seen: Final = ThirdPartyTrace()
         self._delivery: Delivery | None = None
-        """The delivery that belongs and was taken last; what it does belongs too."""
+        """The latest delivery that carried a traced entry; its storage writes are selected too."""
 
     def again(self) -> "RequestTrace":
-        """The same story, to be told from its beginning with what is known from its end."""
+        """Return a fresh trace for a second pass, keeping the MIDs, indexes and arrivals that this pass has learned."""
         story = RequestTrace(self.mids, self._asked)
         story.indexes.update(self.indexes)
         story.arrived = self.arrived
         return story
 
     def has(self, located: Located, content: object) -> bool:  # noqa: PLR0911  # a case for each content
-        """Whether the next record belongs."""
+        """Return True if the record belongs to the trace. Call it once for each record, in causal order."""
         record = located.record
         match content:
             case Event():
@@ -84,7 +86,7 @@ class RequestTrace:
                 return self._has_inner(record, content)
 
     def is_relevant(self, message: object) -> bool:
-        """Whether a message of a batch is why the batch belongs; asked after `has`."""
+        """Return True if this message of a batch concerns a traced request or entry. Call it after `has`."""
         if isinstance(message, _OfClient):
             return message.MID in self.mids
         if isinstance(message, AppendEntries):
@@ -105,7 +107,9 @@ class RequestTrace:
         return bool(relevant)
 
     def _receives(self, node: str, message: object) -> bool:
-        """What carries it or answers it belongs whenever it comes; what only covers it, the first time."""
+        """Select a received message: always if it carries or rejects the entry, but only once if it reports
+        progress.
+        """
         match message:
             case AppendEntries() if not self._carries(message.prev_log_index + 1, message.entries):
                 return self._brings_commit(message, node) and self._is_first("hears of the commit", node)
@@ -130,21 +134,25 @@ class RequestTrace:
                 return self._learns(message) and self.is_relevant(message)
 
     def _accepts(self, node: str) -> bool:
-        """Whether a replica accepts it for the first time; of one that has applied it already, nobody has to hear."""
+        """Return True for a replica's first acknowledgement of the entry.
+
+        If the replica has already applied the entry, its acknowledgement is not selected at the receiver, and is
+        skipped entirely if one has already arrived.
+        """
         if not self._is_first("accepts", node):
             return False
         return node not in self._applied or not self._is_first("is heard to accept", node)
 
     def _brings_commit(self, message: AppendEntries, node: str) -> bool:
-        """Whether it tells of the commit somebody who has not applied it yet."""
+        """Return True if `message` announces the commit of a traced entry to a replica that has not yet applied it."""
         return node not in self._applied and self._covers(message.commit_index)
 
     def _brings(self, part: InstallSnapshot, node: str) -> bool:
-        """Whether it completes a snapshot with it for somebody who has not applied it yet (Raft §7)."""
+        """Return True if this chunk completes a snapshot with a traced entry that `node` has not applied (Raft §7)."""
         return node not in self._applied and part.done and self._covers(part.last_included_index)
 
     def _learns(self, message: object) -> bool:
-        """Note what an AppendEntries that carries it looks like, to know its answer."""
+        """Remember an AppendEntries that carries a traced entry, to recognize its reply later. Always returns True."""
         if isinstance(message, AppendEntries) and self._carries(message.prev_log_index + 1, message.entries):
             self._carried.add((message.src, message.at))
         return True
@@ -170,7 +178,7 @@ class RequestTrace:
                 return False
 
     def _has_snapshot(self, node: str, content: TakeChunk | RestoredChunk | SavedSnapshot | InstalledSnapshot) -> bool:
-        """A state machine that takes it in a snapshot has applied it; a process may come back with it so."""
+        """Select a snapshot record that includes a traced entry: saved, installed, applied or restored at start-up."""
         match content:
             case SavedSnapshot():
                 return self._is_saved(node, content.last_included, content.first)
@@ -182,7 +190,9 @@ class RequestTrace:
                 return content.chunk.done and self._covers(content.chunk.last_included_index)
 
     def _is_saved(self, node: str, last_included: int, first: int) -> bool:
-        """A snapshot includes it for the first time, or the log begins behind it for the first time."""
+        """Return True the first time that a replica's snapshot includes a traced entry or its compacted log
+        drops it.
+        """
         includes = self._covers(last_included) and self._is_first("has a snapshot with it", node)
         drops = self._covers(first - 1) and self._is_first("keeps it no more", node)
         return includes or drops
@@ -212,7 +222,7 @@ class RequestTrace:
         return True
 
     def _has_event(self, event: Event) -> bool:  # noqa: PLR0911  # a case for each event
-        """Those that name it; a commit when no record of applying it says the same."""
+        """Select an event that names a traced request or covers a traced entry. Commits already shown are skipped."""
         if event.fields.get("mid") in self.mids:
             self._note_index(event)
             return True
@@ -231,7 +241,7 @@ class RequestTrace:
                 return False
 
     def _note_index(self, event: Event) -> None:
-        """Where nothing but events was recorded, the answer to a write tells where its entry stands."""
+        """Learn a write's log index from its `request.answered` event, the only source in an events-only trail."""
         index = event.fields.get("index")
         if event.event == "request.answered" and event.actor == "consensus" and isinstance(index, int):
             self.indexes.add(index)
@@ -239,7 +249,7 @@ class RequestTrace:
     # --- entries ---------------------------------------------------------------------------------------------------
 
     def _carries(self, first: int, entries: tuple[Entry, ...]) -> bool:
-        """Whether any of `entries` is it; where it stands is noted, and, of an index, whose request it was."""
+        """Return True if `entries`, starting at index `first`, include a traced one; learn its index or its MID."""
         carries = False
         for index, entry in enumerate(entries, first):
             mid = None if entry.write is None else entry.write.MID
@@ -259,7 +269,7 @@ class RequestTrace:
         return any(index > after for index in self.indexes)
 
     def _is_first(self, what: str, node: str) -> bool:
-        """Whether this is the first time that a replica does so."""
+        """Return True the first time that this is called for the step `what` and the replica `node`."""
         if (what, node) in self._firsts:
             return False
         self._firsts.add((what, node))

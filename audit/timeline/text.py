@@ -1,4 +1,4 @@
-"""A record in a line: when, where, who, what, and the essentials; in columns."""
+"""Formatting of a record as one timeline line with columns for time, replica, actor, kind and details."""
 
 import os
 import re
@@ -15,13 +15,13 @@ from audit.timeline.filter import actor_of
 from util.terminal import as_text
 
 _WHAT_WIDTH: Final = 22
-"""Of the longest that is common, `sends append_accepted`."""
+"""Width of the kind column, set by the longest common value, `sends append_accepted`."""
 
 _ACTOR_WIDTH: Final = 15
 _PLACE_WIDTH: Final = len("0001.jsonl:12345")
 _DELIVERY_WIDTH: Final = len("0001/socket_reader/1234")
 _CONTROL_CHARACTERS: Final = re.compile("[\x7f-\x9f\u2028-\u202e\u2066-\u2069]")
-"""What JSON may hold as it is, and what a terminal would obey."""
+"""Control and bidirectional characters that JSON may contain unescaped but a terminal would interpret."""
 
 _NODE_COLOURS: Final = (36, 33, 35, 32, 34, 96, 93, 95, 92, 94)
 _WARNING: Final = 31
@@ -30,29 +30,29 @@ _BOLD: Final = 1
 
 
 class Painter:
-    """Colours, where a person looks: each replica in its own, warnings red."""
+    """Optional ANSI colouring of text, with a separate colour for each replica."""
 
     def __init__(self, *, coloured: bool) -> None:
         self._coloured: Final = coloured
         self._nodes: Final[dict[str, int]] = {}
 
     def painted(self, text: str, code: int) -> str:
-        """`text` in a colour or style, if there are any."""
+        """Return `text` with the ANSI colour or style `code`, or unchanged if colours are off."""
         return f"\x1b[{code}m{text}\x1b[0m" if self._coloured else text
 
     def of_node(self, node: str, text: str) -> str:
-        """`text` in the colour of a replica."""
+        """Return `text` in the colour assigned to the replica `node`."""
         code = self._nodes.setdefault(node, _NODE_COLOURS[len(self._nodes) % len(_NODE_COLOURS)])
         return self.painted(text, code)
 
 
 def wants_colours(output: TextIO, environment: Mapping[str, str]) -> bool:
-    """Colours are for terminals, and for those who did not decline them (no-color.org)."""
+    """Return True if `output` is a terminal, NO_COLOR is not set (no-color.org) and TERM is not `dumb`."""
     return output.isatty() and not environment.get("NO_COLOR") and environment.get("TERM") != "dumb"
 
 
 def painter_for(output: TextIO) -> Painter:
-    """What paints on `output`."""
+    """Return a Painter that uses colours only if `output` and the environment allow them."""
     return Painter(coloured=wants_colours(output, os.environ))
 
 
@@ -64,9 +64,9 @@ def line_of(
     relevant: Relevant = everything,
     remark: str = "",
 ) -> str:
-    """The line of a record that was written `at` seconds after zero, with a `remark` behind it.
+    """Format a record written at `at` seconds on the run's timeline, followed by `remark`.
 
-    Whatever strangers send, print or call something stays text on that line.
+    Text from third-party replicas is escaped, so it cannot break the line or control the terminal.
     """
     record = located.record
     what, essentials = describe_record(record, content, relevant)
@@ -83,12 +83,12 @@ def line_of(
 
 
 def one_line(text: str) -> str:
-    """Whatever strangers send or print, on one line and steering no terminal."""
+    """Escape newlines and terminal control characters in untrusted text."""
     return as_text(text).replace("\n", "\\n")
 
 
 def name_of(located: Located) -> str:
-    """Whose record it is: the replica, and its incarnation when that is not the first, as its own trail says."""
+    """Return the name of a record's trail: the replica id, with the incarnation number after a restart (`0001.2`)."""
     return _name_in(located.file) or located.record.node
 
 
@@ -101,7 +101,7 @@ def _name_in(file_name: str) -> str:
 
 
 def place_of(located: Located) -> str:
-    """Where a record stands, and of which delivery it is; in columns, each a point as `state --at` takes it."""
+    """Format a record's `FILE:LINE` and delivery id as two columns. Both are valid arguments of `state --at`."""
     record = located.record
     name = _name_in(located.file)
     delivery = f"{name}/{record.actor}/{record.n}" if name and isinstance(record, Took | Did) else ""
@@ -109,7 +109,7 @@ def place_of(located: Located) -> str:
 
 
 def json_of(located: Located) -> str:
-    """The record as it stands in its line, but with the place of that in the place of the checksum."""
+    """Return the record as JSON, as stored in the trail but with a `place` field instead of the checksum."""
     record = located.record
     encoded = msgspec.json.encode(_flat(record) if isinstance(record, Event) else record)
     text = _CONTROL_CHARACTERS.sub(lambda found: f"\\u{ord(found[0]):04x}", encoded[:-1].decode())
@@ -117,7 +117,7 @@ def json_of(located: Located) -> str:
 
 
 def _flat(event: Event) -> Fields:
-    """An event's own fields stand beside those that every event has."""
+    """Return an event as a flat dict, with its specific fields next to the common ones."""
     fields: Fields = msgspec.to_builtins(event)
     fields.pop("fields")
     return fields | event.fields

@@ -1,4 +1,4 @@
-"""What belongs to a request where replicas are seen from outside only, and say what they like to one another."""
+"""Request tracing for third-party replicas, which write no trail and use their own message formats."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from audit.reading.network.carried import Carried, PrintedText
 from audit.reading.records import Did, Record
 
 _DISTINCTIVE_LENGTH_MIN: Final = 8
-"""Values of so many characters, such as the simulator's clients write, name a put."""
+"""Minimum length, in characters, of a value that identifies its put. The simulator's clients write such values."""
 
 
 class _Written(msgspec.Struct):
@@ -19,11 +19,11 @@ class _Written(msgspec.Struct):
 
 
 class ThirdPartyTrace:
-    """Tells what names a request: what its client sent and was answered, what replicas told one another and printed.
+    """Stateful filter that selects the client messages, peer messages and printed lines that mention a request.
 
-    Some programs send all of their log again and again. So of what one replica tells another, the first message that
-    names it belongs, and those before that were lost. A put is named by its value, too, for some replicas do not tell
-    one another the MID.
+    Some implementations resend their whole log repeatedly. So for each sender and receiver, only the first delivered
+    message that mentions the request is selected, and the lost ones before it. A put is also recognized by its value,
+    because some implementations do not replicate the MID.
     """
 
     def __init__(self) -> None:
@@ -32,7 +32,7 @@ class ThirdPartyTrace:
         self._values: Final[set[str]] = set()
 
     def has(self, record: Record, content: Carried | PrintedText, mids: Collection[str]) -> bool:
-        """Whether the next record belongs."""
+        """Return True if the record concerns one of the requests `mids`. Call it once for each record, in order."""
         if isinstance(content, PrintedText):
             return any(mid in content.text for mid in mids)
         if content.is_of_client:
@@ -42,7 +42,7 @@ class ThirdPartyTrace:
         return self._sends(content, {*mids, *self._values})
 
     def _knows(self, message: Carried) -> bool:
-        """Note what is written, if it is so long that it hardly stands there by chance."""
+        """Remember the value of a put if it is long enough to make a chance match unlikely. Always returns True."""
         value = msgspec.json.decode(message.message, type=_Written).value if message.type == "put" else ""
         if isinstance(value, str) and len(value) >= _DISTINCTIVE_LENGTH_MIN:
             self._values.add(value)

@@ -1,9 +1,9 @@
-// Inside a replica: a row for each actor, a box for each delivery, a line from who told to who was told.
+// Expanded lanes: a row for each actor, a box for each delivery, and a line from each sender to its receiver.
 
 const INNER_MAX = 1200;
 const INNER_LABELS_MAX = 160;
 
-/** The actors of `lane` that have records, in the order in which a request meets them. */
+/** Return the visible actors of `lane` that have records, in the order in which a request passes through them. */
 function actorsIn(model, hidden, lane) {
   const order = ["socket_reader", "consensus", "log_store", "state_machine", "election_timer"];
   const place = (name) => (order.indexOf(name) + 1 || 99);
@@ -19,17 +19,17 @@ function drawActors(frame) {
   const { records } = app.model;
   const groups = app.model.actorGroups.filter(({ items: [i] }) =>
     view.open.has(records.lane[i]) && actorY(view, records.lane[i], records.actor[i]) !== null);
-  const gap = thinning(groups, view.from, view.to, INNER_MAX);
+  const gap = samplingGap(groups, view.from, view.to, INNER_MAX);
   const shown = [];
   for (const group of groups) eachVisible(group, view.from, view.to, gap, (i) => shown.push(i));
-  drawTellings(frame, shown);
+  drawActorSends(frame, shown);
   const isLabelled = shown.length <= INNER_LABELS_MAX;
-  const room = isLabelled ? roomBehind(frame, shown) : new Map();
+  const room = isLabelled ? labelWidths(frame, shown) : new Map();
   for (const i of shown) drawInner(frame, i, room.get(i) ?? 0);
   frame.drawn.inner = shown.length;
 }
 
-/** The line of each row, behind everything. */
+/** Draw the baseline of each actor row, in the background. */
 function drawRows({ pen, view, width }) {
   pen.fillStyle = palette.grid;
   view.lanes.forEach(({ rows }, lane) => {
@@ -37,8 +37,8 @@ function drawRows({ pen, view, width }) {
   });
 }
 
-/** Lines from each delivery to those that it told, and to what left through a port. */
-function drawTellings({ pen, app, view }, shown) {
+/** Draw a line from each delivery to the deliveries and port calls that it caused. */
+function drawActorSends({ pen, app, view }, shown) {
   const { records } = app.model;
   pen.lineWidth = 1.1;
   pen.strokeStyle = palette.actor;
@@ -53,12 +53,12 @@ function drawTellings({ pen, app, view }, shown) {
     if (!clip(line, -60, view.width + 60)) continue;
     pen.globalAlpha = app.found && !app.found.records.has(i) ? 0.15 : 0.7;
     strokeLines(pen, [line]);
-    if (shown.length <= INNER_LABELS_MAX * 2) tellingHead(pen, line);
+    if (shown.length <= INNER_LABELS_MAX * 2) drawSendHead(pen, line);
   }
   pen.globalAlpha = 1;
 }
 
-function tellingHead(pen, { x0, y0, x1, y1 }) {
+function drawSendHead(pen, { x0, y0, x1, y1 }) {
   if (Math.abs(y1 - y0) < 6) return;
   pen.fillStyle = palette.actor;
   pen.beginPath();
@@ -66,8 +66,8 @@ function tellingHead(pen, { x0, y0, x1, y1 }) {
   pen.fill();
 }
 
-/** For each of `shown` the pixels until the next one on its row: what its label may take. */
-function roomBehind({ app, view }, shown) {
+/** Return the width in pixels available for the label of each record in `shown`, up to the next one in its row. */
+function labelWidths({ app, view }, shown) {
   const { records } = app.model;
   const room = new Map();
   const next = new Map();
@@ -80,7 +80,7 @@ function roomBehind({ app, view }, shown) {
   return room;
 }
 
-/** A delivery is a box, an output a small triangle (a datagram) or square (storage, timer). */
+/** Draw one actor record: a square for a delivery, a triangle for a datagram, a diamond for storage or timer. */
 function drawInner({ pen, app, view, targets }, i, room) {
   const { records, kinds } = app.model;
   const x = xOf(view, records.time[i]);

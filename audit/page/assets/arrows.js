@@ -1,15 +1,15 @@
-// Messages between replicas: an arrow each, from sending to receipt; a lost one ends in a cross on its way.
+// Messages between replicas, drawn as arrows from send to receipt. A lost message ends partway in a cross.
 
 const ARROWS_MAX = 3000;
 const HEADS_MAX = 1500;
 const LABELS_MAX = 28;
 const LOST_SHARE = 0.45;
 
-/** Draw the messages in view, and again those that a search found or that are pinned, above all. */
+/** Draw the messages in view, then redraw the search matches on top of them. */
 function drawMessages(frame) {
   const { app, view } = frame;
   const groups = shownMessageGroups(app, app.model.messageGroups);
-  const gap = thinning(groups, view.from, view.to, ARROWS_MAX);
+  const gap = samplingGap(groups, view.from, view.to, ARROWS_MAX);
   const visible = visibleCount(groups, view.from, view.to);
   const segments = segmentsOf(frame, groups, gap);
   frame.drawn.messages = segments.length;
@@ -23,13 +23,13 @@ function drawMessages(frame) {
 function drawFoundMessages(frame) {
   const { app, view } = frame;
   const groups = shownMessageGroups(app, app.found.messageGroups);
-  const segments = segmentsOf(frame, groups, thinning(groups, view.from, view.to, ARROWS_MAX));
+  const segments = segmentsOf(frame, groups, samplingGap(groups, view.from, view.to, ARROWS_MAX));
   frame.drawn.found += segments.length;
   drawSegments(frame, segments, { alpha: 1, width: 2 });
   for (const segment of segments) addLine(frame, segment);
 }
 
-/** The groups that no filter hides; all members of one are alike in kind and fate. */
+/** Return the groups that no filter hides. All messages of a group have the same kind and delivery outcome. */
 function shownMessageGroups({ model, hidden }, groups) {
   const { messages, kinds } = model;
   return groups.filter(({ items: [m] }) =>
@@ -47,7 +47,7 @@ function segmentsOf(frame, groups, gap) {
   return segments;
 }
 
-/** The line of message `m`, cut to what is near the view; null when none of it is. */
+/** Return the line of message `m`, clipped to the view with a margin, or null if it is entirely outside. */
 function segmentOf({ app, view }, m) {
   const { messages, records, kinds } = app.model;
   const { source, target, send, receive, fate, start, end } = messages;
@@ -60,7 +60,7 @@ function segmentOf({ app, view }, m) {
   return { ...line, m, fate: fate[m], kind: kinds[messages.kind[m]] };
 }
 
-/** End the line after a share of its way, but not so short that nothing of it is seen. */
+/** Shorten `line` in place to the fraction `share` of its length. */
 function shorten(line, share) {
   line.x1 = line.x0 + (line.x1 - line.x0) * share;
   line.y1 = line.y0 + (line.y1 - line.y0) * share;
@@ -71,7 +71,7 @@ function reversed({ x0, y0, x1, y1 }) {
   return { x0: x1, y0: y1, x1: x0, y1: y0 };
 }
 
-/** Cut a line to `left` ... `right`: far outside, coordinates are too large for a canvas to be exact. */
+/** Clip a line to the x range `left` to `right`, because a canvas is imprecise with very large coordinates. */
 function clip(line, left, right) {
   const { x0, y0, x1, y1 } = line;
   if (Math.max(x0, x1) < left || Math.min(x0, x1) > right) return false;
@@ -81,12 +81,12 @@ function clip(line, left, right) {
   return true;
 }
 
-/** Stroke all lines, those of one look at once; then heads, crosses and rings. */
+/** Stroke the lines and arrowheads in batches of one style, and queue their end marks for `drawEnds`. */
 function drawSegments(frame, segments, { alpha, width }) {
   const { pen } = frame;
   pen.globalAlpha = alpha;
   pen.lineWidth = width;
-  for (const alike of byLook(segments)) {
+  for (const alike of groupByStyle(segments)) {
     pen.strokeStyle = pen.fillStyle = messageColour(alike[0].kind);
     pen.setLineDash(dashOf(alike[0].fate));
     strokeLines(pen, alike);
@@ -97,7 +97,7 @@ function drawSegments(frame, segments, { alpha, width }) {
   frame.ends.push({ segments, alpha: Math.min(1, alpha * 1.6) });
 }
 
-/** The ends of messages that did not arrive; after the bands, which would hide some. */
+/** Draw the end marks of undelivered messages. This runs after the bands, which would otherwise cover them. */
 function drawEnds(frame) {
   for (const { segments, alpha } of frame.ends) {
     frame.pen.globalAlpha = alpha;
@@ -106,8 +106,8 @@ function drawEnds(frame) {
   frame.pen.globalAlpha = 1;
 }
 
-/** The segments in lists of one kind and fate each. */
-function byLook(segments) {
+/** Group the segments by message kind and delivery outcome, which determine their style. */
+function groupByStyle(segments) {
   const looks = new Map();
   for (const segment of segments) {
     const look = `${segment.kind} ${segment.fate}`;
@@ -139,7 +139,7 @@ function fillHeads(pen, segments, size) {
   pen.fill();
 }
 
-/** What stands at the end of a message that did not arrive: a cross, or a ring where nobody was there to record it. */
+/** Draw the end of an undelivered message: a cross if it was lost, a ring if the receiver was not recording. */
 function drawEnd({ pen, drawn }, { fate, x1, y1, isCutAtEnd }) {
   if (isCutAtEnd) return;
   if (fate === FATE.lost) {
@@ -154,19 +154,19 @@ function addLine({ targets }, { x0, y0, x1, y1, m }) {
   targets.lines.push({ x0, y0, x1, y1, thing: { type: "message", id: m } });
 }
 
-/** When there are few arrows, each has a label. */
+/** Label the arrows, if few enough of them are in view. */
 function drawLabels(frame) {
   for (const segment of frame.labelled) drawLabel(frame, segment);
 }
 
-/** The kind and what it carries, beside the middle of the arrow. */
+/** Draw a message's kind and log indexes next to its arrow. */
 function drawLabel(frame, segment) {
   const { pen } = frame;
   const { x0, y0, x1, y1, m, kind } = segment;
   const text = messageLabel(frame.app.model, m, kind);
   pen.font = "10.5px system-ui, sans-serif";
   const width = pen.measureText(text).width;
-  // Not in the middle: arrows to several replicas have theirs at the same place there.
+  // Off centre, because the labels of arrows to several replicas would overlap at the midpoint.
   const x = Math.min(Math.max(x0 + (x1 - x0) * 0.62 + 5, 4), frame.width - width - 6);
   const y = y0 + (y1 - y0) * 0.62;
   pen.fillStyle = palette.paper;

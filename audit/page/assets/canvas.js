@@ -1,6 +1,6 @@
-// Small means of drawing, and what was drawn where: the pointer can only hit what is seen.
+// Drawing primitives and hit testing. The pointer can only hit what was drawn in the last frame.
 
-/** Fit `canvas` to its place on a screen of any density, and give its context in CSS pixels. */
+/** Size `canvas` for the device pixel ratio, and return its context and dimensions in CSS pixels. */
 function fitted(canvas) {
   const ratio = window.devicePixelRatio || 1;
   const { clientWidth: width, clientHeight: height } = canvas;
@@ -30,7 +30,7 @@ function polygon(pen, points) {
   pen.closePath();
 }
 
-/** The outline of an x with arms of width `w`. */
+/** Return the polygon of an x-shaped cross with arms of width `w`. */
 function crossOutline(x, y, s, w) {
   return [
     [x - s, y - s + w], [x - s + w, y - s], [x, y - w], [x + s - w, y - s], [x + s, y - s + w], [x + w, y],
@@ -52,7 +52,7 @@ function mark(pen, { shape, colour }, x, y, size) {
   }
 }
 
-/** The head of an arrow that ends in (x, y) and comes from (fromX, fromY). */
+/** Add an arrowhead at (x, y) to the path, pointing away from (fromX, fromY). */
 function traceHead(pen, fromX, fromY, x, y, size) {
   const angle = Math.atan2(y - fromY, x - fromX);
   pen.moveTo(x, y);
@@ -61,12 +61,12 @@ function traceHead(pen, fromX, fromY, x, y, size) {
   pen.closePath();
 }
 
-/** What was drawn in a frame, for the pointer: points, lines and boxes, each with the thing that it stands for. */
+/** Return empty hit-test lists for a frame: points, lines and boxes, each with the item that it represents. */
 function newTargets() {
   return { points: [], lines: [], boxes: [] };
 }
 
-/** The thing nearest to (x, y): marks before lines before boxes, the last drawn first; null when nothing is near. */
+/** Return the item nearest to (x, y), or null. Marks win over lines, lines over boxes, and later over earlier. */
 function pick(targets, x, y) {
   return nearest(targets.points, 7, (p) => Math.hypot(p.x - x, p.y - y))
     ?? nearest(targets.lines, 5, (l) => distanceToLine(l, x, y))

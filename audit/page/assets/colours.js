@@ -1,4 +1,4 @@
-// Colours by kind, from the style's variables, so that light and dark are the style's business alone.
+// Colours by kind. They come from CSS variables, so that only the style sheet handles light and dark mode.
 
 const MESSAGE_COLOURS = {
   append: "append", "append (empty)": "heartbeat", append_accepted: "accepted", append_rejected: "rejected",
@@ -18,11 +18,11 @@ const EVENT_STYLES = {
   "snapshot.refused": ["square", "rejected"], "write.repeated": ["dot", "redirect"],
   "run.noted": ["triangle", "notable"], "requests.began": ["triangle", "plain"], "process.ended": ["square", "notable"],
 };
-const TROUBLE = /^(node\.failed|answer\.|datagram\.|message\.impossible|trail\.)/;
+const ERROR_EVENTS = /^(node\.failed|answer\.|datagram\.|message\.impossible|trail\.)/;
 
 let palette = {};
 
-/** Read the style's variables; again whenever light turns to dark. */
+/** Read the palette from the CSS variables. Called again whenever the colour scheme changes. */
 function readPalette() {
   const style = getComputedStyle(document.documentElement);
   const names = [...new Set([
@@ -34,19 +34,19 @@ function readPalette() {
 }
 
 function messageColour(kind) {
-  return MESSAGE_COLOURS[kind] ? palette[MESSAGE_COLOURS[kind]] : strangeColour(kind);
+  return MESSAGE_COLOURS[kind] ? palette[MESSAGE_COLOURS[kind]] : hashedColour(kind);
 }
 
-/** Other programs have messages of their own: each kind has a colour that its name decides. */
-function strangeColour(kind) {
+/** Return a colour for a third-party message kind, derived from a hash of its name. */
+function hashedColour(kind) {
   let hash = 7;
   for (const letter of kind) hash = (hash * 31 + letter.codePointAt(0)) % 9973;
   return `hsl(${(hash * 47) % 360} 55% 52%)`;
 }
 
-/** Shape and colour of an event's mark. */
+/** Return the shape and colour of an event's mark. */
 function eventStyle(kind) {
-  const [shape, colour] = EVENT_STYLES[kind] ?? (TROUBLE.test(kind) ? ["sign", "trouble"] : ["dot", "plain"]);
+  const [shape, colour] = EVENT_STYLES[kind] ?? (ERROR_EVENTS.test(kind) ? ["sign", "trouble"] : ["dot", "plain"]);
   return { shape, colour: palette[colour] };
 }
 
@@ -59,7 +59,7 @@ function answerColour(answer) {
   return palette[answer] ?? palette.open;
 }
 
-/** Terms next to each other differ; colours come again after a while. */
+/** Return the colour of a term. Consecutive terms get clearly different hues, which eventually repeat. */
 function termColour(term) {
   return term === 0 ? palette.faint : `hsl(${(term * 137 + 200) % 360} 62% 55%)`;
 }

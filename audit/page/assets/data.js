@@ -1,4 +1,4 @@
-// The data: two compressed blocks in the page become columns of numbers and one long text of records.
+// Loading of the page's two compressed data blocks: columns of numbers, and one long string of records.
 
 const NONE = -1;
 const FORM = { opened: 0, event: 1, took: 2, did: 3 };
@@ -9,7 +9,7 @@ const BAND_COLUMNS = ["lane", "first", "last", "role", "term"];
 const ENDING_COLUMNS = ["lane", "last", "how"];
 const REQUEST_COLUMNS = ["lane", "came", "answered", "kind", "answer", "row", "mid", "first"];
 
-/** The text of the block `id`, which is gzip in base64. */
+/** Return the decoded text of the element `id`, which holds gzip data in base64. */
 async function unpacked(id) {
   const letters = atob(document.getElementById(id).textContent.trim());
   const bytes = new Uint8Array(letters.length);
@@ -18,12 +18,12 @@ async function unpacked(id) {
   return new Response(stream).text();
 }
 
-/** An object with a column under each name; empty ones where there are no rows. */
+/** Return an object that maps each name to its column, or to an empty array if the table has no rows. */
 function named(names, columns) {
   return Object.fromEntries(names.map((name, i) => [name, columns[i] ?? []]));
 }
 
-/** Everything that the page shows. Times are in seconds since the first request, or the first record where none is known. */
+/** Load the page's model. Times are in seconds since the first request or, if unknown, the first record. */
 async function loaded() {
   const [pictured, text] = await Promise.all([unpacked("data-picture"), unpacked("data-records")]);
   const data = JSON.parse(pictured);
@@ -40,7 +40,7 @@ async function loaded() {
   return { ...model, ...groupsOf(model) };
 }
 
-/** The columns of the records: times summed up, causes as positions. */
+/** Decode the record columns: time deltas become absolute times, and cause distances become positions. */
 function recordsOf(columns) {
   const raw = named(RECORD_COLUMNS, columns);
   const count = raw.time.length;
@@ -52,7 +52,7 @@ function recordsOf(columns) {
   return { ...Object.fromEntries(rest), count, time, cause };
 }
 
-/** Where each line of `text` begins, and the length of all at the end. */
+/** Return the start offset of each line of `text`, followed by the offset just after the last line. */
 function lineOffsets(text, count) {
   const offsets = new Uint32Array(count + 1);
   for (let i = 1; i <= count; i++) {
@@ -62,12 +62,12 @@ function lineOffsets(text, count) {
   return offsets;
 }
 
-/** Rows as objects: there are few bands, endings and requests. */
+/** Convert columns to row objects. Used for bands, endings and requests, which are few. */
 function rowsOf(names, columns) {
   return (columns[0] ?? []).map((_, i) => Object.fromEntries(names.map((name, c) => [name, columns[c][i]])));
 }
 
-/** The columns of the messages with when each left and came; a lost one flies as long as most of them do. */
+/** Add start and end times to the message columns. A message with an unknown end gets the median latency. */
 function messagesOf(columns, records) {
   const count = columns.send.length;
   const start = new Float64Array(count);
@@ -81,7 +81,7 @@ function messagesOf(columns, records) {
   return { ...columns, count, start, end };
 }
 
-/** The median time from sending to receipt. */
+/** Return the median time from send to receipt, in seconds. */
 function typicalFlight(columns, records) {
   const flights = [];
   for (let m = 0; m < columns.send.length; m++) {
@@ -91,7 +91,7 @@ function typicalFlight(columns, records) {
   return flights.length ? flights.sort((a, b) => a - b)[flights.length >> 1] : 0.001;
 }
 
-/** What is drawn together, each sorted by time: messages by pair and kind, events by lane and kind, actors' records. */
+/** Build the time-sorted drawing groups: messages by pair and kind, events by lane and kind, actors, requests. */
 function groupsOf(model) {
   const { records, requests } = model;
   const events = [];
@@ -112,23 +112,23 @@ function groupsOf(model) {
   };
 }
 
-/** Groups of the messages `items`: one for each pair of replicas, kind and fate. */
+/** Group the messages `items` by sender, receiver, kind and delivery outcome. */
 function messageGroups({ messages }, items) {
   const key = (m) => ((messages.source[m] * 128 + messages.target[m]) * 512 + messages.kind[m]) * 8 + messages.fate[m];
   return grouped(items, key, (m) => messages.start[m], (m) => messages.end[m]);
 }
 
-/** Groups of the event records `items`: one for each lane and kind. */
+/** Group the event records `items` by lane and kind. */
 function eventGroups({ records }, items) {
   return grouped(items, (i) => records.lane[i] * 512 + records.kind[i], (i) => records.time[i], (i) => records.time[i]);
 }
 
-/** When a request came, as far as it is known. */
+/** Return the arrival time of a request, or its reply time if the arrival was not recorded. */
 function requestStart({ records }, { came, answered }) {
   return records.time[came === NONE ? answered : came];
 }
 
-/** When a request was answered; an open one lasts until the end of the run. */
+/** Return the reply time of a request, or the end of the run if it has no reply. */
 function requestEnd({ records }, { answered }) {
   return answered === NONE ? records.time[records.count - 1] : records.time[answered];
 }

@@ -1,12 +1,12 @@
-// Words and numbers for people: times, titles of things, the short line of a record in a list.
+// Text formatting of times, titles and one-line record summaries.
 
-/** What a printed line is called, and the actor that all of a replica is that is seen from outside only. */
+/** The record kind of a printed line, and the actor name used for a third-party replica as a whole. */
 const PRINTS = "prints";
-const STRANGER = "replica";
-/** Whose records those are that concern no replica alone. */
+const THIRD_PARTY = "replica";
+/** The lane for records that belong to no single replica. */
 const NETWORK = "net";
 
-/** A time since the start, with as many digits as `step` needs. */
+/** Format a time in seconds, with enough decimals to resolve `step`. */
 function timeText(seconds, step = 1e-6) {
   const digits = Math.min(6, Math.max(0, -Math.floor(Math.log10(step) + 1e-9)));
   return `${seconds.toFixed(digits)} s`;
@@ -25,7 +25,7 @@ function counted(count, what) {
   return `${count.toLocaleString("en")} ${what}${count === 1 ? "" : "s"}`;
 }
 
-/** The whole record `i`, as it stands in the trail but for its checksum; payloads that are JSON are shown as such. */
+/** Return record `i` as stored in the trail, without its checksum. Datagram payloads are parsed if they are JSON. */
 function recordAt({ text, offsets }, i) {
   const record = JSON.parse(text.slice(offsets[i], offsets[i + 1] - 1));
   if (record.record === "event") {
@@ -46,7 +46,7 @@ function parsedIfJson(payload) {
   }
 }
 
-/** The record that stands for a thing: a message's sending, a request's arrival, what began a band. */
+/** Return the record that represents an item: a message's send, a request's arrival or a band's first record. */
 function recordOf({ messages, requests, bands }, { type, id }) {
   switch (type) {
     case "message": return messages.send[id] === NONE ? messages.receive[id] : messages.send[id];
@@ -56,7 +56,7 @@ function recordOf({ messages, requests, bands }, { type, id }) {
   }
 }
 
-/** Where a record stands: file and line. */
+/** Return the location of a record as FILE:LINE. */
 function placeOf({ files, records }, i) {
   return `${files[records.file[i]]}:${records.line[i]}`;
 }
@@ -68,7 +68,7 @@ function messageLabel({ records, messages }, m, kind) {
   return kind === "append" || kind === "append_accepted" ? `${kind} ${rangeText(records.low[i], records.high[i])}` : kind;
 }
 
-/** What a thing is, in a line. */
+/** Return the one-line title of a message, request, band or record. */
 function titleOf(model, thing) {
   const { lanes, kinds, records, messages, requests, bands, roles } = model;
   switch (thing.type) {
@@ -88,16 +88,16 @@ function titleOf(model, thing) {
   }
 }
 
-/** What a replica printed. */
+/** Return the line of replica output in record `i`. */
 function printedText(model, i) {
   return recordAt(model, i).value.text;
 }
 
-/** A record in few words, without its replica: what it is before who it was. */
+/** Summarize a record without its replica: kind, term and indexes, then the actor. */
 function shortLine(model, i) {
   const { records, kinds, actors } = model;
   if (kinds[records.kind[i]] === PRINTS) return `prints ${printedText(model, i)} · ${actors[records.actor[i]]}`;
-  const isSeen = actors[records.actor[i]] === STRANGER;
+  const isSeen = actors[records.actor[i]] === THIRD_PARTY;
   const verb = { [FORM.took]: isSeen ? "receives " : "took ", [FORM.did]: isSeen ? "sends " : "did " }[records.form[i]] ?? "";
   const index = records.high[i] ? ` index ${rangeText(records.low[i], records.high[i])}` : "";
   const term = records.term[i] ? ` term ${records.term[i]}` : "";
@@ -105,7 +105,7 @@ function shortLine(model, i) {
   return `${verb}${kinds[records.kind[i]]}${term}${index}${actor}`;
 }
 
-/** When and where: the second line about a thing. */
+/** Return the detail lines of an item: its times and trail locations. */
 function factsOf(model, thing) {
   const { records, messages, requests, bands } = model;
   const at = (i) => `${timeText(records.time[i])} (${placeOf(model, i)})`;
@@ -137,7 +137,7 @@ function messageFacts(model, m, at) {
   return [...snapshotFacts(model, m), sent, end ?? `received ${at(receive[m])}${flight}`];
 }
 
-/** Which part of a snapshot a message carries, or how much of it has come. */
+/** Describe which snapshot records a message carries or acknowledges; empty for other messages. */
 function snapshotFacts(model, m) {
   const { kinds, messages } = model;
   const kind = kinds[messages.kind[m]];
@@ -147,7 +147,7 @@ function snapshotFacts(model, m) {
   return [`${partText(offset, records.length)} of the snapshot${done ? ", the last" : ""}`];
 }
 
-/** Which records a part of a snapshot has, of which `offset` come before it. */
+/** Format the range of records in a snapshot chunk that has `count` records and starts after `offset`. */
 function partText(offset, count) {
   return count === 0 ? "no records" : `record${count === 1 ? "" : "s"} ${rangeText(offset + 1, offset + count)}`;
 }

@@ -1,21 +1,21 @@
-// Legend and filters in one: each kind has its colour, its count, and a box that hides it.
+// The combined legend and filters: each kind has a colour, a count and a checkbox that hides it.
 
 const FATE_WORDS = { [FATE.received]: "received", [FATE.lost]: "lost", [FATE.unrecorded]: "receiver not recorded", [FATE.unsent]: "sender not recorded", [FATE.repeated]: "received again" };
 
-/** What is hidden until somebody wants it: what only repeats requests' bars, and arrows of replicas seen from outside. */
-function hiddenAtFirst({ has_messages }) {
+/** Return the filters' defaults, which hide events and third-party records that duplicate bars and arrows. */
+function defaultFilters({ has_messages }) {
   const events = new Set(has_messages ? ["request.answered", "request.held"] : []);
-  return { messages: new Set(), fates: new Set(), answers: new Set(), events, actors: new Set([STRANGER]) };
+  return { messages: new Set(), fates: new Set(), answers: new Set(), events, actors: new Set([THIRD_PARTY]) };
 }
 
-/** How often each of `values` comes, most frequent first. */
+/** Return [value, count] pairs for `values`, most frequent first. */
 function counts(values) {
   const found = new Map();
   for (const value of values) found.set(value, (found.get(value) ?? 0) + 1);
   return [...found].sort((a, b) => b[1] - a[1]);
 }
 
-/** Build the panel anew, in the colours of the moment. */
+/** Rebuild the filter panel with the current palette. */
 function showFilters(app) {
   const { model } = app;
   const { records, messages, kinds, actors } = model;
@@ -59,14 +59,14 @@ function filterBox(app, hidden, value, count, colour, words) {
   return element("label", {}, box, ...(colour ? [swatch(colour)] : []), ...parts);
 }
 
-/** The picture without what is hidden; boxes are built anew unless one of them has the focus (`keep`). */
+/** Redraw after a filter change. With `keep`, the checkboxes are not rebuilt, so that they keep the focus. */
 function filtersChanged(app, { keep = false } = {}) {
   if (!keep) showFilters(app);
   arrangeLanes(app);
   redraw(app);
 }
 
-/** What the shapes mean. */
+/** Build the legend of shapes. */
 function shapes() {
   const box = element("div", { class: "shapes" });
   const samples = [
@@ -86,7 +86,7 @@ function shapes() {
     const canvas = element("canvas");
     const row = element("div", {}, canvas, words);
     box.append(row);
-    // A canvas has its size once it is in the page.
+    // A canvas has no size until it is attached to the document.
     requestAnimationFrame(() => canvas.isConnected && canvas.clientWidth && draw(fitted(canvas).pen));
   }
   return element("section", {}, element("h2", {}, "Shapes"), box);

@@ -1,4 +1,4 @@
-// Finding what is visible: sorted groups, binary search, and one item of a bucket where there are too many.
+// Lookup of visible items by binary search in sorted groups, with sampling when there are too many to draw.
 
 /** The first position in the sorted `values` that is not below `wanted`. */
 function lowerBound(values, wanted) {
@@ -12,7 +12,7 @@ function lowerBound(values, wanted) {
   return low;
 }
 
-/** `items` by `key`, each group sorted by `start`; `reach` is the latest end of all items up to a position. */
+/** Group `items` by `key` and sort each group by `start`. A group's `reach` is the running maximum of `end`. */
 function grouped(items, key, start, end) {
   const byKey = new Map();
   for (const item of items) {
@@ -31,12 +31,12 @@ function sortedGroup(members, start, end) {
   return { items: Int32Array.from(members), starts, reach };
 }
 
-/** From which position to which, without the latter, items of `group` may be visible between `from` and `to`. */
+/** Return the half-open range of positions in `group` whose items may be visible between `from` and `to`. */
 function rangeIn(group, from, to) {
   return [lowerBound(group.reach, from), lowerBound(group.starts, to + 1e-9)];
 }
 
-/** How many items of all `groups` may be visible. */
+/** Return an upper bound on the number of items of `groups` that are visible between `from` and `to`. */
 function visibleCount(groups, from, to) {
   let count = 0;
   for (const group of groups) {
@@ -47,8 +47,8 @@ function visibleCount(groups, from, to) {
 }
 
 /**
- * Call `take` for the items of `group` between `from` and `to`, and give how many it was called for. With a `gap`, in
- * seconds, only the first that begins in each stretch of that length: stretches stand still while the view moves.
+ * Call `take` for the items of `group` between `from` and `to`, and return the number of calls. With a `gap` in
+ * seconds, take only the first item in each time bucket of that length. Buckets stay fixed while the view pans.
  */
 function eachVisible(group, from, to, gap, take) {
   let [i, last] = rangeIn(group, from, to);
@@ -63,10 +63,11 @@ function eachVisible(group, from, to, gap, take) {
 }
 
 /**
- * The gap that keeps the items drawn within `budget`: 0 while all visible ones fit. A power of two, so that zooming a
- * little does not draw quite other items; and the same for all groups, so that rare things are all drawn.
+ * Return the sampling gap in seconds that keeps the number of drawn items within `budget`, or 0 if all fit. It is a
+ * power of two, so that a small zoom keeps the same items, and is shared by all groups, so that rare kinds are drawn in
+ * full.
  */
-function thinning(groups, from, to, budget) {
+function samplingGap(groups, from, to, budget) {
   const each = groups.map((group) => visibleCount([group], from, to)).filter((count) => count > 0);
   const drawn = (gap) => each.reduce((sum, count) => sum + Math.min(count, (to - from) / gap + 1), 0);
   if (drawn(Number.MIN_VALUE) <= budget) return 0;

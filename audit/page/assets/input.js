@@ -1,10 +1,10 @@
-// Pointer and keys on the picture.
+// Mouse and keyboard handling for the diagram.
 
 const ZOOM_STEP = 1.6;
 const PAN_SHARE = 0.15;
 const CLICK_PX = 4;
 
-/** Wheel zooms at the pointer, a sideways wheel or one with Shift moves; drag moves; a click pins. */
+/** Install pointer handlers: the wheel zooms, a horizontal or Shift wheel and dragging pan, and a click pins. */
 function handlePointer(app, canvas) {
   let grip = null;
   canvas.addEventListener("wheel", (event) => {
@@ -32,7 +32,7 @@ function handlePointer(app, canvas) {
   canvas.addEventListener("dblclick", (event) => zoomBy(app, ZOOM_STEP * 2, event.offsetX));
 }
 
-/** Browsers give lines or pixels. */
+/** Return the wheel movement in pixels; browsers report it in either lines or pixels. */
 function wheelPixels({ deltaMode, deltaY }) {
   return deltaMode === WheelEvent.DOM_DELTA_LINE ? deltaY * 30 : deltaY;
 }
@@ -63,12 +63,12 @@ function showWhole(app) {
   redraw(app);
 }
 
-/** Move to one end of the run, at the same zoom. */
+/** Pan to the start or end of the run without changing the zoom. */
 function moveToEnd(app, isEnd) {
   moveBy(app, isEnd ? -1e9 : 1e9, 0);
 }
 
-function letGo(app) {
+function clearSelection(app) {
   document.getElementById("search-for").value = "";
   app.found = null;
   showFound(app);
@@ -82,7 +82,7 @@ function togglePanel(app) {
   document.getElementById("side-toggle").setAttribute("aria-expanded", String(!side.hidden));
 }
 
-/** What each key does; `event.key` as the layout gives it. */
+/** Return the key bindings, keyed by `event.key` and therefore dependent on the keyboard layout. */
 function keysOf(app) {
   const step = (event) => app.view.width * (event.shiftKey ? 0.9 : PAN_SHARE);
   const pinned = () => (app.pinned ? recordOf(app.model, app.pinned) : NONE);
@@ -92,7 +92,7 @@ function keysOf(app) {
     ArrowLeft: (event) => moveBy(app, step(event), 0), ArrowRight: (event) => moveBy(app, -step(event), 0),
     ArrowUp: () => moveBy(app, 0, 60), ArrowDown: () => moveBy(app, 0, -60),
     0: () => showWhole(app), Home: () => moveToEnd(app, false), End: () => moveToEnd(app, true),
-    Escape: () => letGo(app),
+    Escape: () => clearSelection(app),
     j: () => goTo(app, pinned() + 1), k: () => goTo(app, pinned() - 1), c: () => goTo(app, causeOf(app.model, pinned())),
     n: () => goToFound(app, (app.found?.at ?? NONE) + 1), N: () => goToFound(app, (app.found?.at ?? 0) - 1),
     p: () => togglePanel(app),
@@ -101,7 +101,7 @@ function keysOf(app) {
   };
 }
 
-/** Keys work wherever the focus is, but in fields and on what has keys of its own. */
+/** Install the global key bindings, except in input fields and for arrow keys in the side panel. */
 function handleKeys(app) {
   const keys = keysOf(app);
   document.addEventListener("keydown", (event) => {
@@ -116,7 +116,7 @@ function handleKeys(app) {
   });
 }
 
-/** The panel is as wide as its edge is drawn, or moved with the arrow keys. */
+/** Let the user resize the side panel by dragging its divider or with the arrow keys. */
 function handleDivider() {
   const divider = document.getElementById("divider");
   const side = document.getElementById("side");

@@ -1,10 +1,10 @@
-// The lanes: time axis, bands of role and term, requests of clients, marks of events.
+// Drawing of the lanes: time axis, role and term bands, client requests and event marks.
 
 const MARKS_MAX = 2500;
 const STEPS = [1, 2, 5];
 const STANDS_OUT = new Set(["open", "fail", "duplicate", "wrong"]);
 
-/** Seconds between two lines of the grid, so that labels have room. */
+/** Return the grid interval in seconds: the smallest round number that spans at least `pixels`. */
 function gridStep(view, pixels) {
   const least = ((view.to - view.from) / view.width) * pixels;
   const power = 10 ** Math.floor(Math.log10(least));
@@ -25,7 +25,7 @@ function drawGrid({ pen, view, height }) {
   }
 }
 
-/** The axis comes last: lanes move below it. */
+/** Draw the time axis. It is drawn last, so that the lanes scroll beneath it. */
 function drawAxis({ pen, view, width }) {
   const step = gridStep(view, 110);
   pen.fillStyle = palette.sheet;
@@ -65,7 +65,7 @@ function drawBand({ pen, view, app, targets, drawn }, band, id, x0, x1) {
   targets.boxes.push({ x: x0, y: top + LANE.band, w: width, h: LANE.bandHeight + 4, thing: { type: "band", id } });
 }
 
-/** The longest of `texts` that fits between x and x + width. */
+/** Draw the first of `texts` (longest first) that fits between x and x + width. */
 function writeInside(pen, texts, x, width, y) {
   pen.font = "11px system-ui, sans-serif";
   pen.fillStyle = palette["on-role"];
@@ -73,7 +73,7 @@ function writeInside(pen, texts, x, width, y) {
   if (text) pen.fillText(text, x + 6, y);
 }
 
-/** Where a process ends: a bar, and a word where it says why. */
+/** Mark the end of a process with a bar and a label for how it ended. */
 function drawEnding({ pen, view, app }, { lane, last, how }) {
   const x = xOf(view, app.model.records.time[last]);
   if (x < -80 || x > view.width + 4) return;
@@ -84,11 +84,11 @@ function drawEnding({ pen, view, app }, { lane, last, how }) {
   pen.fillText({ stopped: "stopped", failed: "failed", cut: "trail ends" }[how], x + 6, y + 15);
 }
 
-/** Requests that replicas have: a bar from arrival to answer, in the colour of the answer. */
+/** Draw each client request as a bar from arrival to reply, coloured by the reply. */
 function drawRequests(frame) {
   const { app, view } = frame;
   const groups = app.model.requestGroups;
-  const gap = thinning(groups, view.from, view.to, MARKS_MAX);
+  const gap = samplingGap(groups, view.from, view.to, MARKS_MAX);
   for (const group of groups) {
     frame.drawn.requests += eachVisible(group, view.from, view.to, gap, (id) => drawRequest(frame, id));
   }
@@ -111,14 +111,14 @@ function drawRequest(frame, id) {
   targets.boxes.push({ x: x0, y: y - 1, w: Math.max(x1 - x0, 3), h: 6, thing: { type: "request", id } });
 }
 
-/** Named events: commits, and snapshots in their place, on one line, all others below; troubles last, above the rest. */
+/** Draw named events: commits and snapshot loads on one line, all others below it, and errors on top. */
 function drawEvents(frame) {
   const { app, view } = frame;
   const groups = app.model.eventGroups
     .filter(({ items: [i] }) => !app.hidden.events.has(app.model.kinds[app.model.records.kind[i]])
       && !app.hidden.actors.has(app.model.actors[app.model.records.actor[i]]))
     .sort((a, b) => rank(app.model, a) - rank(app.model, b));
-  const gap = thinning(groups, view.from, view.to, MARKS_MAX);
+  const gap = samplingGap(groups, view.from, view.to, MARKS_MAX);
   frame.drawn.eventsInView = visibleCount(groups, view.from, view.to);
   for (const group of groups) {
     const shown = [];
@@ -128,7 +128,7 @@ function drawEvents(frame) {
 }
 
 function rank({ kinds, records }, { items: [i] }) {
-  return TROUBLE.test(kinds[records.kind[i]]) ? 1 : 0;
+  return ERROR_EVENTS.test(kinds[records.kind[i]]) ? 1 : 0;
 }
 
 function drawEvent({ pen, view, app, targets }, i, nextX) {
@@ -150,15 +150,15 @@ function drawEvent({ pen, view, app, targets }, i, nextX) {
   targets.points.push({ x, y, thing: { type: "record", id: i } });
 }
 
-/** As much of a text as there is room for. */
+/** Draw `text`, truncated to `room` pixels. */
 function writeNote(pen, text, x, y, room) {
   pen.font = "10.5px system-ui, sans-serif";
   const letters = Math.floor(room / 5.5);
   if (letters >= 6) pen.fillText(text.length > letters ? `${text.slice(0, letters - 1)}…` : text, x, y);
 }
 
-/** A lane whose replica left no trail says so. */
-function drawSilentLanes({ pen, view, app }) {
+/** Label each lane whose replica has no trail. */
+function drawEmptyLanes({ pen, view, app }) {
   const spoken = new Set(app.model.bands.map((band) => band.lane));
   pen.font = "12px system-ui, sans-serif";
   pen.fillStyle = palette.faint;

@@ -1,10 +1,10 @@
-// The page begins here: load, lay out, draw a frame when anything changed.
+// Entry point of the page: loads the data, lays out the lanes, and redraws after each change.
 
 const canvas = document.getElementById("canvas");
 const overview = document.getElementById("overview");
 const OPEN_MAX = 8;
 
-/** Draw in the next frame; however often it is asked for, once. */
+/** Schedule a redraw for the next animation frame. Repeated calls before that frame have no further effect. */
 function redraw(app) {
   if (app.isDue) return;
   app.isDue = true;
@@ -14,9 +14,9 @@ function redraw(app) {
   });
 }
 
-/** From back to front: arrows pass behind the bands of the lanes that they cross. */
+/** The drawing steps, from back to front: arrows pass behind the bands of the lanes that they cross. */
 const FRAME_PARTS = [
-  drawGrid, drawRows, drawSilentLanes, drawMessages, drawBands, drawRequests, drawEnds, drawEvents, drawActors, drawLabels, drawPinned,
+  drawGrid, drawRows, drawEmptyLanes, drawMessages, drawBands, drawRequests, drawEnds, drawEvents, drawActors, drawLabels, drawPinned,
   drawAxis,
 ];
 
@@ -37,7 +37,7 @@ function drawFrame(app) {
   showStatus(app);
 }
 
-/** What is pinned or under the pointer stands out: an arrow by a broad line, a record by a line over its lane. */
+/** Highlight the pinned and hovered items: a message with a wide line, a record with a line across its lane. */
 function drawPinned(frame) {
   for (const thing of [frame.app.hover, frame.app.pinned]) {
     if (!thing) continue;
@@ -71,7 +71,7 @@ function showStatus({ view, model, drawn }) {
   document.getElementById("status").textContent = `${span} · ${seen} in view · ${counted(model.records.count, "record")} in all`;
 }
 
-/** What a reader should know of this picture: what is not in it, and what was moved. */
+/** Return the footer's notices about missing messages, the clock in use and shifted records. */
 function notices(model) {
   const said = [];
   if (!model.has_messages) said.push("Messages were not recorded (the trail's level is `events`)");
@@ -118,8 +118,8 @@ function toggleLane(app, lane) {
 }
 
 /**
- * For tests, and for whoever asks from the console: what is loaded, in view and drawn, and where a thing is.
- * `locate({ type, id })` gives the place of the thing on the page, or null when it is not drawn.
+ * Return the `window.viewer` API for tests and the browser console, which reports what is loaded, in view and drawn.
+ * `locate({ type, id })` returns the page coordinates of an item, or null if it is not drawn.
  */
 function hook(app) {
   return {
@@ -151,9 +151,9 @@ function located({ targets }, { type, id }) {
   return box ? { x: left + box.x + box.w / 2, y: top + box.y + box.h / 2 } : null;
 }
 
-/** What replicas print is why their authors look: where nothing else is known of what is inside, lanes begin open. */
+/** Initially expand the lanes of third-party replicas that print output, the only view of their internals. */
 function openPrinting({ model, view }) {
-  if (!model.actors.includes(STRANGER) || model.lanes.length > OPEN_MAX) return;
+  if (!model.actors.includes(THIRD_PARTY) || model.lanes.length > OPEN_MAX) return;
   const { records } = model;
   for (let i = 0; i < records.count; i++) if (model.kinds[records.kind[i]] === PRINTS) view.open.add(records.lane[i]);
 }
@@ -161,7 +161,7 @@ function openPrinting({ model, view }) {
 function start(model) {
   readPalette();
   const app = {
-    model, view: newView(model), hidden: hiddenAtFirst(model), found: null, pinned: null, hover: null,
+    model, view: newView(model), hidden: defaultFilters(model), found: null, pinned: null, hover: null,
     targets: newTargets(), drawn: {}, frames: 0, frameMs: 0, isDue: false,
   };
   openPrinting(app);

@@ -1,8 +1,8 @@
-// The strip above: the whole run, and a window that shows which part of it is in view.
+// The overview strip above the diagram: the whole run, with a window that marks the part in view.
 
 const OVERVIEW = { top: 5, bottom: 21 };
 
-/** Draw the strip: a thin line of roles for each lane, how much was sent when, and the window. */
+/** Draw the strip: a thin line of roles for each lane, a histogram of messages, and the window. */
 function drawOverview(app, canvas) {
   const { pen, width, height } = fitted(canvas);
   const [from, to] = bounds(app.view);
@@ -22,7 +22,7 @@ function drawRoles({ model }, pen, x) {
   }
 }
 
-/** Messages a pixel, by the root of their number, so that a lone one is seen beside a burst; lost ones in red. */
+/** Draw messages per pixel, lost ones in red. A square-root scale keeps a single message visible beside a burst. */
 function drawTraffic(app, pen, x, width, height) {
   const { all, lost, most } = traffic(app, x, Math.ceil(width));
   const bar = (count) => (Math.sqrt(count / most) * (OVERVIEW.bottom - 4));
@@ -35,7 +35,7 @@ function drawTraffic(app, pen, x, width, height) {
   }
 }
 
-/** Counted once for each width: this is the one look at all messages. */
+/** Count the messages per pixel. The result is cached by width, because this scans all messages. */
 function traffic(app, x, width) {
   if (app.traffic?.all.length === width) return app.traffic;
   const [all, lost] = [new Float64Array(width), new Float64Array(width)];
@@ -61,7 +61,7 @@ function drawWindow({ view }, pen, x, width, height) {
   pen.strokeRect(x0 + 0.75, 0.75, x1 - x0 - 1.5, height - 1.5);
 }
 
-/** Drag the window by its middle or an edge; elsewhere it jumps to the pointer first. */
+/** Let the user drag the window or one of its edges. A press outside the window first centres it on the pointer. */
 function handleOverview(app, canvas) {
   let grip = null;
   const timeOf = (event) => {
@@ -82,7 +82,7 @@ function handleOverview(app, canvas) {
   }, { passive: false });
 }
 
-/** Which part of the window is at `time`. */
+/** Return the part of the window at `time`: `from`, `to`, `middle`, or `new` if it is outside. */
 function gripAt(view, time, width) {
   const [from, to] = bounds(view);
   const near = ((to - from) / width) * 5;

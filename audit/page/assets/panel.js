@@ -1,8 +1,8 @@
-// The panel beside the picture: tabs, the pinned record, and the tip that follows the pointer.
+// The side panel with its tabs and the pinned record, and the tooltip.
 
 const TEXT_MAX = 1500;
 
-/** An element with a class, texts and children; texts never become markup. */
+/** Create an element with attributes, event handlers and children. Strings are never parsed as markup. */
 function element(tag, attributes = {}, ...children) {
   const made = document.createElement(tag);
   for (const [name, value] of Object.entries(attributes)) {
@@ -33,7 +33,7 @@ function showTab(name) {
   }
 }
 
-/** Tabs answer to clicks, and to the arrow keys as the pattern for tabs has it. */
+/** Make the tabs respond to clicks and, as in the ARIA tabs pattern, to the arrow keys. */
 function handleTabs() {
   for (const tab of tabs()) {
     tab.addEventListener("click", () => showTab(tab.id.slice(4)));
@@ -48,7 +48,7 @@ function handleTabs() {
   }
 }
 
-/** A description of `thing`: title, times, and its whole record (two of a message that arrived, when `both`). */
+/** Build the details of an item: title, times and full record. With `both`, add the receipt or reply record. */
 function described(app, thing, { both }) {
   const { model } = app;
   const box = element("div", { class: "record" });
@@ -61,7 +61,7 @@ function described(app, thing, { both }) {
   return box;
 }
 
-/** The other end of a message, or the answer of a request. */
+/** Return the position of a message's receipt or a request's reply, or NONE. */
 function otherRecord({ messages, requests }, { type, id }) {
   if (type === "message") return messages.send[id] === NONE ? NONE : messages.receive[id];
   return type === "request" && requests[id].came !== NONE ? requests[id].answered : NONE;
@@ -79,7 +79,7 @@ function colourOf(model, { type, id }) {
 
 const TOKENS = /("(?:\\.|[^"\\])*")(\s*:)?|\b(true|false|null)\b|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/g;
 
-/** JSON in colours; texts longer than `most` are cut, and say how much is missing. */
+/** Render `value` as highlighted JSON. Strings longer than `most` are truncated and show their full length. */
 function pretty(value, most) {
   const cut = (_, each) => (typeof each === "string" && each.length > most ? `${each.slice(0, most)}… (${each.length} characters)` : each);
   const text = JSON.stringify(value, cut, 2);
@@ -94,21 +94,21 @@ function pretty(value, most) {
   return pre;
 }
 
-/** Pin `thing`: its record stays in the panel, and the picture shows where it is. */
+/** Pin an item: keep its record in the panel and highlight it in the diagram. Null unpins. */
 function pin(app, thing) {
   app.pinned = thing;
   const panel = document.getElementById("panel-record");
   if (thing === null) {
     panel.replaceChildren(element("p", { class: "empty" }, "Click anything in the picture to pin its record here."));
   } else {
-    panel.replaceChildren(waysFrom(app, thing), described(app, thing, { both: true }));
+    panel.replaceChildren(navigationButtons(app, thing), described(app, thing, { both: true }));
     showTab("record");
   }
   redraw(app);
 }
 
-/** Buttons that lead from a thing to its neighbours in the order of cause and effect. */
-function waysFrom(app, thing) {
+/** Build the buttons that navigate from an item to the previous, next and causing records. */
+function navigationButtons(app, thing) {
   const ways = element("div", { class: "ways" });
   const add = (text, i) => {
     const button = element("button", { type: "button", onclick: () => goTo(app, i) }, text);
@@ -123,7 +123,7 @@ function waysFrom(app, thing) {
   return ways;
 }
 
-/** A request that was redirected or failed goes on as another one: a button for each attempt at the same thing. */
+/** Add a button for each attempt of an operation that was retried after a redirect or failure. */
 function addAttempts(app, { id }, ways) {
   const { requests, records, lanes, answers } = app.model;
   const attempts = [...requests.keys()].filter((r) => requests[r].first === requests[id].first);
@@ -141,14 +141,14 @@ function addAttempts(app, { id }, ways) {
   });
 }
 
-/** What caused record `i`: the delivery in whose handling it came about, or the sending of what it received. */
+/** Return the cause of record `i`: the delivery that produced it, or the send of the message that it received. */
 function causeOf({ records, messages }, i) {
   if (records.cause[i] !== NONE) return records.cause[i];
   const m = messages.receive.indexOf(i);
   return m < 0 ? NONE : messages.send[m];
 }
 
-/** Pin record `i`, and move to where it can be seen. */
+/** Pin record `i` and scroll it into view. */
 function goTo(app, i) {
   if (i < 0 || i >= app.model.records.count) return;
   reveal(app.view, app.model.records.time[i]);
@@ -156,7 +156,7 @@ function goTo(app, i) {
   pin(app, { type: "record", id: i });
 }
 
-/** Show what `thing` is beside the pointer; null hides it. */
+/** Show the tooltip for an item next to the pointer. Null hides it. */
 function showTip(app, thing, x, y) {
   const tip = document.getElementById("tip");
   const isSame = app.hover && thing && app.hover.type === thing.type && app.hover.id === thing.id;
@@ -169,7 +169,7 @@ function showTip(app, thing, x, y) {
   if (thing) placeTip(tip, x + NAMES_WIDTH, y);
 }
 
-/** Beside the pointer, on whichever side there is room. */
+/** Position the tooltip next to the pointer, on the side where it fits. */
 function placeTip(tip, x, y) {
   const { clientWidth: width, clientHeight: height } = tip.parentElement;
   const left = x + 16 + tip.offsetWidth < width ? x + 16 : Math.max(4, x - 16 - tip.offsetWidth);

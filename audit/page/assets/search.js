@@ -1,9 +1,9 @@
-// Search: by text, by request, by log index, by term. What is found stands out, and can be gone through.
+// Search by text, request, log index or term. Matches are highlighted and can be stepped through.
 
 const LISTED_MAX = 400;
 const WAIT_MS = 250;
 
-/** The records that contain `pattern`, in order; after a hit the rest of its line is skipped. */
+/** Return the positions of the records that match `pattern`, in order and each at most once. */
 function recordsWith({ text, offsets }, pattern) {
   const found = [];
   for (let match = pattern.exec(text); match; match = pattern.exec(text)) {
@@ -14,7 +14,7 @@ function recordsWith({ text, offsets }, pattern) {
   return found;
 }
 
-/** The line that holds the character `position`. */
+/** Return the number of the line that contains the character offset `position`. */
 function lineAt(offsets, position) {
   const after = lowerBound(offsets, position + 1);
   return after - 1;
@@ -24,25 +24,25 @@ function literal(text) {
   return text.replace(/[.*+?^$|()[\]{}\\/-]/g, "\\$&");
 }
 
-/** A request's name as it stands in records, and in the texts of datagrams inside records, where quotes are escaped. */
+/** Return a regex for a MID field, both in plain records and, with escaped quotes, in embedded datagrams. */
 function midPattern(mid) {
   const plain = JSON.stringify(mid);
   const inside = JSON.stringify(plain).slice(1, -1);
   return new RegExp(`"(?:MID|mid)":\\s*${literal(plain)}|\\\\"MID\\\\":\\s*${literal(inside)}`, "g");
 }
 
-/** The MIDs under which a client asked for the same thing as under `mid`: each attempt has its own. */
+/** Return the MIDs of all attempts of the operation that `mid` belongs to; each attempt has its own MID. */
 function attemptsAt(model, mid) {
   const first = model.requests.find((each) => each.mid === mid)?.first ?? mid;
   return [...new Set([mid, ...model.requests.filter((each) => each.first === first).map((each) => each.mid)])];
 }
 
-/** The records of all attempts at what request `mid` is for. */
-function recordsOfWish(model, mid) {
+/** Return the records of all attempts of the operation that `mid` belongs to. */
+function recordsOfOperation(model, mid) {
   return [...new Set(attemptsAt(model, mid).flatMap((each) => recordsOfRequest(model, each)))].sort((a, b) => a - b);
 }
 
-/** The records of request `mid`; for a put also those about the entry that it became. */
+/** Return the records of request `mid` and, for a put, those about its log entry. */
 function recordsOfRequest(model, mid) {
   const named = recordsWith(model, midPattern(mid));
   const answer = model.requests.find((each) => each.mid === mid && each.answered !== NONE && model.kinds[each.kind] === "put");
@@ -66,18 +66,18 @@ function positionsWhere(count, holds) {
   return found;
 }
 
-/** The positions of the records found; null for a search for nothing. */
+/** Return the positions of the matching records, or null if the query is empty. */
 function searched(model, what, wanted) {
   if (!wanted) return null;
   switch (what) {
-    case "mid": return recordsOfWish(model, wanted);
+    case "mid": return recordsOfOperation(model, wanted);
     case "index": return recordsAbout(model, Number(wanted) || NaN);
     case "term": return positionsWhere(model.records.count, (i) => model.records.term[i] === Number(wanted));
     default: return recordsWith(model, new RegExp(literal(wanted), "gi"));
   }
 }
 
-/** Everything found, ready to be drawn. */
+/** Run a search and return the matching records, messages and requests, grouped for drawing. */
 function foundOf(model, what, wanted) {
   const list = searched(model, what, wanted);
   if (list === null) return null;
@@ -93,29 +93,29 @@ function foundOf(model, what, wanted) {
   };
 }
 
-/** Search, show what was found, and bring a request's whole life into view. */
+/** Run the search and list its results. For a request, zoom to its whole duration. */
 function search(app) {
   const what = document.getElementById("search-what").value;
   const wanted = document.getElementById("search-for").value.trim();
   app.found = foundOf(app.model, what, wanted);
   if (app.found?.list.length) {
     const first = app.model.records.time[app.found.list[0]];
-    if (what === "mid") showAround(app.view, ...lifeOf(app.model, app.found, first));
+    if (what === "mid") showAround(app.view, ...pendingRange(app.model, app.found, first));
     else reveal(app.view, first);
   }
   showFound(app);
   redraw(app);
 }
 
-/** From when to when a request was open at any replica; what is done about its entry later is not its life. */
-function lifeOf(model, { requests }, first) {
+/** Return the time range in which a request was pending at any replica, ignoring later records about its entry. */
+function pendingRange(model, { requests }, first) {
   const ends = [...requests].map((r) => model.requests[r]).filter(({ answered }) => answered !== NONE);
   return [first, Math.max(first, ...ends.map((request) => requestEnd(model, request)))];
 }
 
 function showAround(view, from, to) {
-  const air = Math.max((to - from) * 0.25, 1e-4);
-  showSpan(view, from - air, to + air);
+  const margin = Math.max((to - from) * 0.25, 1e-4);
+  showSpan(view, from - margin, to + margin);
 }
 
 function showFound(app) {
@@ -140,7 +140,7 @@ function foundLine(app, i, place) {
   return element("button", { type: "button", title: parts[2], onclick: () => goToFound(app, place) }, ...parts.map((part) => element("span", {}, part)));
 }
 
-/** How many were found, and which of them is pinned. */
+/** Display the number of matches and the position of the pinned one. */
 function showPlace({ found }) {
   const place = found ? `${found.at === NONE ? "" : `${found.at + 1} of `}${found.list.length.toLocaleString("en")}` : "";
   document.getElementById("search-count").textContent = place;

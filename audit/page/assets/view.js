@@ -1,11 +1,11 @@
-// What part of the run is in view, and where lanes and actors stand; no drawing.
+// The viewport and the layout of lanes and actor rows. This file draws nothing.
 
 const NAMES_WIDTH = 132;
 const AXIS_HEIGHT = 26;
 const LANE = { least: 72, most: 150, requests: 5, band: 22, bandHeight: 16, term: 39, commits: 50, events: 61, rows: 70, row: 24 };
 const SPAN_LEAST_S = 20e-6;
 
-/** The view of `model`: a stretch of time, a shift of the lanes, and which of them are open. */
+/** Create the view state for `model`: time range, vertical scroll offset and expanded lanes. */
 function newView(model) {
   const view = { model, width: 1, height: 1, from: 0, to: 1, shift: 0, open: new Set(), lanes: [], total: 0 };
   showAll(view);
@@ -13,10 +13,10 @@ function newView(model) {
   return view;
 }
 
-/** A little air on both sides of the run; at its end there is a word on how each trail ends. */
+/** Return the time range of the run with margins. The right margin is larger, to fit the end labels of trails. */
 function bounds({ model }) {
-  const air = Math.max((model.end - model.begin) * 0.02, 1e-4);
-  return [model.begin - air, model.end + air * 3];
+  const margin = Math.max((model.end - model.begin) * 0.02, 1e-4);
+  return [model.begin - margin, model.end + margin * 3];
 }
 
 function showAll(view) {
@@ -32,7 +32,7 @@ function showSpan(view, from, to) {
   view.to = view.from + span;
 }
 
-/** Zoom by `factor` (above 1: closer), so that what is at x stays there. */
+/** Zoom by `factor` (above 1 zooms in), keeping the time at pixel `x` fixed. */
 function zoomAt(view, x, factor) {
   const fixed = timeAt(view, x);
   const [first, last] = bounds(view);
@@ -55,13 +55,13 @@ function timeAt(view, x) {
   return view.from + (x / view.width) * (view.to - view.from);
 }
 
-/** Move to `time` when it is out of view, or so close to an edge that little is seen around it. */
+/** Centre the view on `time` if it is out of view or within 5% of an edge. */
 function reveal(view, time) {
   const span = view.to - view.from;
   if (time < view.from + span * 0.05 || time > view.to - span * 0.05) showSpan(view, time - span / 2, time + span / 2);
 }
 
-/** Move over the lanes until the whole of `lane` is seen, or as much of it as there is room for. */
+/** Scroll vertically until `lane` is fully visible, or as much of it as fits. */
 function revealLane(view, lane) {
   const { y, height } = view.lanes[lane];
   const room = view.height - AXIS_HEIGHT;
@@ -69,7 +69,7 @@ function revealLane(view, lane) {
   if (y < view.shift) view.shift = y;
 }
 
-/** Give all lanes their places: as much room as there is, within limits; open ones have a row for each actor. */
+/** Lay out the lanes to fill the height, within limits. An expanded lane gets an extra row for each actor. */
 function arrange(view, actorsOf) {
   const { lanes } = view.model;
   const extra = lanes.map((_, lane) => (view.open.has(lane) ? actorsOf(lane).length * LANE.row + 14 : 0));
@@ -86,23 +86,23 @@ function arrange(view, actorsOf) {
   panBy(view, 0, 0);
 }
 
-/** The top, on the canvas, of what a lane holds: in a high lane it stands in the middle. */
+/** Return the canvas y of the top of a lane's content, which is vertically centred in a tall lane. */
 function laneTop(view, lane) {
   return laneEdge(view, lane) + view.lanes[lane].pad;
 }
 
-/** The upper edge of a lane on the canvas. */
+/** Return the canvas y of a lane's upper edge. */
 function laneEdge(view, lane) {
   return AXIS_HEIGHT + view.lanes[lane].y - view.shift;
 }
 
-/** The middle of the row of `actor` in an open lane; null where there is none. */
+/** Return the canvas y of the middle of an actor's row, or null if that row is not shown. */
 function actorY(view, lane, actor) {
   const row = view.lanes[lane].rows.indexOf(actor);
   return row < 0 ? null : laneTop(view, lane) + LANE.rows + (row + 0.5) * LANE.row;
 }
 
-/** Where an arrow between `lane` and another touches it: at the band's edge, or in an open lane at its actor's row. */
+/** Return the canvas y where an arrow meets `lane`: the actor's row if the lane is expanded, else the band's edge. */
 function anchorY(view, lane, other, actor) {
   const row = actor === NONE ? null : actorY(view, lane, actor);
   if (row !== null) return row;
