@@ -129,6 +129,7 @@ def changed(
     """
     wish, until, told = secrets.token_hex(4), time.monotonic() + PATIENCE_S, ""
     place, places = address, None
+    known = _places(address, access)  # before the change: the node that is asked may be the one that is removed
     while time.monotonic() < until:
         try:
             found = ask(place, access, verb, *filter(None, (node, wish)))
@@ -140,7 +141,7 @@ def changed(
             continue
         if found["ruling"] == "done":
             return None
-        places = places or cycle(_places(address, access))
+        places = places or cycle(known)
         if found["ruling"] == "refused":
             return f"Refused: {found['reason']}."
         if found["leader"]:
