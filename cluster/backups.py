@@ -60,8 +60,8 @@ class Backups:
             if now() > asked_at + ANSWER_WITHIN_S:
                 raise ClusterError("it cannot confirm the current users with a leader")
             time.sleep(0.01)
-        name, password = (each.encode().decode("latin-1") for each in (asked.user, asked.password))
-        if not users.admits(name, password):
+        name = asked.user.encode().decode("latin-1")  # the password comes in that form
+        if not users.admits(name, asked.password):
             time.sleep(GUESS_S)
             raise ClusterError(f"it knows no user {asked.user} with that password")
         if not users.may_all(name):
