@@ -14,7 +14,7 @@ import sys
 from audit.__main__ import main
 from audit.replaying.beside import can_work_beside
 from audit.rules import verify
-verify.SIDE_BY_SIDE = 0
+verify.PARALLEL_RECORDS_MIN = 0
 assert can_work_beside()
 sys.exit(main(["verify", sys.argv[1], "--json"]))
 """
