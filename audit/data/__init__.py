@@ -1,1 +1,1 @@
-"""Data directories, rather than trails: what lies in them, and whether it is what was written."""
+"""Commands that inspect a replica's data directory (not its trail) and check its integrity."""

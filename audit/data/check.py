@@ -1,4 +1,4 @@
-"""`typed-raft audit check`: whether what lies in a data directory is what was written."""
+"""`typed-raft audit check`: integrity check of a data directory."""
 
 import argparse
 import sqlite3
@@ -26,14 +26,14 @@ examples:
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    """Say what the command takes."""
+    """Add the command's arguments and help text to `parser`."""
     parser.description = _DESCRIPTION
     parser.epilog = _EPILOG
     add_data_directory(parser)
 
 
 def run(parsed: argparse.Namespace) -> int:
-    """Check each replica; 1 when with any something is wrong, 2 when any cannot be read."""
+    """Check each replica. Return 0 if all are intact, 1 if any is damaged or misnamed, 2 if any is unreadable."""
     return for_each_replica(replicas_of(parsed), _check)
 
 

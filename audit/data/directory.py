@@ -1,4 +1,4 @@
-"""Data directories on the command line: which are meant, and what of one is to be shown."""
+"""Shared parts of `audit log` and `audit check`: the DATA_DIR argument, and the state read from a data directory."""
 
 import argparse
 import sys
@@ -13,20 +13,21 @@ from storage.layout import replicas_in
 from storage.rows import EntryRow, Identity, RecordRow, State
 
 UNREADABLE: Final = 2
-"""The exit code when a replica's directory cannot be read."""
+"""Exit code for a replica's directory that cannot be read."""
 
 INDEX_MAX: Final = 2**63 - 1
-"""What the database can compare with."""
+"""Maximum log index in a query: the largest SQLite integer."""
 
 Gap: TypeAlias = tuple[int, int]
-"""The first and the last of the entries that are missing."""
+"""The first and last index of a range of missing log entries."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StoredState:
-    """What one replica keeps, as it lies there; None and rows may be damaged.
+    """The stored state of one replica. `identity` and `state` are None if damaged; rows are not yet verified.
 
-    `first` and `last` bound the entries that were asked for; `records` is None when they were not.
+    `first` and `last` are the requested range of entries. `records` is None unless the snapshot's records were
+    requested.
     """
 
     directory: Path
@@ -38,7 +39,7 @@ class StoredState:
     records: tuple[RecordRow, ...] | None
 
     def gaps(self) -> tuple[Gap, ...]:
-        """Between the entries that are there, and before and behind them, as far as the log's ends are known."""
+        """Return the ranges of missing entries, including those at either end if the log's bounds are known."""
         indexes = [row[0] for row in self.entries]
         if self.state is not None:
             first, last = max(self.first, self.state.first_index), min(self.last, self.state.last_index)
@@ -46,19 +47,19 @@ class StoredState:
         return tuple((one + 1, other - 1) for one, other in pairwise(indexes) if other > one + 1)
 
     def lacks_records(self) -> bool:
-        """Whether there are not so many as were written."""
+        """Return True if the number of snapshot records differs from the stored count."""
         return self.records is not None and self.state is not None and len(self.records) != self.state.records
 
 
 def add_data_directory(parser: argparse.ArgumentParser) -> None:
-    """Let the command take a data directory."""
+    """Add the DATA_DIR argument to a command."""
     parser.add_argument(
         "directory", metavar="DATA_DIR", type=Path, help="the directory of one replica, or RAFT_DATA with several"
     )
 
 
 def replicas_of(parsed: argparse.Namespace) -> tuple[Path, ...]:
-    """The directories of replicas that were meant; raises ReadError when there is none."""
+    """Return the replica directories that DATA_DIR refers to. Raises ReadError if there are none."""
     directory: Path = parsed.directory
     listing(directory, "the directory of one replica, or the one above it, which was given as RAFT_DATA")
     found = replicas_in(directory)
@@ -68,7 +69,7 @@ def replicas_of(parsed: argparse.Namespace) -> tuple[Path, ...]:
 
 
 def for_each_replica(replicas: Iterable[Path], show: Callable[[Path], int]) -> int:
-    """Show one after another, and return the highest exit code: one that cannot be read is said, and hides no other."""
+    """Call `show` for each replica and return the highest exit code. An unreadable replica is reported and skipped."""
     return max([_of_one(directory, show) for directory in replicas])
 
 
@@ -82,12 +83,12 @@ def _of_one(directory: Path, show: Callable[[Path], int]) -> int:
 
 
 def unreadable(directory: Path, error: OSError) -> str:
-    """In a sentence, that the system refused a file of a replica's directory."""
+    """Build the error message for an OS error on a file in a replica's directory."""
     return f"{error.filename or directory}: it cannot be read: {reason_of(error)}."
 
 
 def log_index(text: str) -> int:
-    """An index from the command line; raises what argparse expects."""
+    """Parse a log index from the command line. Raises `argparse.ArgumentTypeError` unless it is a positive integer."""
     if not (text.isascii() and text.isdigit() and int(text) > 0):
         raise argparse.ArgumentTypeError(f"{text!r} is no index: the first entry has index 1")
     return min(int(text), INDEX_MAX)

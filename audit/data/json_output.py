@@ -1,4 +1,4 @@
-"""What lies in a data directory, for machines."""
+"""JSON output of `audit log`."""
 
 from collections.abc import Sequence
 from typing import Final
@@ -13,7 +13,7 @@ _encode: Final = msgspec.json.Encoder().encode
 
 
 class _Entry(msgspec.Struct):
-    """An entry and where it stands; `damaged` when the rest is not to be believed."""
+    """A log entry and its index. If `damaged` is set, only the index is meaningful."""
 
     index: int
     term: int
@@ -22,7 +22,7 @@ class _Entry(msgspec.Struct):
 
 
 class _Record(msgspec.Struct):
-    """A record of the snapshot; `damaged` when its content, or its name, is not to be believed."""
+    """A snapshot record. If `damaged` is set, its content is omitted and its name may be corrupt."""
 
     name: str
     content: str | None
@@ -30,7 +30,7 @@ class _Record(msgspec.Struct):
 
 
 class _Snapshot(msgspec.Struct):
-    """Up to where it goes, and how many records it has."""
+    """The snapshot's last included index and term, and its number of records."""
 
     last_included_index: int
     last_included_term: int
@@ -38,7 +38,9 @@ class _Snapshot(msgspec.Struct):
 
 
 def json_of(shown: StoredState, faults: Sequence[str]) -> str:
-    """A line with one object; what is damaged is null in it, or says so; `faults` are those of the files, in words."""
+    """Format a replica's state as one line of JSON. Damaged values are null or flagged; `faults` describes file
+    damage.
+    """
     identity, state = shown.identity, shown.state
     said = {
         "replica": None if identity is None else identity.replica,
@@ -60,7 +62,7 @@ def json_of(shown: StoredState, faults: Sequence[str]) -> str:
 
 
 def _snapshot_of(state: State | None) -> _Snapshot | None:
-    """Null when there is none, too."""
+    """Return the snapshot's metadata, or None if there is no snapshot or the state is damaged."""
     if state is None or not state.snapshot_index:
         return None
     return _Snapshot(

@@ -1,4 +1,4 @@
-"""`typed-raft audit log`: term, vote, snapshot and log, as they lie in a data directory."""
+"""`typed-raft audit log`: display of the term, vote, snapshot and log stored in a data directory."""
 
 import argparse
 import sqlite3
@@ -45,7 +45,7 @@ examples:
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    """Say what the command takes."""
+    """Add the command's arguments and help text to `parser`."""
     parser.description = _DESCRIPTION
     parser.epilog = _EPILOG
     add_data_directory(parser)
@@ -57,20 +57,20 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(parsed: argparse.Namespace) -> int:
-    """Show each replica; 1 when anything that was looked at is damaged or missing, 2 when any cannot be read."""
+    """Show each replica. Return 1 if any data that was read is damaged or missing, 2 if any replica is unreadable."""
     if parsed.first is not None and parsed.last is not None and parsed.first > parsed.last:
         raise ReadError(f"--first {parsed.first} is behind --last {parsed.last}: there is nothing between them.")
     return for_each_replica(replicas_of(parsed), lambda directory: _show(directory, parsed))
 
 
 def _show(directory: Path, parsed: argparse.Namespace) -> int:
-    """Behind what SQLite would not complain of, and before what nothing in the database shows."""
+    """Print one replica's state, after the file faults that SQLite ignores and before any loss of acknowledged data."""
     try:
         found = list(faults_of_files(directory))
         if found and not _has_content(directory / DATABASE):
             raise ReadError(_damage(directory, found[0]))
         _print_faults(directory, found)
-        at_least = acknowledged(directory)  # before a process that runs can write more
+        at_least = acknowledged(directory)  # read this first: a running replica may write more
         shown = _read(directory, parsed)
     except StorageError as error:
         raise ReadError(str(error)) from None
@@ -99,7 +99,7 @@ def _has_content(database: Path) -> bool:
 
 
 def _read(directory: Path, parsed: argparse.Namespace) -> StoredState:
-    """All of it as it is at one moment."""
+    """Read the replica's state in one transaction, so that it is consistent while the replica is running."""
     first, last = parsed.first or 1, parsed.last or INDEX_MAX
     with closing(read_only(directory)) as connection:
         check_version(connection, directory)

@@ -1,4 +1,4 @@
-"""What lies in a data directory, for people."""
+"""Human-readable output of `audit log`."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
@@ -20,7 +20,7 @@ _TITLES_OF_RECORDS: Final = ("record", "content")
 
 
 def table_of(shown: StoredState, *, asked: bool) -> str:
-    """Term, vote, snapshot and entries; `asked` when certain entries were."""
+    """Format the term, vote, snapshot and entries as text. `asked` is set if the user requested a range of entries."""
     lines = [*_heading(shown)]
     if shown.records is not None:
         lines += _records(shown, shown.records)
@@ -45,7 +45,7 @@ def _heading(shown: StoredState) -> Iterator[str]:
 
 
 def _known_disks(identity: Identity | None, state: State) -> str:
-    """Those of the other replicas; its own as well when it is another one than this."""
+    """List the known disk ids of the other replicas, and this replica's own if it differs from its current disk id."""
     own = None if identity is None else (identity.replica, identity.disk)
     return ", ".join(f"{disk} of {replica}" for replica, disk in sorted(state.disks) if (replica, disk) != own)
 
@@ -65,7 +65,7 @@ def _ends(state: State) -> str:
 
 
 def _out_of_range(shown: StoredState, state: State) -> Iterator[str]:
-    """Of the entries that were asked for, those that nobody need miss."""
+    """Explain which requested entries are absent for a normal reason: compacted, or beyond the end of the log."""
     last = min(shown.last, state.first_index - 1)
     if shown.first <= last:
         yield f"  there no more, because the snapshot includes what they did: {_numbers((shown.first, last))}"
@@ -74,7 +74,7 @@ def _out_of_range(shown: StoredState, state: State) -> Iterator[str]:
 
 
 def _records(shown: StoredState, rows: Sequence[RecordRow]) -> Iterator[str]:
-    """Names and contents as they are, each in one line."""
+    """Yield a table of the snapshot's records, one per line, and a warning if records are missing."""
     cells = [(_plain(text_of(row[0])), _content(row)) for row in rows]
     if cells:
         yield from _aligned([_TITLES_OF_RECORDS, *cells], numbers=0)
@@ -123,14 +123,14 @@ def _numbers(gap: Gap) -> str:
 
 
 def _plain(text: str) -> str:
-    """In one line, and not too long; quoted when it would not be read as what it is."""
+    """Fit a text into a table cell: truncate it, and quote it if it is empty, unprintable or has outer whitespace."""
     if not text or not text.isprintable() or text != text.strip():
         text = msgspec.json.encode(text.encode("utf-8", "replace").decode()).decode()
     return text if len(text) <= _WIDTH_MAX else f"{text[: _WIDTH_MAX - 3]}..."
 
 
 def _aligned(rows: Iterable[tuple[str, ...]], *, numbers: int) -> Iterator[str]:
-    """The first so many columns to the right, all else to the left."""
+    """Yield the rows as aligned lines. The first `numbers` columns are right-aligned, the rest left-aligned."""
     table = [*rows]
     widths = [max(map(len, column)) for column in zip(*table, strict=True)]
     for row in table:

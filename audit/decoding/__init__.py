@@ -1,1 +1,1 @@
-"""What records carry, as typed data: messages, datagrams, and which receipt belongs to which sending."""
+"""Decoding of record payloads into typed messages and datagrams, and matching of sends with receipts."""

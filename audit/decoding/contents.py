@@ -1,6 +1,6 @@
-"""What a record is about: its message, or what left through a port, as typed data.
+"""Decoding of a record's payload, a delivered message or a port call, into typed data.
 
-Messages that actors take are those of `messages`; what is not one of them has a class here.
+Messages delivered to actors use the classes in `messages`. The classes for all other payloads are defined here.
 """
 
 from collections.abc import Callable
@@ -23,7 +23,7 @@ from messages.wire import Fail, Get, GetOk, Inbound, Outbound, Put, PutOk, Redir
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Arrived:
-    """A datagram that came: what it says or why it says nothing, its stamp (0: none), and how large it is."""
+    """A received datagram: its message or rejection, its logical clock (0 if absent) and its size in bytes."""
 
     message: Inbound | Rejection
     clock: int
@@ -32,14 +32,14 @@ class Arrived:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Arrivals:
-    """All datagrams that came at once."""
+    """A batch of datagrams that were read from the socket together."""
 
     datagrams: tuple[Arrived, ...]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Sent:
-    """A datagram left, stamped `clock`."""
+    """A sent datagram and the logical clock that it carried."""
 
     message: Outbound
     clock: int
@@ -47,7 +47,7 @@ class Sent:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SavedHardState:
-    """Term and vote went to the storage."""
+    """A storage call that saved the term and vote."""
 
     term: int
     voted_for: str | None
@@ -55,7 +55,7 @@ class SavedHardState:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SavedDisk:
-    """Which disk a replica has went to the storage."""
+    """A storage call that saved the disk id of a replica."""
 
     replica: str
     disk: str
@@ -63,30 +63,30 @@ class SavedDisk:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SavedMembers:
-    """Who belongs to the cluster went to the storage."""
+    """A storage call that saved the cluster's members."""
 
     members: tuple[str, ...]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Stored:
-    """Entries went to the storage, behind its last one."""
+    """A storage call that appended entries to the log."""
 
     entries: tuple[Entry, ...]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Truncated:
-    """The storage forgot every entry behind `after`."""
+    """A storage call that removed all log entries after index `after`."""
 
     after: int
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SavedSnapshot:
-    """The storage's snapshot now includes the log up to `last_included`, and entries before `first` were dropped.
+    """A storage call that advanced the snapshot to index `last_included` and discarded the entries before `first`.
 
-    `changes` are records and what they say; None for those that are there no more.
+    `changes` holds the name and new content of each changed record; None means deleted.
     """
 
     last_included: int
@@ -96,7 +96,7 @@ class SavedSnapshot:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class InstalledSnapshot:
-    """The storage began anew with a leader's snapshot, whose last entry is of `term`, and an empty log."""
+    """A storage call that installed a leader's snapshot, whose last entry has term `term`, and emptied the log."""
 
     last_included: int
     term: int
@@ -105,12 +105,12 @@ class InstalledSnapshot:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Synced:
-    """The storage made durable all that it had been given."""
+    """A storage call that made all earlier writes durable."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SyncFailed:
-    """The storage could not make durable what it had been given: for want of room (`full`), or for another `reason`."""
+    """A failed attempt to make earlier writes durable, because the disk is `full` or for another `reason`."""
 
     full: bool
     reason: str
@@ -118,7 +118,7 @@ class SyncFailed:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TimerSet:
-    """A timer was set, to ring at `due` on the replica's clock."""
+    """A timer that was set to fire at `due` on the replica's clock."""
 
     due: float
     epoch: int
@@ -126,7 +126,7 @@ class TimerSet:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Undecodable:
-    """What this version of the program cannot decode, and why."""
+    """A payload that this version of the program cannot decode, with the reason."""
 
     why: str
 
@@ -156,11 +156,11 @@ _CALLS: Final[dict[tuple[str, str], Callable[[msgspec.Raw], object]]] = {
     ("timer", "set"): msgspec.json.Decoder(TimerSet).decode,
 }
 CALLS: Final = frozenset({("datagrams", "send"), *_CALLS})
-"""Everything that an actor may do, by port and call."""
+"""All (port, call) pairs that can appear in an actor's output records."""
 
 
 def content_of(record: Record) -> object:
-    """What `record` says, decoded: `opened` and events are what they are; Undecodable when it makes no sense."""
+    """Decode the payload of `record`, or return `Undecodable`. Events and `opened` records are returned unchanged."""
     try:
         if (seen := network_content(record)) is not None:
             return seen
@@ -193,7 +193,7 @@ def _done(record: Did) -> object:
 
 
 def _sent(value: msgspec.Raw) -> Outbound:
-    """The message that was sent; raises UndecodableError."""
+    """Decode a message that a replica sent. Raises UndecodableError."""
     kind = _kind.decode(value)
     name = kind.type if kind.value is None else f"{kind.type} with a value"
     if name in _ANSWERS:

@@ -1,4 +1,4 @@
-"""Which datagram arrived where: sending and receipt are matched by sender and logical clock, which name one sending."""
+"""Matching of sent datagrams with their receipts, by sender and logical clock, which together identify one send."""
 
 from array import array
 from bisect import bisect_right
@@ -14,21 +14,21 @@ _CLOCK_MAX: Final = 2**63 - 1
 
 
 class Fate(IntEnum):
-    """What became of a datagram; its number stands in the page."""
+    """The outcome of a datagram. The numeric values are embedded in the HTML page."""
 
     RECEIVED = 0
     LOST = 1
     UNRECORDED = 2
-    """Nobody was there to record its receipt: the receiver's trail ends before it was sent, or there is none."""
+    """The outcome is unknown: the receiver has no trail, or its trail ends before the send."""
     UNSENT = 3
-    """It was received, and no trail says who sent it: the sender's is missing, or it was forged."""
+    """The datagram was received, but no trail records the send: the sender's trail is missing, or it was forged."""
     REPEATED = 4
-    """Received again: the network delivered it twice."""
+    """A duplicate receipt: the network delivered the datagram more than once."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Message:
-    """One way of one datagram between replicas; `send` and `receive` are positions in the causal order."""
+    """One transmission of a datagram between replicas. `send` and `receive` are record positions in causal order."""
 
     send: int
     receive: int
@@ -47,17 +47,17 @@ class _Receipt(NamedTuple):
 
 
 class _SendLog:
-    """What one replica sent, by its clock: some 25 bytes each, for there may be millions."""
+    """One replica's sends, sorted by logical clock. Arrays keep each to about 25 bytes, as there may be millions."""
 
     def __init__(self) -> None:
         self.clocks: Final = array("q")
         self.positions: Final = array("q")
         self.ways: Final = array("l")
-        """To whom, and of which kind: a number of `Matching`."""
+        """For each send, the index of its (target, kind) pair in a table kept by `Matching`."""
         self.arrived: Final = bytearray()
 
     def add(self, clock: int, position: int, way: int) -> None:
-        """Nearly always the latest; a process that keeps nothing begins its clock anew."""
+        """Insert a send in clock order. This usually appends, but a replica without storage restarts its clock."""
         place = len(self.clocks) if not self.clocks or clock >= self.clocks[-1] else bisect_right(self.clocks, clock)
         self.clocks.insert(place, clock)
         self.positions.insert(place, position)
@@ -65,15 +65,15 @@ class _SendLog:
         self.arrived.insert(place, 0)
 
     def find(self, clock: int) -> int | None:
-        """The latest that was sent at `clock`."""
+        """Return the index of the latest send with logical clock `clock`, or None."""
         place = bisect_right(self.clocks, clock) - 1
         return place if place >= 0 and self.clocks[place] == clock else None
 
 
 class Matching:
-    """Is told of all records in causal order, and says what became of the datagrams between `replicas`.
+    """Matcher that is fed all records in causal order and determines the outcome of each datagram between `replicas`.
 
-    Of what is meant for everybody (hello), which is meant for the network first, nobody has to receive anything.
+    A broadcast (hello) is meant primarily for the network, so it does not count as lost if no replica receives it.
     """
 
     def __init__(self, replicas: Collection[str]) -> None:
@@ -82,17 +82,19 @@ class Matching:
         self._ways: Final[list[tuple[str, str]]] = []
         self._numbers: Final[dict[tuple[str, str], int]] = {}
         self._elsewhere: Final[set[tuple[str, int, str]]] = set()
-        """Where datagrams came that were not meant for that one alone: by sender, position of sending, and receiver."""
+        """Receipts by a node other than the addressee, such as of broadcasts: (sender, position of the send,
+        receiver).
+        """
         self._early: Final[list[_Receipt]] = []
         self._last: Final[dict[str, int]] = {}
         """The position of each replica's last record."""
 
     def wrote(self, position: int, node: str) -> None:
-        """A record of any kind: its replica was there."""
+        """Note that `node` wrote a record at `position`, which shows that it was still running."""
         self._last[node] = position
 
     def sent(self, position: int, source: str, clock: int, target: str, kind: str) -> None:
-        """A datagram left."""
+        """Register a sent datagram."""
         if (target in self._replicas or target == EVERYBODY) and 0 <= clock <= _CLOCK_MAX:
             way = self._numbers.setdefault((target, kind), len(self._ways))
             if way == len(self._ways):
@@ -100,7 +102,7 @@ class Matching:
             self._sendings[source].add(clock, position, way)
 
     def received(self, position: int, source: str, clock: int, node: str, kind: str) -> Message | None:
-        """A datagram came to `node`: which way it had; None where that is told by `rest`, or it is none of these."""
+        """Match a datagram received by `node`. Return None if it is not from a replica, or if `rest` will report it."""
         if source not in self._replicas or not 0 <= clock <= _CLOCK_MAX:
             return None
         receipt = _Receipt(position, source, clock, node, kind)
@@ -110,7 +112,7 @@ class Matching:
         return found
 
     def rest(self) -> Iterator[Message]:
-        """Nothing more comes: what is known only now, and then what never arrived."""
+        """Yield, at the end of the input, the receipts that were not matched yet, then the sends that never arrived."""
         for receipt in self._early:
             yield self._match(receipt) or Message(
                 send=NO_RECORD,

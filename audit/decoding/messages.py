@@ -1,4 +1,4 @@
-"""Recorded messages back into the dataclasses that the actors take."""
+"""Decoding of recorded messages into the dataclasses that actors receive."""
 
 from base64 import b64decode
 from collections.abc import Callable
@@ -24,7 +24,7 @@ Decode: TypeAlias = Callable[[msgspec.Raw], object]
 
 
 class UndecodableError(Exception):
-    """A recorded message is none that the actors take; says why, in a few words."""
+    """A recorded message is not a valid actor message. The error text gives a short reason."""
 
 
 class _Inbound(msgspec.Struct, kw_only=True):
@@ -65,7 +65,7 @@ _datagrams: Final = msgspec.json.Decoder(_Datagrams)
 
 
 def decoded(type_name: str, message: msgspec.Raw) -> object:
-    """The message of the class `type_name`; raises UndecodableError."""
+    """Decode `message` as an instance of the class named `type_name`. Raises UndecodableError."""
     decode_type = _DECODE.get(type_name)
     if decode_type is None:
         raise UndecodableError(f"no actor takes a {type_name}")
@@ -112,7 +112,7 @@ def _decode_traffic(raw: msgspec.Raw) -> Traffic:
 
 
 def _event(event: _Event) -> Connected | Received | Disconnected:
-    """Which of them it is shows by what it has."""
+    """Convert a connection event to its class, which is inferred from the fields that are present."""
     if event.data is not None:
         return Received(connection=event.connection, data=event.data)
     if event.address is not None:
@@ -121,7 +121,7 @@ def _event(event: _Event) -> Connected | Received | Disconnected:
 
 
 def _decoders() -> dict[str, Decode]:
-    """One for each class that any actor takes."""
+    """Build a decoder for each message class that any actor receives, keyed by class name."""
     unions = (
         ConsensusMessage,
         ElectionTimerMessage,
@@ -149,4 +149,4 @@ def _decoders() -> dict[str, Decode]:
 _DECODE: Final = _decoders()
 
 TAKEN: Final = frozenset(_DECODE)
-"""The names of all classes of messages that an actor may take."""
+"""The names of all message classes that an actor can receive."""

@@ -1,4 +1,4 @@
-"""Datagrams in a trail, so far as it matters who wrote to whom, and of what."""
+"""Partial decoding of the datagrams in a trail: only the sender, recipient, type and log range."""
 
 from collections.abc import Iterator
 from typing import Final, TypeAlias
@@ -8,15 +8,15 @@ import msgspec
 from audit.reading.records import Took
 
 Span: TypeAlias = tuple[int, int]
-"""The first and the last log index that something is about; (0, 0) for none."""
+"""The first and last log index that a message refers to; (0, 0) if it refers to none."""
 
 NOTHING: Final[Span] = (0, 0)
 HEARTBEAT: Final = "append (empty)"
-"""An AppendEntries without entries has a kind of its own: there are so many of them."""
+"""Display name for an AppendEntries without entries. Heartbeats are so frequent that they get their own kind."""
 
 
 class Wire(msgspec.Struct, kw_only=True, gc=False):
-    """A datagram, `clock` is -1 in those of clients."""
+    """The fields of a datagram that are needed for display. `clock` is -1 in client datagrams."""
 
     type: str
     src: str = ""
@@ -31,12 +31,12 @@ class Wire(msgspec.Struct, kw_only=True, gc=False):
 
     @property
     def kind(self) -> str:
-        """What it is called in the picture."""
+        """The datagram's type for display, with heartbeats distinguished from other AppendEntries."""
         return HEARTBEAT if self.type == "append" and not self.entries else self.type
 
     @property
     def span(self) -> Span:
-        """The entries that it carries; the last that it acknowledges, or that its snapshot includes."""
+        """The log range of the entries carried, or else the last index acknowledged or included in the snapshot."""
         if self.entries:
             return self.prev_log_index + 1, self.prev_log_index + len(self.entries)
         last = self.match_index or self.last_included_index
@@ -44,7 +44,7 @@ class Wire(msgspec.Struct, kw_only=True, gc=False):
 
 
 class _Datagrams(msgspec.Struct, kw_only=True, gc=False):
-    """What the socket held: texts, or `{"base64": ...}` for what is none."""
+    """A recorded batch of datagrams. Each is a string, or `{"base64": ...}` if it is not valid text."""
 
     payloads: tuple[str | dict[str, str], ...] = ()
 
@@ -54,7 +54,7 @@ _datagrams: Final = msgspec.json.Decoder(_Datagrams)
 
 
 def wires_in(took: Took) -> Iterator[Wire]:
-    """What came through the socket, but for what cannot be decoded: it is hostile, or was damaged."""
+    """Yield the datagrams of a socket read, skipping hostile or damaged ones that cannot be decoded."""
     try:
         payloads = _datagrams.decode(took.message).payloads
     except (msgspec.MsgspecError, ValueError):
@@ -65,7 +65,7 @@ def wires_in(took: Took) -> Iterator[Wire]:
 
 
 def wire_in(payload: str | msgspec.Raw) -> Wire | None:
-    """One datagram; None when it cannot be decoded."""
+    """Decode one datagram; return None if it is invalid."""
     try:
         return _wire.decode(payload)
     except (msgspec.MsgspecError, ValueError, RecursionError):

@@ -1,1 +1,1 @@
-"""Trails as files, and the records in them: found, read, checked, put into one order."""
+"""Trail reading: finds the trail files of a run, decodes and checks their records, and merges them in causal order."""

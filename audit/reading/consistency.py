@@ -1,4 +1,4 @@
-"""Whether the trails of a directory belong to one run: replicas that name one another, alive at the same time."""
+"""Checks that the trails in a directory come from one run: same members, same settings and overlapping times."""
 
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterator, Sequence
@@ -14,11 +14,13 @@ from audit.reading.times import lifetimes_of, offsets_of
 from audit.reading.trails import NodeTrail
 
 _APART_MAX_S: Final = 60.0
-"""Trails of one run overlap; but at level `events` a quiet replica's may seem to end sooner than it did."""
+"""Maximum gap in seconds between trails of one run. They normally overlap, but at level `events` the trail of an idle
+replica can end long before its process does.
+"""
 
 
 class _Span(NamedTuple):
-    """When a trail begins and ends, in seconds since 1970."""
+    """The start and end of a trail, in Unix time (seconds)."""
 
     begins: float
     ends: float
@@ -27,7 +29,7 @@ class _Span(NamedTuple):
 
 
 def consistency_problems(trails: Sequence[NodeTrail], place: str) -> list[Problem]:
-    """What shows that trails of different runs are mixed, or that some are missing; about the directory `place`."""
+    """Return the signs that trails of different runs are mixed or that trails are missing, in the directory `place`."""
     offsets = offsets_of(lifetimes_of(trails))
     spans = [
         _span(trail, trail.opened, offsets[trail.node, trail.incarnation])
@@ -45,14 +47,14 @@ def consistency_problems(trails: Sequence[NodeTrail], place: str) -> list[Proble
 
 
 def _span(trail: NodeTrail, opened: Opened, offset_s: float) -> _Span:
-    """The clock of the records counts from an unknown instant, `offset_s` after 1970."""
+    """Convert the start and end of a trail to Unix time by adding `offset_s` to its monotonic timestamps."""
     begins = opened.at + offset_s
     ends = begins + trail.records[-1].record.at - opened.at
     return _Span(begins, max(begins, ends), trail, opened)
 
 
 def _mixed(spans: Sequence[_Span], place: str) -> Iterator[Problem]:
-    """The first sign that tells runs apart."""
+    """Yield a problem for the first criterion that splits the trails into several runs: members, settings or time."""
     for groups, sign in (
         (_by_names(spans), "they name different replicas"),
         (_grouped(spans, _policy), "their settings differ"),
@@ -81,9 +83,9 @@ def _members(opened: Opened) -> frozenset[str]:
 
 
 def _by_names(spans: Sequence[_Span]) -> list[list[_Span]]:
-    """Those that name the same replicas. Where members come and go, it is enough to name one that another one names.
+    """Group trails by the members that they list. With dynamic membership, one shared member is enough to link two.
 
-    Whoever began alone, there, names nobody, and is not told apart.
+    A node that started alone lists no peers, so it is assumed to belong to the first group.
     """
     if any(span.opened.process is UNSET for span in spans):
         return _grouped(spans, _members)
@@ -99,15 +101,15 @@ def _by_names(spans: Sequence[_Span]) -> list[list[_Span]]:
 
 
 def _policy(opened: Opened) -> Hashable:
-    """The settings that all nodes of a run share. Each chooses its own read mode, and older releases record none."""
+    """Return the settings that all nodes of a run share. The read mode is per node, and older releases record none."""
     return frozenset((name, value) for name, value in opened.settings.items() if name != "lease_reads")
 
 
 def _by_time(spans: Sequence[_Span]) -> list[list[_Span]]:
-    """Those whose times overlap, or nearly do.
+    """Group trails whose time spans overlap or nearly overlap.
 
-    The incarnations of one replica belong together whenever they were: a replica counts those that it finds in the
-    directory that it writes to.
+    All incarnations of a replica are grouped together whatever their times, because a replica derives its incarnation
+    number from the trails already in its directory.
     """
     groups: list[list[_Span]] = []
     end = 0.0
@@ -121,7 +123,7 @@ def _by_time(spans: Sequence[_Span]) -> list[list[_Span]]:
 
 
 def _restarts(spans: Sequence[_Span]) -> Iterator[Problem]:
-    """Where all replicas had ended, and then one was started again."""
+    """Yield a note for each replica that was restarted after all replicas had stopped."""
     end = 0.0
     for span in spans:
         if span.trail.incarnation > 1 and span.begins > end:

@@ -1,4 +1,4 @@
-"""Whether the deliveries of each actor follow one another: the sequence numbers of one replica's trail."""
+"""Gap detection in one replica's trail: each actor's deliveries must have consecutive sequence numbers."""
 
 from dataclasses import dataclass
 
@@ -8,7 +8,7 @@ from audit.reading.records import Event, Located, Record, Took
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Gap:
-    """Deliveries of `actor` that are missing: from `first` to `last`, before the record at `place`."""
+    """A range of missing deliveries of `actor`, `first` to `last` inclusive, detected at the record at `place`."""
 
     place: str
     actor: str
@@ -17,12 +17,12 @@ class Gap:
 
     @property
     def count(self) -> int:
-        """How many are missing."""
+        """The number of missing deliveries."""
         return self.last - self.first + 1
 
     @property
     def problem(self) -> Problem:
-        """For people; the replica itself said nothing of having left these out."""
+        """The gap as a damage report, for a gap that the replica did not announce as dropped records."""
         what = f"delivery {self.first}" if self.count == 1 else f"deliveries {self.first} to {self.last}"
         return damage(
             self.place, f"{what} of {self.actor} {'is' if self.count == 1 else 'are'} missing before this line."
@@ -30,15 +30,15 @@ class Gap:
 
 
 class Continuity:
-    """Follows the sequence numbers of one incarnation's actors, from part to part.
+    """Checker of the delivery sequence numbers of each actor of one incarnation, across all parts of its trail.
 
-    What a damaged record says is not believed at once: the actor's next delivery tells whether deliveries are missing
-    before it, or only its number is wrong.
+    The sequence number in a damaged record is not trusted at once: the actor's next delivery shows whether deliveries
+    are missing or only that number was corrupted.
     """
 
     def __init__(self) -> None:
         self.shed = 0
-        """How many records the replica left out, as it says itself."""
+        """Number of records that the replica reports having dropped under load."""
         self._damaged = 0
         self._last: dict[str, int] = {}
         self._doubtful: dict[str, Gap] = {}
@@ -47,7 +47,7 @@ class Continuity:
         self._begins = True
 
     def look(self, located: Located, *, damaged: bool) -> None:
-        """Take the next record."""
+        """Check the next record; `damaged` means that its checksum is wrong."""
         self._damaged += damaged
         record = located.record
         if type(record) is Took:
@@ -56,7 +56,7 @@ class Continuity:
             self.shed += shed_count(record)
 
     def interrupt(self) -> None:
-        """A part is missing here: whatever comes next goes on from it."""
+        """Reset the expected sequence numbers after a missing part, so that each actor may continue at any number."""
         self._last.clear()
         self._doubtful.clear()
         self._begins = False
@@ -74,7 +74,9 @@ class Continuity:
         self._last[record.actor] = record.n
 
     def _decide(self, doubtful: Gap, last: int, n: int) -> int:
-        """Where the actor is, now that delivery `n` has come behind a damaged one that did not fit."""
+        """Return the actor's true last sequence number, given that delivery `n` follows a damaged,
+        out-of-sequence one.
+        """
         if n != last + 1:
             return doubtful.first
         if doubtful.count > 0:
@@ -92,11 +94,13 @@ class Continuity:
 
     @property
     def has_gaps(self) -> bool:
-        """Whether any delivery is missing or out of order, explained or not."""
+        """True if any delivery is missing or out of order, even if dropped or damaged records explain it."""
         return bool(self._gaps or self._problems)
 
     def problems(self, *, unreadable: int) -> tuple[Problem, ...]:
-        """What neither the records that were shed explain, nor the damaged ones and so many unreadable lines."""
+        """Return the gaps that dropped records, damaged records and `unreadable` undecodable lines cannot
+        account for.
+        """
         explained = self.shed + self._damaged + unreadable
         unexplained = list(self._problems)
         for gap in self._gaps:
@@ -108,6 +112,6 @@ class Continuity:
 
 
 def shed_count(record: Record) -> int:
-    """How many records a `trail.shed` says were left out; 0 when it does not say."""
+    """Return the number of dropped records that a `trail.shed` event reports, or 0 if it has no count."""
     count = record.fields.get("count") if isinstance(record, Event) else None
     return count if isinstance(count, int) else 0

@@ -1,8 +1,8 @@
-"""From a directory to records: all that can be read of it, and what is wrong with the rest.
+"""Entry point for reading a trail directory: returns every readable record and a list of the problems found.
 
     trails = read(Path("runs/run-1234"))
 
-`merge.merged(trails)` puts the records of all replicas into one order.
+`merge.merged(trails)` puts the records of all replicas into causal order.
 """
 
 from collections.abc import Iterable, Sequence
@@ -25,13 +25,13 @@ from storage.layout import replicas_in
 __all__ = ["NodeTrail", "Problem", "ReadError", "Severity", "Trails", "read"]
 
 KEPT_BYTES_MAX: Final = 128_000_000
-"""A trail of up to so many bytes is kept in memory, where it takes some two and a half times as much."""
+"""Maximum size in bytes of trails that are kept in memory, where they take about 2.5 times their size on disk."""
 
 _OTHERS_SHOWN: Final = 5
 
 
 def read(directory: Path) -> Trails:
-    """Read every trail in `directory`; raises ReadError when nothing at all can be shown."""
+    """Read every trail in `directory`. Raises ReadError if no record is readable."""
     found = listing(directory)
     if not found.files:
         return _read_network_only(directory, found.others)
@@ -52,7 +52,7 @@ def read(directory: Path) -> Trails:
 
 
 def _read_network_only(directory: Path, others: Sequence[str]) -> Trails:
-    """What the network saw of replicas that left no trail; raises ReadError when that is nothing."""
+    """Reconstruct the replicas' trails from the network's trail alone. Raises ReadError if it yields no record."""
     network = network_in(directory, is_alone=True)
     if network is None:
         raise ReadError(_no_trail_message(directory))
@@ -71,7 +71,7 @@ def _size(path: Path) -> int:
 
 
 def bytes_of(directory: Path, files: Iterable[TrailFile]) -> int:
-    """How large some files are together; of one that cannot be read nobody knows."""
+    """Return the total size of `files` in bytes; an inaccessible file counts as 0."""
     return sum(_size(directory / file.name) for file in files)
 
 
@@ -80,7 +80,7 @@ def _incarnation(file: TrailFile) -> tuple[str, int]:
 
 
 def _no_trail_message(directory: Path) -> str:
-    """Perhaps one level above what was meant, or a data directory."""
+    """Build the error message for a directory without trails, with a hint if it is a data directory or holds runs."""
     inside = [path for path in directory.iterdir() if holds_a_trail(path)]
     if not inside and replicas_in(directory):
         return f"{directory}: there is no trail in this directory, but what replicas keep: 'log' shows that."

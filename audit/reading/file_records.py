@@ -1,4 +1,4 @@
-"""The records of a trail that is too large for memory: read from its files whenever they are asked for."""
+"""Lazy access to the records of a replica's trail that is too large for memory."""
 
 from bisect import bisect_right
 from collections.abc import Iterator
@@ -11,14 +11,14 @@ from audit.reading.records import Located
 
 BLOCK_RECORDS: Final = 1024
 _BLOCK_BYTES: Final = 1_000_000
-"""A block has at most so many records, and begins within so many bytes."""
+"""Maximum distance in bytes from the start of a block to its last record; `BLOCK_RECORDS` limits the record count."""
 
 _BLOCKS_KEPT: Final = 4
-"""Whoever looks around, or goes backwards, finds the next record in one of these."""
+"""Maximum number of cached blocks. The cache speeds up access to nearby records and backward scans."""
 
 
 class _Block(NamedTuple):
-    """Where some records begin that follow one another in one file: at which of them, and of its bytes."""
+    """The start of a run of consecutive records in one file: record position, byte offset and decoder state."""
 
     position: int
     file: str
@@ -27,9 +27,9 @@ class _Block(NamedTuple):
 
 
 class FileRecords(LazyRecords):
-    """Looks like a list of all records, and holds a few at a time.
+    """A read-only sequence of a trail's records that holds only a few blocks in memory.
 
-    Built by `append`, in order. What a replica has written since then is not in it.
+    It is built by calling `append` for each record, in order. Records written to the file later are not included.
     """
 
     def __init__(self, directory: Path) -> None:
@@ -40,11 +40,13 @@ class FileRecords(LazyRecords):
 
     @property
     def files(self) -> tuple[str, ...]:
-        """The names of the files that the records stand in."""
+        """The names of the files that contain the records."""
         return tuple(dict.fromkeys(block.file for block in self._blocks))
 
     def append(self, located: Located, offset: int, state: LineState) -> None:
-        """Note where the next record stands: its line begins at `offset`, and `state` is what was known before it."""
+        """Index the next record. Its line starts at byte `offset`, and `state` is the decoder's state before
+        that line.
+        """
         if not self._blocks or self._is_full(self._blocks[-1], located.file, offset):
             self._blocks.append(_Block(self._count, located.file, offset, state))
         self._count += 1
@@ -73,7 +75,7 @@ class FileRecords(LazyRecords):
             yield from self._read(number)
 
     def _block(self, number: int) -> list[Located]:
-        """The same as `_read`, of which the latest are remembered."""
+        """Return a block from the cache, reading it and evicting the oldest one if necessary."""
         if number not in self._kept:
             if len(self._kept) == _BLOCKS_KEPT:
                 self._kept.pop(next(iter(self._kept)))
@@ -81,7 +83,7 @@ class FileRecords(LazyRecords):
         return self._kept[number]
 
     def _read(self, number: int) -> list[Located]:
-        """Read a block again; raises OSError when its file cannot be read any more."""
+        """Read and decode a block from disk. Raises OSError if its file is no longer readable."""
         block = self._blocks[number]
         end = self._blocks[number + 1].position if number + 1 < len(self._blocks) else self._count
         lines, records = LineDecoder(block.file, block.state), list[Located]()

@@ -1,4 +1,4 @@
-"""Which files of trails are in a directory."""
+"""Discovery of the trail files in a directory."""
 
 from dataclasses import dataclass
 from pathlib import Path
@@ -10,19 +10,19 @@ __all__ = ["Listing", "ReadError", "TrailFile", "holds_a_trail", "listing", "rea
 
 
 class ReadError(Exception):
-    """Nothing at all can be shown; one sentence says why, and what can be done."""
+    """An error that ends an audit command. Its message is one sentence with the cause and, if known, the remedy."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Listing:
-    """What is in a directory: the files of trails, in order, and the names of everything else."""
+    """The contents of a directory: its trail files, sorted, and the names of unrelated files."""
 
     files: tuple[TrailFile, ...]
     others: tuple[str, ...]
 
 
 def listing(directory: Path, wanted: str = "the directory that holds all trails of the run") -> Listing:
-    """Look into `directory`; raises ReadError, which asks for what is `wanted`, when it is none."""
+    """List `directory`. Raises ReadError if that fails; for a plain file, the message asks for `wanted` instead."""
     try:
         names = sorted(path.name for path in directory.iterdir())
     except FileNotFoundError:
@@ -39,12 +39,12 @@ def listing(directory: Path, wanted: str = "the directory that holds all trails 
 
 
 def is_network_file(name: str) -> bool:
-    """Whether the simulator writes a file of this name beside the replicas' trails."""
+    """Return True if `name` is a file that the simulator writes: the network's trail or a replica's captured output."""
     return name == FILE or name.endswith(PRINTED)
 
 
 def holds_a_trail(directory: Path) -> bool:
-    """Whether any file in `directory` is named like one of a trail; of one that cannot be read nobody knows."""
+    """Return True if `directory` is readable and contains a file with the name of a trail file."""
     try:
         return any(trail_file(path.name) or path.name == FILE for path in directory.iterdir())
     except OSError:
@@ -52,5 +52,5 @@ def holds_a_trail(directory: Path) -> bool:
 
 
 def reason_of(error: OSError) -> str:
-    """Why the system refused, in the middle of a sentence."""
+    """Return the description of an OS error in lower case, for use inside a message."""
     return (error.strerror or "unknown reason").lower()

@@ -1,4 +1,4 @@
-"""Reading a trail while it is being written."""
+"""Incremental reading of trails that are still being written, like `tail -f`."""
 
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -12,7 +12,7 @@ from audit.reading.records import Located
 
 @dataclass(slots=True, kw_only=True)
 class _Place:
-    """How far a file has been read; `rest` is a last line that was not finished yet."""
+    """The read position in one file; `rest` buffers an incomplete last line."""
 
     lines: LineDecoder
     offset: int = 0
@@ -21,13 +21,13 @@ class _Place:
 
 @dataclass(slots=True, kw_only=True)
 class _Counter:
-    """How many records of an incarnation have been read."""
+    """The number of records read so far from one incarnation."""
 
     records: int = field(default=0)
 
 
 class Follower:
-    """Gives what has come since it was asked last: new lines, new parts, and replicas that started late."""
+    """Poller of a trail directory that picks up new lines, new parts and the trails of replicas that started late."""
 
     def __init__(self, directory: Path) -> None:
         self._directory: Final = directory
@@ -36,13 +36,14 @@ class Follower:
 
     @property
     def problems(self) -> tuple[Problem, ...]:
-        """The lines that were no records, and those that were changed."""
+        """The problems found so far: undecodable lines and checksum mismatches."""
         return tuple(problem for place in self._places.values() for problem in place.lines.problems)
 
     def poll(self) -> list[Located]:
-        """The records that are new, each replica's in its order; raises ReadError when the directory is gone.
+        """Return the records written since the last call, in order per replica. Raises ReadError if the directory is
+        gone.
 
-        A part is begun when the one before it is whole, so what the directory lists is read in that order.
+        A replica starts a new part only after completing the previous one, so reading files in listing order is safe.
         """
         return [located for file in listing(self._directory).files for located in self._new_records(file)]
 

@@ -1,4 +1,4 @@
-"""Pausing the garbage collector while very many objects are made that all stay."""
+"""A pause of the garbage collector, for code that allocates many long-lived objects."""
 
 import gc
 from collections.abc import Iterator
@@ -7,7 +7,7 @@ from contextlib import contextmanager
 
 @contextmanager
 def collection_paused() -> Iterator[None]:
-    """No collection inside: each would look at all records read so far, and free none of them."""
+    """Disable garbage collection in the block: each collection would scan all records read so far and free none."""
     was_enabled = gc.isenabled()
     gc.disable()
     try:

@@ -1,4 +1,4 @@
-"""Reading all parts of what one incarnation of a replica wrote."""
+"""Reader for the trail of one incarnation (one process) of a replica, which may be split into several part files."""
 
 from collections.abc import Iterator, Sequence
 from itertools import chain
@@ -20,15 +20,15 @@ _BUFFER_BYTES: Final = 2**20
 
 
 class _Opening(msgspec.Struct, tag_field="record", tag="opened"):
-    """As much of an `opened` record as every version of the format has."""
+    """The field of an `opened` record that exists in every format version."""
 
     format: int
 
 
 class IncarnationReader:
-    """Reads the parts in order; `problems` says what is wrong with them, `trail` gives what could be read.
+    """Reader of the part files of one incarnation: `trail` returns the readable records, `problems` the faults found.
 
-    The records themselves stay in memory only if it `keeps` them; else they are read again when they are asked for.
+    With `keeps`, records stay in memory. Otherwise they are read from disk again on each access.
     """
 
     def __init__(self, directory: Path, files: tuple[TrailFile, ...], *, keeps: bool = True) -> None:
@@ -45,16 +45,16 @@ class IncarnationReader:
         self._is_interrupted = False
         self._cut_off = False
         self._ended_with: tuple[int, str] | None = None
-        """The last part that was read, and the checksum of its last line."""
+        """The number of the last part read, and the checksum of its last line."""
         self._read_all()
 
     @property
     def problems(self) -> tuple[Problem, ...]:
-        """What is wrong, in the order of the files."""
+        """The problems found, in file order."""
         return (*self._problems, *self._continuity.problems(unreadable=self._unreadable))
 
     def trail(self) -> NodeTrail | None:
-        """All that could be read; None when there was nothing."""
+        """Return the trail with all readable records, or None if there are none."""
         if not self._count:
             return None
         records: Sequence[Located] = self._kept if self._stored is None else self._stored
@@ -87,7 +87,9 @@ class IncarnationReader:
             self._problems.append(note(self._files[0].name, sentence))
 
     def _miss_parts(self, file: TrailFile, expected: int) -> None:
-        """Some before `file` are not there; the oldest but the first may have been deleted to bound the disk."""
+        """Report missing parts before `file`. Parts from 2 on may have been deleted by rotation, which is not
+        damage.
+        """
         missing = f"part {expected}" if file.part == expected + 1 else f"parts {expected} to {file.part - 1}"
         verb = "is" if file.part == expected + 1 else "are"
         self._continuity.interrupt()
@@ -110,7 +112,7 @@ class IncarnationReader:
             self._skip(damage(file.name, f"the file cannot be read: {reason_of(error)}."))
 
     def _skip(self, problem: Problem) -> None:
-        """Go on without a part."""
+        """Report an unreadable part and mark the trail as having a gap."""
         self._problems.append(problem)
         self._continuity.interrupt()
         self._is_interrupted = True
@@ -158,7 +160,7 @@ class IncarnationReader:
         self._continuity.look(located, damaged=reading.last_is_damaged)
 
     def _unfinished(self, place: str, *, is_last: bool) -> list[Problem]:
-        """The last line of a file has no end."""
+        """Report a last line without a newline: expected in the last part after a kill, damage in any other part."""
         self._cut_off = is_last
         if is_last:
             return [note(place, "the last line is unfinished: the replica was killed while it was written.")]
@@ -166,7 +168,7 @@ class IncarnationReader:
         return [damage(place, "the last line is unfinished, although another part follows.")]
 
     def _opening_problems(self, file: TrailFile) -> list[Problem]:
-        """The first record of a part says whose it is, and which part."""
+        """Check that the part starts with an `opened` record whose node, incarnation and part match the file name."""
         located = self._first_of_part
         if located is None:
             return []
@@ -181,7 +183,7 @@ class IncarnationReader:
         return [damage(located.place, f"the file was written as {said.name}: it has been renamed or copied.")]
 
     def _boundary_problems(self, located: Located, opened: Opened) -> list[Problem]:
-        """A part names the last line of the one before."""
+        """Check that this part's `opened` record contains the checksum of the previous part's last line."""
         if self._ended_with is None or not opened.before:
             return []
         part, checksum = self._ended_with
@@ -192,7 +194,9 @@ class IncarnationReader:
 
 
 def _format_problem(first_line: bytes, file: TrailFile) -> Problem | None:
-    """Why a part cannot be read at all: it is of another version, unless a damaged line only says so."""
+    """Return a problem if the part has an unsupported format version. A first line with a bad checksum is not
+    trusted.
+    """
     if is_damaged_beginning(first_line):
         return None
     try:

@@ -1,4 +1,4 @@
-"""Records that are too many for memory: a list of them, to whoever uses it, of which few are there at a time."""
+"""Base class for record sequences that are too large for memory and are read from disk on demand."""
 
 from abc import abstractmethod
 from collections.abc import Iterator, Sequence
@@ -9,15 +9,15 @@ from audit.reading.records import Located
 
 
 class LazyRecords(Sequence[Located]):
-    """Reads again what is asked for; where records stand, and what is kept at hand, is known to who derives from it."""
+    """A read-only sequence that loads records on access. Subclasses locate the records and decide what to cache."""
 
     @abstractmethod
     def _at(self, place: int) -> Located:
-        """The record at a place that there is."""
+        """Return the record at index `place`, which the caller has checked to be in range."""
 
     @abstractmethod
     def _from(self, start: int) -> Iterator[Located]:
-        """All records from a place on."""
+        """Iterate over the records from index `start` to the end."""
 
     @overload
     def __getitem__(self, index: int) -> Located: ...
@@ -26,7 +26,7 @@ class LazyRecords(Sequence[Located]):
     def __getitem__(self, index: slice) -> list[Located]: ...
 
     def __getitem__(self, index: int | slice) -> Located | list[Located]:
-        """A record, or some that follow one another."""
+        """Return one record, or a list of records for a slice."""
         if isinstance(index, slice):
             start, stop, step = index.indices(len(self))
             if step != 1:

@@ -1,4 +1,4 @@
-"""The lines of one file of a trail: their checksums, and the records in them."""
+"""Line-by-line decoding of a trail file, with verification of the checksum chain."""
 
 from collections.abc import Callable
 from typing import Final, NamedTuple
@@ -19,9 +19,9 @@ _NOT_FIELDS: Final = ({"record", "crc"} | set(Event.__struct_fields__)) - {"fiel
 
 
 class LineState(NamedTuple):
-    """What is known of a file before one of its lines, of which `number` came earlier.
+    """The decoder's state after `number` lines, from which decoding can resume.
 
-    The next checksum goes on from `checksum`, if that is known, or from `second_guess`.
+    The next line's checksum is chained from `checksum` (None if unknown) or, after a damaged line, from `second_guess`.
     """
 
     number: int = 0
@@ -30,19 +30,19 @@ class LineState(NamedTuple):
 
 
 class LineDecoder:
-    """Takes the lines of one file in order, and gives the record of each; `problems` says what was wrong, and where.
+    """Decoder for the lines of one trail file, fed in order; `problems` lists the damaged lines.
 
-    A line that was changed is told from those after it: the next one may go on from the checksum that is written in a
-    bad line as well as from the one that it should have.
+    Checksums are chained. So that one modified line does not invalidate all later ones, the next line may chain from
+    either the checksum written in the bad line or the checksum computed for it.
     """
 
     def __init__(self, file: str, state: LineState = LineState()) -> None:  # noqa: B008 (it cannot change)
         self.number = state.number
-        """Of the line taken last, from 1."""
+        """Number of the last line decoded, starting at 1."""
         self.unreadable = 0
-        """How many lines held no record."""
+        """Number of lines that could not be decoded as a record."""
         self.last_is_damaged = False
-        """Whether something was wrong with the line taken last."""
+        """True if the last line had a wrong checksum or could not be decoded."""
         self.file: Final = file
         self._damaged: list[Problem] = []
         self._damaged_more = 0
@@ -51,23 +51,23 @@ class LineDecoder:
 
     @property
     def problems(self) -> tuple[Problem, ...]:
-        """The damaged lines, of very many the first."""
+        """The damaged lines; beyond the first 20, only their count."""
         if not self._damaged_more:
             return tuple(self._damaged)
         return (*self._damaged, damage(self.file, f"{self._damaged_more} more lines of this file are damaged."))
 
     @property
     def state(self) -> LineState:
-        """From which another one goes on as this one would."""
+        """The state from which a new decoder can resume at the next line."""
         return LineState(self.number, self._checksum, self._second_guess)
 
     @property
     def checksum(self) -> str | None:
-        """That of the last line; None when it is not known."""
+        """The checksum of the last line in hexadecimal, or None if it is unknown."""
         return None if self._checksum is None else f"{self._checksum:08x}"
 
     def take(self, line: bytes) -> Record | None:
-        """The record in `line`, which is without its line end; None when there is none."""
+        """Decode the next line, given without its newline. Return its record, or None if it is not a record."""
         self.number += 1
         if self._checksum is None:
             return self._take_doubtful(line)
@@ -79,11 +79,13 @@ class LineDecoder:
         return self._record(line)
 
     def is_whole(self, line: bytes) -> bool:
-        """Whether `line`, the last of the file and without a line end, is complete all the same."""
+        """Return True if the file's last line, which lacks a newline, has a valid checksum and is therefore
+        complete.
+        """
         return self._checksum is not None and line.endswith(CHECKSUM % crc32(line[:-_CHECKSUM_BYTES], self._checksum))
 
     def _take_doubtful(self, line: bytes) -> Record | None:
-        """The line's checksum is not the one that was expected first."""
+        """Decode a line whose checksum is not the expected one, trying the alternative chain left by a damaged line."""
         body, expected, second = line[:-_CHECKSUM_BYTES], self._checksum, self._second_guess
         written = _written_checksum(line)
         fits = written is not None and (expected is None or (second is not None and crc32(body, second) == written))
@@ -98,12 +100,12 @@ class LineDecoder:
     def _record(self, line: bytes) -> Record | None:
         try:
             if not line.isascii():
-                line.decode()  # a message is not looked into yet, so what is no text in it would not show
+                line.decode()  # validate UTF-8 now, because the message itself is decoded lazily
             record = _decode(line)
             if type(record) is Event:
                 return _with_fields(record, line)
             if self.last_is_damaged:
-                _decode_fields(line)  # what is not decoded yet may be what is damaged
+                _decode_fields(line)  # the damage may be in a lazily decoded field
         except (msgspec.MsgspecError, ValueError, RecursionError) as error:
             self.unreadable += 1
             self.last_is_damaged = True
@@ -119,13 +121,13 @@ class LineDecoder:
 
 
 def is_damaged_beginning(line: bytes) -> bool:
-    """Whether `line`, the first of a file, ends with a checksum that is not its own."""
+    """Return True if `line`, the first of a file, ends with a well-formed but wrong checksum."""
     written = _written_checksum(line)
     return written is not None and crc32(line[:-_CHECKSUM_BYTES]) != written
 
 
 def _written_checksum(line: bytes) -> int | None:
-    """The checksum at the end of `line`; None when it does not end as lines do."""
+    """Return the checksum written at the end of `line`, or None if it is missing or malformed."""
     digits = line[-10:-2]
     try:
         written = int(digits, 16)
@@ -141,13 +143,15 @@ def _checksum_sentence(written: int | None) -> str:
 
 
 def _in_a_sentence(error: Exception) -> str:
-    """What a decoder complains of, with a small first letter unless it is JSON's, and without a full stop."""
+    """Format a decoder error for use inside a sentence: no full stop, and lower case unless it starts with an
+    acronym.
+    """
     text = str(error).rstrip(".")
     return text if text[1:2].isupper() else text[:1].lower() + text[1:]
 
 
 def _with_fields(event: Event, line: bytes) -> Event:
-    """The event with all that its line says besides what every event's says."""
+    """Return the event with `fields` set to the keys of its line that are not common to all events."""
     fields = _decode_fields(line)
     for name in _NOT_FIELDS:
         fields.pop(name, None)

@@ -1,4 +1,4 @@
-"""Who belongs to the cluster, and in which role, as the named events of its replicas tell it."""
+"""Cluster membership and roles, reconstructed from the named events in the replicas' trails."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -9,18 +9,20 @@ from audit.reading.records import Event, Opened, Record
 
 @dataclass(slots=True, kw_only=True)
 class View:
-    """What one process of a replica has said last: of itself, and of who belongs to its cluster."""
+    """The latest role, term and membership that one process of a replica has recorded."""
 
     members: tuple[str, ...] = ()
-    """Empty while nothing says who they are."""
+    """The cluster's members; empty until a record lists them."""
     voteless: frozenset[str] = frozenset()
     role: str = "follower"
     term: int = 0
     ending: str = ""
-    """`stopped` or `failed`, once it has said so."""
+    """`stopped` or `failed` once the process has recorded its end, otherwise empty."""
 
     def role_of(self, node: str) -> str:
-        """What this process is, which runs as `node`: who only follows may have no vote, or belong there no more."""
+        """Return the role of this process, named `node`; a follower is shown as `learner` or `removed` where that
+        applies.
+        """
         if self.role != "follower" or not self.members:
             return self.role
         if node not in self.members:
@@ -28,7 +30,7 @@ class View:
         return "learner" if node in self.voteless else self.role
 
     def take(self, event: Event) -> None:
-        """Its next event."""
+        """Update the view from the process's next event."""
         match event.event, event.fields:
             case "members.replaced", {"members": list(members), **others}:
                 voteless = others.get("voteless")
@@ -45,16 +47,17 @@ class View:
 
 
 class Members:
-    """Looks at records in any order in which those of each process follow one another.
+    """Tracker of the membership. Records must be in order per process, but processes may be interleaved in any way.
 
-    Who leads the newest term is believed: a change of members counts for the leader first.
+    The view of the leader with the highest term is authoritative, because a membership change takes effect on the
+    leader first.
     """
 
     def __init__(self) -> None:
         self._views: Final[dict[str, View]] = {}
 
     def look(self, name: str, record: Record) -> None:
-        """Take the next record of the trail `name` (`0001`, `0001.2`)."""
+        """Process the next record of the trail `name`, such as `0001` or `0001.2`."""
         view = self._views.get(name)
         if view is None:
             view = self._views[name] = View()
@@ -65,13 +68,13 @@ class Members:
 
     @property
     def believed(self) -> View:
-        """Who says who belongs."""
+        """The authoritative view: that of the leader with the highest term or, without a leader, any with that term."""
         views = self._views.values()
         leading = [view for view in views if view.role == "leader"]
         return max(leading or views, key=lambda view: view.term, default=View())
 
     def roles(self) -> Iterator[tuple[str, str]]:
-        """Of each member, its role, and how it has ended; `unseen` where it has left no record."""
+        """Yield each member with its role and how its process ended; the role is `unseen` if it has no records."""
         latest = {name.partition(".")[0]: view for name, view in self._views.items()}
         believed = self.believed
         for node in sorted(believed.members):

@@ -1,4 +1,4 @@
-"""How much memory a command needs for a large trail: said, and looked for, before the work."""
+"""Estimate of the memory that a command needs for a large trail, checked before the command starts its work."""
 
 import sys
 from contextlib import suppress
@@ -17,17 +17,17 @@ _USED: Final = Path("/sys/fs/cgroup/memory.current")
 
 
 _MEMORY_PER_BYTE: Final = {"verify": 0.75, "state": 0.4, "diff": 0.4, "extract": 0.5, "page": 5.6}
-"""So many bytes a command remembers for each that it reads of a trail: the actors' state, logs, requests."""
+"""Bytes of memory that each command needs per byte of trail, for actor state, logs and requests."""
 
 
 def size_of(trails: Trails) -> int:
-    """How many bytes the trails have."""
+    """Return the total size of the trail files in bytes."""
     files = {file for trail in trails.nodes for file in trail.files}
     return sum((trails.directory / file).stat().st_size for file in files)
 
 
 def check_memory(command: str, trails: Trails, *, part: float = 1.0) -> None:
-    """Say how much memory `command` needs for `part` of a trail, if that is much; raises ReadError if there is less."""
+    """Warn if `command` needs over 1 GB for the fraction `part` of the trails. Raises ReadError if less is free."""
     size = size_of(trails)
     needed = _PROGRAM_BYTES + _MEMORY_PER_BYTE[command] * size * part
     if size <= KEPT_BYTES_MAX or needed <= _WARNING_BYTES:
@@ -40,10 +40,10 @@ def check_memory(command: str, trails: Trails, *, part: float = 1.0) -> None:
 
 
 def free_bytes() -> int | None:
-    """How much this process may still take; None where the system does not tell."""
+    """Return the memory available to this process in bytes, or None if the system does not report it."""
     found = []
     with suppress(OSError, ValueError, IndexError):
         found.append(1024 * int(Path("/proc/meminfo").read_text().partition("MemAvailable:")[2].split()[0]))
-    with suppress(OSError, ValueError):  # a container may have no limit
+    with suppress(OSError, ValueError):  # the cgroup may have no limit
         found.append(int(_LIMIT.read_text()) - int(_USED.read_text()))
     return min(found, default=None)

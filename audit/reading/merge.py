@@ -1,7 +1,7 @@
-"""One order for the records of all replicas, in which no effect stands before its cause.
+"""Merging of the records of all replicas into causal order, in which every cause precedes its effects.
 
-Every replica has a logical clock (Lamport 1978): a datagram carries the sender's, and what is received moves the
-receiver's beyond it. So a record is behind everything that can have caused it, whatever the machines' clocks say.
+Every replica has a logical clock (Lamport 1978). A datagram carries the sender's clock, and receiving it advances the
+receiver's clock past that value. Sorting by this clock therefore does not depend on the machines' physical clocks.
 """
 
 import heapq
@@ -14,27 +14,27 @@ from audit.reading.trails import NodeTrail, Trails
 
 
 def merged(trails: Trails) -> list[Located]:
-    """All records in that order, in memory."""
+    """Return all records in causal order, as a list in memory."""
     return list(in_order(trails))
 
 
 def in_order(trails: Trails) -> Iterator[Located]:
-    """All records, by logical clock; where these are equal, by replica, incarnation and position."""
+    """Iterate over all records by logical clock, with ties broken by replica, incarnation and position."""
     in_turn = sorted(trails.nodes, key=lambda trail: (trail.node, trail.incarnation))
     ranked = (_ranked(trail, turn) for turn, trail in enumerate(in_turn))
     return (located for _, _, _, located in heapq.merge(*ranked))
 
 
 def _ranked(trail: NodeTrail, turn: int) -> Iterator[tuple[int, int, int, Located]]:
-    """Each record behind what tells it from all others."""
+    """Yield each record of a trail, prefixed with its unique sort key: logical clock, trail number and position."""
     for clock, located in with_clocks(trail):
         yield clock, turn, located.position, located
 
 
 def with_clocks(trail: NodeTrail) -> Iterator[tuple[int, Located]]:
-    """How far the replica's logical clock had come at each record: another thread may have moved it on in between.
+    """Yield each record with the highest logical clock so far, since threads can write clock values out of order.
 
-    What a damaged record says of it may be far off, and is not believed.
+    The clock of a damaged record may be arbitrary and is ignored.
     """
     highest = 0
     for located in trail.records:
@@ -45,14 +45,14 @@ def with_clocks(trail: NodeTrail) -> Iterator[tuple[int, Located]]:
 
 
 _Rank: TypeAlias = tuple[int, str, int, int]
-"""Where a record stands: logical clock, replica, incarnation, position."""
+"""Sort key of a record: logical clock, replica, incarnation, position."""
 
 
 class ReorderBuffer:
-    """Puts the records of a run that goes on into one order.
+    """Buffer that sorts the records of a live run into causal order.
 
-    Replicas write their files a moment after what they did, each at its own pace. So what has come is held back until
-    the next lot is there: a cause that was written a little later than its effect still goes ahead of it.
+    Replicas flush their trails with different delays. Each batch is therefore held until the next one arrives, so that
+    a cause that was flushed slightly after its effect is still emitted first.
     """
 
     def __init__(self) -> None:
@@ -60,7 +60,9 @@ class ReorderBuffer:
         self._waiting: list[tuple[_Rank, Located]] = []
 
     def add(self, batch: Iterable[Located]) -> list[Located]:
-        """Take what is new; what is settled by that, in order."""
+        """Add a batch of new records. Return, in order, the buffered records up to the last one of the earlier
+        batches.
+        """
         settled = max((rank for rank, _ in self._waiting), default=None)
         for located in batch:
             heapq.heappush(self._waiting, (self._rank(located), located))
@@ -70,7 +72,7 @@ class ReorderBuffer:
         return given
 
     def rest(self) -> list[Located]:
-        """What is still waiting, in order: nothing more will come."""
+        """Drain the buffer in order, at the end of the input."""
         rest = [located for _, located in sorted(self._waiting, key=lambda each: each[0])]
         self._waiting.clear()
         return rest

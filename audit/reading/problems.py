@@ -1,11 +1,11 @@
-"""What is wrong with a trail as a file, said in sentences that can stand alone."""
+"""Problems found while reading trail files, each described by one self-contained sentence."""
 
 from dataclasses import dataclass
 from enum import Enum
 
 
 class Severity(Enum):
-    """Whether something is wrong, or only worth knowing."""
+    """Severity of a problem: an informational note, or damage to the trail."""
 
     NOTE = "note"
     DAMAGE = "damage"
@@ -13,7 +13,7 @@ class Severity(Enum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Problem:
-    """One thing that a reader of the trail should know; `place` is a line (`0001.jsonl:17`), a file or a directory."""
+    """One problem with a trail. `place` is a line (`0001.jsonl:17`), a file or a directory."""
 
     severity: Severity
     place: str
@@ -24,10 +24,10 @@ class Problem:
 
 
 def note(place: str, sentence: str) -> Problem:
-    """Something that is normal, or can be."""
+    """Build a problem for a condition that can occur in normal operation."""
     return Problem(severity=Severity.NOTE, place=place, sentence=sentence)
 
 
 def damage(place: str, sentence: str) -> Problem:
-    """Something that no replica wrote so."""
+    """Build a problem for corruption: content that no replica can have written."""
     return Problem(severity=Severity.DAMAGE, place=place, sentence=sentence)

@@ -1,4 +1,4 @@
-"""What a trail holds, as its reader takes it: the records that are written, with what they carry not decoded yet."""
+"""The trail's record types as the reader sees them, with message payloads left as undecoded JSON."""
 
 from typing import Final, TypeAlias
 
@@ -23,20 +23,20 @@ __all__ = [
 ]
 
 VOLATILE: Final = frozenset({MEMORY, SYNCED_MEMORY})
-"""Storages that are lost with their process."""
+"""Storage kinds whose contents are lost when the process ends."""
 
 Fields: TypeAlias = dict[str, object]
-"""The fields of a named event, besides those that every record has."""
+"""The event-specific fields of a named event, excluding those common to all records."""
 
 
 class Opened(written.Opened, frozen=True, kw_only=True, tag_field="record", tag="opened"):
-    """The first line of each part: all that running this replica again needs."""
+    """The first record of each part file, with all the configuration needed to replay the replica."""
 
     settings: dict[str, int]
 
 
 class Event(msgspec.Struct, frozen=True, kw_only=True, tag_field="record", tag="event"):
-    """A named event for people; `fields` are those of its line that are not named here."""
+    """A named, human-readable event. `fields` holds the keys of its line that are not declared here."""
 
     at: float
     clock: int
@@ -48,13 +48,13 @@ class Event(msgspec.Struct, frozen=True, kw_only=True, tag_field="record", tag="
 
 
 class Took(written.Took, frozen=True, kw_only=True, tag_field="record", tag="took"):
-    """Delivery `n` of an actor, told in the handling of `by`, or from outside; `type` is the message's class."""
+    """An actor's delivery number `n`: a message of class `type`, sent during the delivery `by` (None if external)."""
 
     message: msgspec.Raw
 
 
 class Did(written.Did, frozen=True, kw_only=True, tag_field="record", tag="did"):
-    """What left through a port in the handling of delivery `n`."""
+    """A call that an actor made on a port (network, storage or timer) while handling its delivery number `n`."""
 
     value: msgspec.Raw
 
@@ -63,7 +63,7 @@ Record: TypeAlias = Opened | Event | Took | Did
 
 
 class Located(msgspec.Struct, frozen=True, kw_only=True):
-    """A record and where it stands: `position` counts the records of its replica's incarnation, all parts, from 0."""
+    """A record and its location. `position` is its 0-based index across all parts of the incarnation's trail."""
 
     record: Record
     file: str
@@ -72,5 +72,5 @@ class Located(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def place(self) -> str:
-        """The line, as people find it: `0001.jsonl:17`."""
+        """The location as `file:line`, such as `0001.jsonl:17`."""
         return f"{self.file}:{self.line}"

@@ -1,4 +1,4 @@
-"""Which trail a command reads: the directory that was named, or the newest one."""
+"""Selection of the trail directory that a command reads: the one on the command line, or else the newest run."""
 
 import argparse
 import sys
@@ -12,11 +12,11 @@ from audit.reading.trails import Trails
 from capture.events import FILE
 
 RUNS: Final = Path("runs")
-"""Where replicas write when nothing else is said."""
+"""Default parent directory of the trail directories that replicas write."""
 
 
 def add_directory(parser: argparse.ArgumentParser) -> None:
-    """Let the command take the directory of a trail."""
+    """Add the optional TRAIL_DIR argument to a command."""
     parser.add_argument(
         "directory",
         metavar="TRAIL_DIR",
@@ -27,7 +27,7 @@ def add_directory(parser: argparse.ArgumentParser) -> None:
 
 
 def directory_of(parsed: argparse.Namespace) -> Path:
-    """The directory that was named, or the newest, which is said on stderr; raises ReadError."""
+    """Return the directory on the command line, or else the newest run, which is named on stderr. Raises ReadError."""
     named: Path | None = parsed.directory
     if named is not None:
         return named
@@ -37,7 +37,7 @@ def directory_of(parsed: argparse.Namespace) -> Path:
 
 
 def newest_run(runs: Path) -> Path:
-    """The directory under `runs` whose trail was written to last; raises ReadError."""
+    """Return the directory under `runs` with the most recently modified trail file. Raises ReadError."""
     names = listing(runs).others if runs.is_dir() else ()
     found = [runs / name for name in names if holds_a_trail(runs / name)]
     if not found:
@@ -55,14 +55,14 @@ def _last_written(directory: Path) -> float:
 
 
 def read_replica_trails(directory: Path, command: str) -> Trails:
-    """The same for a command that runs replicas again; raises ReadError where these left no trails of their own."""
+    """Read the trails for a command that replays replicas. Raises ReadError if only the network's trail exists."""
     trails = read_and_warn(directory)
     require_replica_trails(trails, command)
     return trails
 
 
 def require_replica_trails(trails: Trails, command: str) -> None:
-    """Raise ReadError when only what the network saw of the replicas is known."""
+    """Raise ReadError if the replicas wrote no trails of their own, and only the network's trail exists."""
     if trails.is_seen_only:
         raise ReadError(
             f"{trails.directory}: there is no trail in this directory but that of the network, and {command} looks "
@@ -71,7 +71,7 @@ def require_replica_trails(trails: Trails, command: str) -> None:
 
 
 def read_and_warn(directory: Path) -> Trails:
-    """Read the trail, and say on stderr what is wrong with it; raises ReadError."""
+    """Read the trails in `directory` and print their problems on stderr. Raises ReadError."""
     trails = read(directory)
     for problem in trails.problems:
         kind = "damage: " if problem.severity is Severity.DAMAGE else ""

@@ -1,4 +1,4 @@
-"""One time line for all replicas: seconds since the first request, or since the first record where none is known."""
+"""A common time axis for all replicas: seconds since the first request or, if that is unknown, the first record."""
 
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import chain
@@ -12,17 +12,17 @@ from audit.reading.trails import NodeTrail, Trails
 from capture.events import FILE
 
 ONE_MACHINE_MAX_S: Final = 0.05
-"""The clocks of replicas on one machine are one clock; what they say of the time on the wall differs by less."""
+"""Maximum difference in seconds between the wall clock offsets of processes that are taken to share one machine."""
 
 Incarnation: TypeAlias = tuple[str, int]
-"""A replica's name, and which of its processes."""
+"""The identity of one process: the replica's name and its incarnation number."""
 
 SEEN: Final = 0
 PRINTED: Final = -1
 
 
 class Lifetime(NamedTuple):
-    """One process: from when to when it wrote, by the monotonic clock, and what that lacks to the time on the wall."""
+    """One process's first and last record times on the monotonic clock, and that clock's offset to wall clock time."""
 
     node: str
     incarnation: int
@@ -32,10 +32,10 @@ class Lifetime(NamedTuple):
 
 
 def offsets_of(lives: Iterable[Lifetime]) -> dict[Incarnation, float]:
-    """What to add to the monotonic clock of each process to have the time on the wall.
+    """Return, for each process, the offset in seconds that converts its monotonic clock to wall clock time.
 
-    Where that clock went on from one process to the next, and the time on the wall went back, it is the same machine,
-    and somebody has set the date: so what was true before stays so.
+    If a replica's monotonic clock continues across a restart while its wall clock goes back, the date was changed on
+    the same machine. The earlier offset is then kept.
     """
     offsets: dict[Incarnation, float] = {}
     before: Lifetime | None = None
@@ -49,46 +49,50 @@ def offsets_of(lives: Iterable[Lifetime]) -> dict[Incarnation, float]:
 
 
 def clock_spread_s(offsets: Mapping[Incarnation, float]) -> float:
-    """By how much the clocks of processes differ; more than `ONE_MACHINE_MAX_S`, and they are of several machines."""
+    """Return the spread of the clock offsets in seconds. Above `ONE_MACHINE_MAX_S`, the processes are on several
+    machines.
+    """
     return max(offsets.values()) - min(offsets.values()) if offsets else 0.0
 
 
 class Times:
-    """Tells when something was, in seconds since the first request was due, or else since the first record of all.
+    """Converter of record times to seconds since time zero: the first request or, if unknown, the earliest record.
 
-    Where all replicas ran on one machine, their records' times are comparable as they are; else each is moved by what
-    its replica says of the time on the wall.
+    If all replicas ran on one machine, their monotonic times are compared directly. Otherwise each is shifted by its
+    replica's wall clock offset.
     """
 
     def __init__(
         self, lives: Iterable[Lifetime], first_records: Iterable[Record], network: NetworkTrail | None = None
     ) -> None:
-        """With a `network` that says when the first request was due, that is the zero, as in the simulator's report."""
+        """Choose time zero. If `network` has the time of the first request, that is used, as in the simulator's
+        report.
+        """
         offsets = offsets_of(chain(lives, _network_lifetime(network)))
         self.is_one_clock: Final = clock_spread_s(offsets) <= ONE_MACHINE_MAX_S
         self._offsets: Final = {} if self.is_one_clock else {node: offset for (node, _), offset in offsets.items()}
         zero = None if network is None else network.zero
         self.zero: Final = "the run began" if zero is None else "the first request was due"
-        """What was at second 0."""
+        """A description of time zero, for display."""
         if zero is not None:
             self._start = zero + self._offsets.get(NETWORK, 0.0)
         else:
             self._start = min((self._moved(record) for record in first_records), default=0.0)
 
     def since_start(self, record: Record) -> float:
-        """When `record` was written, in seconds since zero."""
+        """Return the time of `record` in seconds since time zero."""
         return self._moved(record) - self._start
 
     def at(self, node: str, since_start: float) -> float:
-        """What the clock of `node` shows, so many seconds after zero."""
+        """Convert seconds since time zero to a time on the clock of `node`."""
         return since_start + self._start - self._offsets.get(node, 0.0)
 
     def when_seen(self, at: float) -> float:
-        """When the clock of the network showed `at`, in seconds since zero."""
+        """Convert a time on the network's clock to seconds since time zero."""
         return at + self._offsets.get(NETWORK, 0.0) - self._start
 
     def of_network(self, node: str, at: float) -> float:
-        """What the clock of `node` showed when that of the network showed `at`."""
+        """Convert a time on the network's clock to a time on the clock of `node`."""
         return at + self._offsets.get(NETWORK, 0.0) - self._offsets.get(node, 0.0)
 
     def _moved(self, record: Record) -> float:
@@ -96,7 +100,7 @@ class Times:
 
 
 def incarnation_of(located: Located) -> Incarnation:
-    """Whose trail the record stands in; `SEEN` and `PRINTED` are no process, but what others know of one."""
+    """Return the incarnation that wrote a record. Network events get the number `SEEN`, captured output `PRINTED`."""
     file = trail_file(located.file)
     if file is None:
         return located.record.node, SEEN if located.file == FILE else PRINTED
@@ -104,14 +108,14 @@ def incarnation_of(located: Located) -> Incarnation:
 
 
 def _network_lifetime(network: NetworkTrail | None) -> Iterator[Lifetime]:
-    """The simulator is one more process."""
+    """Yield the simulator's own lifetime, so that its clock is aligned like that of a replica."""
     if network is not None and network.began is not None:
         began = network.began
         yield Lifetime(NETWORK, 1, began.at, began.at, began.wall - began.at)
 
 
 def lifetimes_of(trails: Iterable[NodeTrail]) -> list[Lifetime]:
-    """The processes whose trails say what their clocks were."""
+    """Return the lifetime of each process whose trail has an `opened` record, which gives its clock offset."""
     return [
         _lifetime((trail.node, trail.incarnation), trail.opened, trail.records[-1].record.at)
         for trail in trails
@@ -120,7 +124,9 @@ def lifetimes_of(trails: Iterable[NodeTrail]) -> list[Lifetime]:
 
 
 def lifetimes_in(records: Iterable[Located], whose: Iterable[Incarnation]) -> list[Lifetime]:
-    """The same of single records, each process's in their order; `whose` says of each in whose trail it stands."""
+    """Return the lifetimes of the processes in `records` (in order per process); `whose` gives each record's
+    process.
+    """
     opened: dict[Incarnation, Opened] = {}
     ends: dict[Incarnation, float] = {}
     for located, who in zip(records, whose, strict=True):
@@ -135,11 +141,11 @@ def _lifetime(who: Incarnation, opened: Opened, ends: float) -> Lifetime:
 
 
 def times_of(trails: Trails) -> Times:
-    """The time line of what was read."""
+    """Build the common time axis for trails that have been read."""
     return Times(lifetimes_of(trails.nodes), [trail.records[0].record for trail in trails.nodes], trails.network)
 
 
 def times_of_first(batch: Iterable[Located], network: NetworkTrail | None = None) -> Times:
-    """The time line of a run that goes on, by the first records of it that have come."""
+    """Build the common time axis for a live run from its first batch of records."""
     records = list(batch)
     return Times(lifetimes_in(records, map(incarnation_of, records)), [located.record for located in records], network)

@@ -1,4 +1,4 @@
-"""What was read: the records of each replica's trail, and what is wrong with them."""
+"""The result of reading a trail directory: each replica's records, and the problems found."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -14,11 +14,11 @@ from capture.events import FILE
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeTrail:
-    """What one incarnation of a replica wrote, as far as it can be read.
+    """The readable records of one incarnation (one process) of a replica.
 
-    `records` may be read from the files each time, so whoever needs all of them goes through them once, in order.
-    `opened` is that of the first part that is there, None when its line cannot be read. `damaged` holds the positions
-    of records whose checksum is wrong.
+    `records` may be read from disk on each access, so iterate over it once and in order where possible. `opened` is the
+    header of the first existing part, or None if that line is unreadable. `damaged` holds the positions of records with
+    a wrong checksum.
     """
 
     node: str
@@ -27,27 +27,27 @@ class NodeTrail:
     records: Sequence[Located]
     damaged: frozenset[int]
     shed: int
-    """How many records the replica left out, as it says itself, because it had too many to write."""
+    """Number of records that the replica reports having dropped because it could not write them fast enough."""
     is_complete_from_start: bool
-    """Whether it begins with the replica's own beginning; running it again needs that."""
+    """True if the trail begins at the start of the process, which replay requires."""
     has_gaps: bool
-    """Whether anything is missing between its first record and its last: shed, damaged or lost."""
+    """True if any record between the first and the last was dropped, damaged or lost."""
     cut_off: bool
-    """Whether the last line is unfinished: the replica was killed."""
+    """True if the last line is incomplete, which means that the replica was killed."""
 
     @property
     def level(self) -> str:
-        """How much was recorded: `events` or `full`; `events` when nothing says it."""
+        """The recording level, `events` or `full`; `events` if the header is unreadable."""
         return "events" if self.opened is None else self.opened.level
 
     @property
     def name(self) -> str:
-        """The replica, and which incarnation of it when it is not the first: `0001`, `0001.2`."""
+        """The replica's name, with the incarnation number if it is not the first: `0001`, `0001.2`."""
         return self.node if self.incarnation == 1 else f"{self.node}.{self.incarnation}"
 
     @property
     def files(self) -> tuple[str, ...]:
-        """The names of the files that its records stand in."""
+        """The names of the files that contain the records."""
         if isinstance(self.records, FileRecords):
             return self.records.files
         if isinstance(self.records, ReplicaRecords):
@@ -57,20 +57,20 @@ class NodeTrail:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Trails:
-    """All trails of a directory, by replica and incarnation, and what is wrong with them."""
+    """All trails of a directory, ordered by replica and incarnation, and the problems found in them."""
 
     directory: Path
     nodes: tuple[NodeTrail, ...]
     problems: tuple[Problem, ...]
     network: NetworkTrail | None = None
-    """What the simulator saw and heard, where one played the network."""
+    """The simulator's network trail, if the run was simulated."""
 
     @property
     def is_seen_only(self) -> bool:
-        """Whether the replicas left no trails of their own, and all that is known is what their network saw."""
+        """True if the replicas wrote no trails, so that all records are derived from the network's trail."""
         return self.network is not None and self.network.is_alone
 
     @property
     def is_damaged(self) -> bool:
-        """Whether anything is wrong that no replica can have written so."""
+        """True if any problem is damage rather than a note."""
         return any(problem.severity is Severity.DAMAGE for problem in self.problems)

@@ -1,4 +1,4 @@
-"""The whole run in one order: what replicas wrote, and what the network knows."""
+"""Merging of the replicas' records and the network's records into one causal order."""
 
 import heapq
 from collections import defaultdict, deque
@@ -12,14 +12,14 @@ from audit.reading.times import times_of
 from audit.reading.trails import NodeTrail, Trails
 
 _Ranked = Iterator[tuple[int, int, int, Located]]
-"""Records behind their logical clock, their trail, and their place in that."""
+"""Records, each prefixed with its sort key: logical clock, trail number and position in that trail."""
 
 
 def whole_run(trails: Trails) -> Iterator[Located]:
-    """All records, in which no effect stands before its cause.
+    """Iterate over the records of the replicas and the network, with every cause before its effects.
 
-    What the network tells of a replica stands among what that wrote, by time; what concerns all, behind what the
-    network had heard by then.
+    A network record about one replica is placed among that replica's records by time. A record about the whole run is
+    placed after the messages that the network had seen by then.
     """
     if trails.network is None:
         return in_order(trails)
@@ -36,13 +36,13 @@ def _merged(trails: Trails, network: NetworkTrail) -> Iterator[Located]:
     for turn, trail in enumerate(sorted(trails.nodes, key=lambda trail: (trail.node, -trail.incarnation))):
         streams.append(_ranked(turn, _among(trail, _since(trail, told[trail.node]))))
     for node, rest in told.items():
-        # Of the network itself, and of replicas without a trail.
+        # Records of the network itself, and of replicas without a trail.
         streams.append(_ranked(len(streams) if node == NETWORK else -1, ((each.record.clock, each) for each in rest)))
     return (located for _, _, _, located in heapq.merge(*streams, key=lambda each: each[:3]))
 
 
 def _since(trail: NodeTrail, told: deque[Located]) -> deque[Located]:
-    """What is told of one process of a replica, taken from what is told of it and of those before it."""
+    """Remove from `told` and return the network records from this process's start on; earlier ones stay in `told`."""
     begins = trail.records[0].record.at if trail.incarnation > 1 else float("-inf")
     found = deque[Located]()
     while told and told[-1].record.at >= begins:
@@ -56,9 +56,11 @@ def _ranked(turn: int, clocked: Iterable[tuple[int, Located]]) -> _Ranked:
 
 
 def _among(trail: NodeTrail, told: deque[Located]) -> Iterator[tuple[int, Located]]:
-    """A replica's own records, and between them what else is known of it."""
+    """Interleave a replica's own records with the network's records about it, by time, and yield their logical
+    clocks.
+    """
     clock = 0
-    for clock, located in with_clocks(trail):  # the last one counts
+    for clock, located in with_clocks(trail):  # the last clock is used after the loop
         while told and told[0].record.at < located.record.at:
             yield clock, told.popleft()
         yield clock, located

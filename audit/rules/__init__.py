@@ -1,1 +1,1 @@
-"""What must hold in a run: Raft's invariants, the clients' history, and that what arrives was sent."""
+"""Correctness checks for a recorded run: Raft's invariants, the client history, and datagram integrity."""

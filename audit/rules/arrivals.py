@@ -1,7 +1,7 @@
-"""What arrives is what was sent: each sealed datagram that a replica took, beside its sender's record of sending it.
+"""Datagram integrity check: each sealed (checksummed) datagram that was received must match the sender's record of it.
 
-A replica run again shows that it sent the right message, not that the right bytes left it; those stand only where they
-arrived. And what others heard of a replica behind the end of its trail shows that this end is not its own.
+Replay shows that a replica produced the right message, but not that it sent the right bytes; only the receiver's trail
+has those. Datagrams received well after the end of the sender's trail also reveal that the trail was truncated.
 """
 
 import math
@@ -24,13 +24,15 @@ from audit.rules.sent_index import SentIndex
 from messages.codec import Rejection, decode, stamp_of
 
 UNFLUSHED_MAX_S: Final = 1.0
-"""What a replica sent just before it was killed may be missing in its trail, and be on its way for a while."""
+"""Maximum seconds after the end of a killed replica's trail in which its unrecorded last sends may still arrive."""
 
 UNREAD_MAX_S: Final = 0.5
-"""What a replica takes had arrived there no longer before, unless it wrote nothing all the while: it stood still."""
+"""Maximum seconds that a datagram is assumed to wait in a socket, unless the receiver was stalled (wrote no
+records).
+"""
 
 SHOWN_MAX: Final = 60
-"""So many characters of a field are shown."""
+"""Maximum number of characters shown of a field's value."""
 
 _BEGINNING: Final = re.compile(r'\{"clock":(\d{1,16}),"crc":"[0-9a-f]{8}",(?="src":"([^"\\]*)")')
 _NEVER: Final = (-math.inf, -math.inf)
@@ -54,9 +56,9 @@ _object: Final = msgspec.json.Decoder(dict[str, object]).decode
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Mismatch:
-    """A datagram that is not, byte for byte, what any record says was sent; in seconds since the run began.
+    """A received datagram that matches no recorded send byte for byte. Times are in seconds since the run began.
 
-    It was sent after `since_s`, if it was not held up on its way, and taken at `taken_s`.
+    It was sent after `since_s`, unless the network delayed it, and read at `taken_s`.
     """
 
     src: str
@@ -68,7 +70,7 @@ class _Mismatch:
 
 
 class _Incarnation:
-    """What one incarnation of a replica shows of what it sent."""
+    """The time span, final logical clock and completeness of one incarnation's trail, in its role as sender."""
 
     def __init__(self, trail: NodeTrail, times: Times) -> None:
         self.name: Final = trail.name
@@ -76,17 +78,17 @@ class _Incarnation:
         self.begins_s: Final = times.since_start(trail.records[0].record)
         self.ends_s: Final = times.since_start(trail.records[-1].record)
         clock, lost = 0, False
-        for clock, located in with_clocks(trail):  # noqa: B007 (the last one counts)
+        for clock, located in with_clocks(trail):  # noqa: B007 (the last clock is used below)
             record = located.record
             lost = lost or (isinstance(record, Event) and record.event == "trail.unwritable")
         self.clock: Final = clock
-        """How far its logical clock had come at its trail's end."""
+        """The logical clock at the end of the trail."""
         self.is_full: Final = trail.level == "full"
         self.is_whole: Final = self.is_full and trail.is_complete_from_start and not trail.has_gaps and not lost
 
 
 class Arrivals:
-    """Watches the network of a cluster through its records; `conclude` judges, once nothing more comes."""
+    """Observer that compares received datagrams with recorded sends. Call `conclude` after the last record."""
 
     def __init__(self, trails: Sequence[NodeTrail], times: Times) -> None:
         self._times: Final = times
@@ -98,41 +100,43 @@ class Arrivals:
         self._sent: Final[defaultdict[str, SentIndex]] = defaultdict(SentIndex)
         self._mismatches: Final[list[_Mismatch]] = []
         self._awake: Final[dict[str, tuple[float, float]]] = {}
-        """By file: two moments at which its replica wrote, `UNREAD_MAX_S` apart or more, the later one first."""
+        """For each file, two recent record times at least `UNREAD_MAX_S` apart, the later one first; used to detect
+        stalls.
+        """
         self._violations: Final = Violations()
         self._heard_until_s: Final[dict[str, float]] = {}
 
     @property
     def violations(self) -> tuple[Violation, ...]:
-        """What was found; at most a few."""
+        """The violations found, up to a limit."""
         return tuple(self._violations.kept)
 
     @property
     def unchecked(self) -> tuple[str, ...]:
-        """The replicas whose trails end too soon."""
+        """One sentence for each trail that ends although other replicas kept receiving datagrams from its process."""
         return tuple(
             f"the end of the trail of {name} is missing: others heard of it until {until_s:.3f} s"
             for name, until_s in sorted(self._heard_until_s.items())
         )
 
     def ended(self, located: Located, /) -> None:
-        """Nothing more is known of the replica that wrote `located`; what it sent may arrive later all the same."""
+        """Ignore the end of a trail: datagrams that the replica sent may still arrive."""
 
     def observe(self, located: Located, /) -> None:
-        """Take the next record."""
+        """Register a sent datagram, or compare received datagrams with the recorded sends."""
         record = located.record
         if isinstance(record, Did):
             if record.port == "datagrams" and 0 <= record.clock <= _CLOCK_MAX:
                 said = hash(bytes(record.value)[1:])
                 self._sent[record.node].add(record.clock, said, self._numbers[located.file], located.position)
         elif isinstance(record, Took) and record.type == "Datagrams":
-            with suppress(msgspec.MsgspecError):  # no message of ours; running it again says so
+            with suppress(msgspec.MsgspecError):  # not a valid message; replay reports it
                 self._arrived(located, record)
         last, _ = self._awake.get(located.file, _NEVER)
         if record.at >= last + UNREAD_MAX_S:
             self._awake[located.file] = record.at, last
 
-    # --- what arrives ------------------------------------------------------------------------------------------
+    # --- received datagrams ------------------------------------------------------------------------------------
 
     def _arrived(self, located: Located, took: Took) -> None:
         for payload in _datagrams(took.message).payloads:
@@ -140,7 +144,7 @@ class Arrivals:
                 self._note(located, payload.encode())
 
     def _is_as_sent(self, payload: str) -> bool:
-        """The usual case: what was written down is what arrives, with its seal before it."""
+        """Return True if the payload is a seal (clock and checksum) followed by the exact bytes of a recorded send."""
         found = _BEGINNING.match(payload)
         if found is None:
             return False
@@ -148,12 +152,14 @@ class Arrivals:
         return sent is not None and sent.has(int(found[1]), hash(payload[found.end() :].encode()))
 
     def _sendings(self, src: str, clock: int) -> list[Located]:
-        """The records of what a replica sent at `clock`."""
+        """Return the records of the datagrams that `src` sent at logical clock `clock`."""
         sent = self._sent.get(src)
         return [] if sent is None else [self._trails[trail].records[place] for trail, place in sent.places(clock)]
 
     def _note(self, located: Located, payload: bytes) -> None:
-        """What came damaged is dropped by the receiver, and clients seal nothing."""
+        """Save a mismatch for `conclude`. Datagrams without a valid seal are skipped: they are corrupt or from
+        clients.
+        """
         if not stamp_of(payload):
             return
         seal = _sealed(payload)
@@ -172,10 +178,10 @@ class Arrivals:
             )
             self._mismatches.append(mismatch)
 
-    # --- judgement ---------------------------------------------------------------------------------------------
+    # --- evaluation --------------------------------------------------------------------------------------------
 
     def conclude(self) -> None:
-        """Judge what did not arrive as it was sent: nothing more comes."""
+        """Evaluate the datagrams that matched no recorded send. Call this after the last record."""
         for mismatch in self._mismatches:
             said = _fields(mismatch.payload)
             sent = self._sendings(mismatch.src, mismatch.clock)
@@ -197,7 +203,7 @@ class Arrivals:
             self._report(mismatch, said, sent)
 
     def _shows(self, incarnations: Sequence[_Incarnation], mismatch: _Mismatch, sent: Sequence[Located]) -> bool:
-        """Whether the trails of the sender are known to hold this sending, if it was one."""
+        """Return True if the sender's trails are complete enough that they must contain this send, if it happened."""
         if len(incarnations) == len(sent) == 1:
             return True
         all_there = max(each.number for each in incarnations) == len(incarnations)
@@ -220,7 +226,7 @@ def _value(located: Located) -> msgspec.Raw:
 
 
 def _is_alike(sent: bytes, received: bytes) -> bool:
-    """Whether both say the same, or are understood alike: of a field that nobody knows nothing is believed."""
+    """Return True if two datagrams have equal fields or decode to the same message, which ignores unknown fields."""
     if _fields(sent) == _fields(received):
         return True
     understood = decode(received)
@@ -228,7 +234,7 @@ def _is_alike(sent: bytes, received: bytes) -> bool:
 
 
 def _fields(datagram: bytes) -> dict[str, object]:
-    """What a datagram says, without what seals it; empty when it cannot be read."""
+    """Return a datagram's fields without its clock and checksum, or an empty dict if it is not a JSON object."""
     try:
         return {name: value for name, value in _object(datagram).items() if name not in _SEAL_FIELDS}
     except msgspec.MsgspecError:
@@ -236,7 +242,7 @@ def _fields(datagram: bytes) -> dict[str, object]:
 
 
 def _changes(sent: dict[str, object], received: dict[str, object]) -> str:
-    """The fields that differ, as JSON, each in a few words."""
+    """Describe the fields that differ, with both values as shortened JSON."""
     names = [name for name in {**sent, **received} if sent.get(name, _NEVER) != received.get(name, _NEVER)]
     return ", ".join(f"{name} {_shown(sent, name)} became {_shown(received, name)}" for name in names)
 

@@ -1,4 +1,4 @@
-"""What shows a divergence, short enough to be read: the records around it, and where two texts differ."""
+"""Excerpts for a divergence report: the surrounding records, and the differing region of two long texts."""
 
 from audit.reading.records import Did, Event, Located, Opened, Record, Took
 from audit.reading.trails import NodeTrail
@@ -9,7 +9,7 @@ _HEAD = 60
 
 
 def surroundings(trail: NodeTrail, around: Located, count: int) -> list[str]:
-    """`around`, marked, with up to `count` records before and behind it."""
+    """Format the record `around`, marked with `>`, with up to `count` records before and after it."""
     shown = trail.records[max(0, around.position - count) : around.position + count + 1]
     return [
         f"{'>' if located.position == around.position else ' '} {located.place}  {line(located)}" for located in shown
@@ -17,7 +17,7 @@ def surroundings(trail: NodeTrail, around: Located, count: int) -> list[str]:
 
 
 def line(located: Located) -> str:
-    """One record in one line, cut where it is too long."""
+    """Format a record as one line of at most 160 characters."""
     text = _text(located.record)
     return text if len(text) <= _WIDTH_MAX else f"{text[: _WIDTH_MAX - 3]}..."
 
@@ -37,7 +37,7 @@ def _text(record: Record) -> str:
 
 
 def differing(expected: str, got: str) -> tuple[str, str]:
-    """Both texts; of long ones the beginning, and what stands around their first difference."""
+    """Return both texts, with long ones cut down to their start and the region around the first difference."""
     if len(expected) <= _SHOWN_MAX and len(got) <= _SHOWN_MAX:
         return expected, got
     pairs = enumerate(zip(expected, got, strict=False))
@@ -53,5 +53,5 @@ def _from(text: str, begin: int) -> str:
 
 
 def shortened(text: str) -> str:
-    """A text, or as much of a long one."""
+    """Return `text`, truncated to 400 characters and an ellipsis if it is longer."""
     return text if len(text) <= _SHOWN_MAX else f"{text[:_SHOWN_MAX]} ..."

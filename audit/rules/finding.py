@@ -1,4 +1,4 @@
-"""The first thing that is wrong with a run, in a sentence, for those who have a line for it and not a page."""
+"""A one-line summary of a verdict, for reports that have no space for the full output of `audit verify`."""
 
 from collections.abc import Iterator
 
@@ -7,7 +7,7 @@ from audit.rules.verify import Verdict
 
 
 def first_finding(verdict: Verdict) -> str | None:
-    """Damage goes before divergences, these before broken rules, and what was not checked comes last; None: nothing."""
+    """Return the top finding, or None. The priority is damage, divergences, rule violations, then unchecked parts."""
     return next(_findings(verdict), None)
 
 

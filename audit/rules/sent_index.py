@@ -1,4 +1,4 @@
-"""What replicas sent, small enough that all of it can be remembered."""
+"""A compact in-memory index of all datagrams that a replica sent."""
 
 from array import array
 from bisect import bisect_left, bisect_right
@@ -6,7 +6,9 @@ from typing import Final
 
 
 class SentIndex:
-    """What one replica sent, by its clock: where its record stands and a hash of what it says, some 30 bytes each."""
+    """One replica's sends by logical clock: the location of each record and a hash of its content, about 30
+    bytes each.
+    """
 
     def __init__(self) -> None:
         self._clocks: Final = array("q")
@@ -15,7 +17,7 @@ class SentIndex:
         self._positions: Final = array("q")
 
     def add(self, clock: int, said: int, trail: int, position: int) -> None:
-        """Nearly always the latest; a process that keeps nothing begins its clock anew."""
+        """Insert a send in clock order. This usually appends, but a replica without storage restarts its clock."""
         is_latest = not self._clocks or clock >= self._clocks[-1]
         place = len(self._clocks) if is_latest else bisect_right(self._clocks, clock)
         self._clocks.insert(place, clock)
@@ -24,11 +26,11 @@ class SentIndex:
         self._positions.insert(place, position)
 
     def has(self, clock: int, said: int) -> bool:
-        """Whether just that was sent at `clock`."""
+        """Return True if a datagram with the content hash `said` was sent at `clock`."""
         return any(self._hashes[place] == said for place in self._at(clock))
 
     def places(self, clock: int) -> list[tuple[int, int]]:
-        """Where the records of what was sent at `clock` stand: in which trail, and at which position."""
+        """Return the trail number and record position of each send at `clock`."""
         return [(self._trails[place], self._positions[place]) for place in self._at(clock)]
 
     def _at(self, clock: int) -> range:

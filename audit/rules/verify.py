@@ -1,7 +1,7 @@
-"""`typed-raft audit verify`: is the run what the code makes of it, and did the cluster keep Raft's promises?
+"""`typed-raft audit verify`: replay of a recorded run, and checks of Raft's guarantees.
 
-Four questions, each answered by itself: does every actor of every replica, run again, do what its trail says; did the
-cluster keep every invariant; was what arrived what was sent; and did the clients see one copy of the data?
+There are four independent checks: replaying each actor reproduces its trail, the cluster kept every invariant, each
+datagram arrived as it was sent, and the client history is linearizable.
 """
 
 import argparse
@@ -37,10 +37,10 @@ BROKEN: Final = 1
 INCOMPLETE: Final = 3
 
 PARALLEL_RECORDS_MIN: Final = 8_000
-"""So many records are worth a second process."""
+"""Minimum number of records for which replay in a second process pays off."""
 
 _RULES_COST: Final = 0.75
-"""Checking the rules takes so much of what running again takes."""
+"""The time to check the rules, as a fraction of the time to replay the same records."""
 
 _DESCRIPTION: Final = """\
 Run every actor of every replica again, through the same classes, and compare each message and each output with the
@@ -52,7 +52,7 @@ records are missing, so not everything could be checked."""
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Verdict:
-    """What came of verifying a run; `divergences` in the order in which their actors went wrong."""
+    """The result of verifying a run. `divergences` are in the causal order of the records that caused them."""
 
     trails: Trails
     reruns: tuple[ReplayResult, ...]
@@ -60,20 +60,20 @@ class Verdict:
     violations: tuple[Violation, ...]
     unchecked: tuple[str, ...]
     unasked: frozenset[Rule]
-    """Those that nothing in these trails can answer."""
+    """Rules that could not be checked at all, because the trails lack the necessary data."""
     remarks: tuple[str, ...]
-    """What is no fault of anybody, and worth knowing."""
+    """Informational notes that are not violations."""
     other_code: tuple[str, ...]
-    """Replicas that ran other code than this."""
+    """The replicas whose trails were written by a different version of the source code."""
 
     @property
     def records(self) -> int:
-        """How many records were read."""
+        """The number of records read."""
         return sum(len(trail.records) for trail in self.trails.nodes)
 
     @property
     def replayed(self) -> int:
-        """How many records agreed with what the actors did when they were run again."""
+        """The number of records that replay reproduced."""
         return sum(each.replayed for each in self.reruns)
 
     @property
@@ -83,21 +83,21 @@ class Verdict:
 
     @property
     def is_broken(self) -> bool:
-        """Whether a replica did what it must not, rather than that its trail is damaged."""
+        """True if a replica diverged, crashed or violated a rule. Damage to a trail does not count."""
         return bool(self.divergences or self.failures or self.violations)
 
     @property
     def code(self) -> int:
-        """The exit code."""
+        """The exit code of `audit verify` for this verdict."""
         if self.is_broken or self.trails.is_damaged:
             return BROKEN
         return INCOMPLETE if self.unchecked or any(each.stopped for each in self.reruns) else HELD
 
 
 def verify(trails: Trails) -> Verdict:
-    """Ask all four questions; of a damaged line nothing is believed, so the rules are not asked about it.
+    """Run all four checks on the trails. Damaged records are not trusted, so the rules skip them.
 
-    The first and the others are asked side by side, where that is worth it.
+    For large trails, part of the replay runs in a second process while the rules are checked.
     """
     require_replica_trails(trails, "verify")
     here, there = _divided(trails.nodes) if _is_worth_parallel(trails) and can_fork_task() else (trails.nodes, ())
@@ -133,7 +133,9 @@ def verify(trails: Trails) -> Verdict:
 
 
 def _divided(trails: Sequence[NodeTrail]) -> tuple[list[NodeTrail], list[NodeTrail]]:
-    """Which replicas are run again here, behind the rules, and which meanwhile: both take about as long."""
+    """Split the trails into those replayed here, after the rules, and those for the second process, balancing
+    the load.
+    """
     here, there = list[NodeTrail](), list[NodeTrail]()
     load_here, load_there = _RULES_COST * sum(len(trail.records) for trail in trails), 0.0
     for trail in sorted(trails, key=lambda trail: -len(trail.records)):
@@ -147,18 +149,18 @@ def _divided(trails: Sequence[NodeTrail]) -> tuple[list[NodeTrail], list[NodeTra
 
 
 def _reruns(trails: Iterable[NodeTrail]) -> list[ReplayResult]:
-    """What came of each replica, without the records of its trail: these need not be sent back."""
+    """Replay the trails, and strip the records from the results so that they need not be sent between processes."""
     return [replace(check_replay(trail), trail=replace(trail, records=())) for trail in trails]
 
 
 def _is_worth_parallel(trails: Trails) -> bool:
-    """Whether it takes long; trails that are read from their files again and again are not, for memory is short."""
+    """Return True if the trails are large enough for a second process, but small enough to be held in memory."""
     is_kept = not any(isinstance(trail.records, FileRecords) for trail in trails.nodes)
     return is_kept and sum(len(trail.records) for trail in trails.nodes) >= PARALLEL_RECORDS_MIN
 
 
 def _members(trails: Trails) -> set[str]:
-    """Those that left a trail, and whom they name in a first line that is as it was written."""
+    """Return the replicas that have a trail, plus the peers listed in any undamaged `opened` record."""
     named = (trail.opened.peers for trail in trails.nodes if trail.opened is not None and 0 not in trail.damaged)
     return {trail.node for trail in trails.nodes}.union(*named)
 
@@ -181,11 +183,11 @@ def _other_code(trails: Trails) -> tuple[str, ...]:
     return tuple(trail.name for trail in trails.nodes if trail.opened is not None and trail.opened.code != here)
 
 
-# --- the command -----------------------------------------------------------------------------------------------
+# --- command line ----------------------------------------------------------------------------------------------
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    """Say what the command takes."""
+    """Add the command's arguments and help text to `parser`."""
     parser.description = _DESCRIPTION
     parser.epilog = _EPILOG
     add_directory(parser)
@@ -196,7 +198,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(parsed: argparse.Namespace) -> int:
-    """Verify, and say what came of it."""
+    """Verify the trails, print the report and return the exit code."""
     around: int = parsed.around
     if around < 0:
         raise ReadError(f"--around {around}: no fewer than 0 records can be shown around one.")
@@ -204,7 +206,7 @@ def run(parsed: argparse.Namespace) -> int:
     trails = read_and_warn(directory)
     check_memory("verify", trails)
     verdict = verify(trails)
-    print(_as_json(verdict) if parsed.json else "\n".join(_lines(verdict, around)))  # it is the product
+    print(_as_json(verdict) if parsed.json else "\n".join(_lines(verdict, around)))
     return verdict.code
 
 

@@ -1,5 +1,5 @@
-"""The network's own trail, and what replicas printed, as records like those of a replica's trail.
+"""Conversion of the simulator's network trail and the replicas' captured output into ordinary trail records.
 
-Where replicas left no trail of their own, whoever they are, `alone` tells the whole run from what passed over the
-network. Where they did, `beside` adds what only the network knows.
+If the replicas wrote no trails (third-party replicas, for example), `network_only` reconstructs the run from the
+traffic. Otherwise `supplement` adds the facts that only the network knows.
 """

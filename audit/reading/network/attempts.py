@@ -1,4 +1,4 @@
-"""What clients wanted, over all the MIDs under which they asked for it: each attempt has one of its own."""
+"""Grouping of client retries: each attempt at the same operation has its own MID (message id)."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from capture.events import RequestSent
 
 
 def attempts_of(directory: Path, mids: Collection[str]) -> frozenset[str]:
-    """The MIDs of all attempts at what was asked for under any of `mids`, these included; raises OSError."""
+    """Return `mids` plus the MIDs of all other attempts at the same operations. Raises OSError."""
     firsts = {first for mid, first in _asked(directory) if mid in mids}
     if not firsts:
         return frozenset(mids)
@@ -19,12 +19,12 @@ def attempts_of(directory: Path, mids: Collection[str]) -> frozenset[str]:
 
 
 def first_attempts(directory: Path) -> dict[str, str]:
-    """Of each attempt that was not the first at something, the MID of that; raises OSError."""
+    """Map the MID of each retry to the MID of the first attempt. Raises OSError."""
     return {mid: first for mid, first in _asked(directory) if mid != first}
 
 
 def _asked(directory: Path) -> Iterator[tuple[str, str]]:
-    """Each request's MID, and the one under which its client asked for the same thing first."""
+    """Yield each request's MID together with the MID of the first attempt at the same operation."""
     for _, seen in events_of(directory):
         if isinstance(seen, RequestSent):
             yield text_in(common_fields(seen.message).MID), seen.first

@@ -1,4 +1,4 @@
-"""What passed over the network, as the content of a record: a message of any program, and what became of it."""
+"""Payload types of the records derived from the network's trail: messages of any replica program, and printed lines."""
 
 from __future__ import annotations
 
@@ -9,67 +9,69 @@ import msgspec
 from audit.reading.records import Did, Event, Record, Took
 
 NETWORK: Final = "net"
-"""Whose records those are that concern no replica alone, and the actor that has them."""
+"""Node name for records that concern the whole run rather than one replica."""
 
 PORT: Final = "network"
-"""Through which messages leave a replica of which nothing else is known."""
+"""Port name for the messages sent by a replica that has no trail of its own."""
 
 ACTOR: Final = "replica"
-"""The one actor of a replica that is seen from outside only."""
+"""Name of the single actor attributed to a replica that has no trail of its own."""
 
 CARRIED: Final = "Carried"
-"""The type of a delivery whose message is a `Carried`."""
+"""The `type` of a delivery record whose message is a `Carried`."""
 
 STREAMS: Final = {"out": "stdout", "err": "stderr"}
-"""Ports through which lines leave, which are actors, too: so they have a row of their own."""
+"""Port names for a replica's output streams. They also serve as actor names, so that each gets its own row."""
 
 
 _NOTHING: Final = msgspec.Raw()
 _DIGITS_MAX: Final = 18
 _TERM_MAX: Final = 2**31 - 1
-"""What strangers call a term may be a time, or random; a page can show no more."""
+"""Maximum value accepted as a term, the largest that the HTML page can show. Third-party replicas may put a timestamp
+or a random number in that field.
+"""
 
 
 class Carried(msgspec.Struct, kw_only=True, frozen=True, gc=False):
-    """A message as it stands in the network's trail."""
+    """A message from the network's trail, with its routing and outcome."""
 
     number: int = 0
-    """Of this copy of a datagram between replicas; 0 for what clients send and are answered."""
+    """Serial number of this copy of a datagram between replicas; 0 for client requests and replies."""
     src: str
     dst: str
     type: str
     lost: str = ""
-    """Why it did not arrive, where that was clear when it was sent."""
+    """The reason why the message was lost, if that was known when it was sent."""
     first: str = ""
-    """Of a request: the MID under which the client asked for the same thing first."""
+    """For a request, the MID (message id) of the client's first attempt at the same operation."""
     verdict: str = ""
-    """Of an answer: what is wrong with it."""
+    """For a reply, the reason why it is incorrect; empty if it is correct."""
     message: msgspec.Raw
 
     @property
     def is_of_client(self) -> bool:
-        """Whether a client sent it, or is answered by it."""
+        """True for a client request or a reply to one."""
         return not self.number
 
     @property
     def mid(self) -> str:
-        """Of a client's request, or of the answer to one."""
+        """The MID (message id) of a client request or reply; empty for messages between replicas."""
         return text_in(common_fields(self.message).MID) if self.is_of_client else ""
 
     @property
     def term(self) -> int | None:
-        """The term that it names, by whatever field says so."""
+        """The term in the message, under any of the usual field names, or None."""
         return common_fields(self.message).term
 
 
 class PrintedText(msgspec.Struct, kw_only=True, frozen=True, gc=False):
-    """A line that a replica printed."""
+    """A line that a replica printed on stdout or stderr."""
 
     text: str
 
 
 class CommonFields(msgspec.Struct, gc=False):
-    """What any message may say that is understood here, not decoded: strangers may mean anything by a name."""
+    """The fields of a message that the audit interprets. They stay raw, as third-party replicas may use any type."""
 
     type: msgspec.Raw = _NOTHING
     leader: msgspec.Raw = _NOTHING
@@ -83,19 +85,19 @@ class CommonFields(msgspec.Struct, gc=False):
 
     @property
     def term(self) -> int | None:
-        """The first that is a sane number."""
+        """The first term field that holds an integer in the accepted range, or None."""
         named = map(number_in, (self.lower, self.upper, self.camel, self.snake, self.pascal))
         return next((term for term in named if term is not None and term <= _TERM_MAX), None)
 
 
 def number_in(raw: msgspec.Raw) -> int | None:
-    """A whole number that is not absurd; None for anything else."""
+    """Parse a raw JSON value as a non-negative integer of at most 18 digits; return None for anything else."""
     text = bytes(raw)
     return int(text) if text.isdigit() and len(text) <= _DIGITS_MAX else None
 
 
 def text_in(raw: msgspec.Raw) -> str:
-    """A text; empty for anything else."""
+    """Parse a raw JSON value as a string; return an empty string for anything else."""
     try:
         return msgspec.json.decode(raw, type=str)
     except (msgspec.MsgspecError, ValueError):
@@ -108,7 +110,7 @@ _text: Final = msgspec.json.Decoder(PrintedText).decode
 
 
 def common_fields(message: msgspec.Raw) -> CommonFields:
-    """What a message says; nothing where it cannot be understood."""
+    """Extract the common fields of a message; all are empty if it cannot be decoded."""
     try:
         return _common_fields(message)
     except (msgspec.MsgspecError, ValueError, RecursionError):
@@ -116,7 +118,7 @@ def common_fields(message: msgspec.Raw) -> CommonFields:
 
 
 def network_content(record: Record) -> Carried | PrintedText | None:
-    """What a record of the network's holds; None where it is none of these."""
+    """Decode the payload of a record derived from the network's trail; return None for any other record."""
     if isinstance(record, Took) and record.type == CARRIED:
         return _carried(record.message)
     if isinstance(record, Did) and record.port == PORT:
@@ -127,7 +129,7 @@ def network_content(record: Record) -> Carried | PrintedText | None:
 
 
 def event(at: float, clock: int, node: str, name: str, *, is_bad: bool = False, **fields: object) -> Event:
-    """A named event, which the network tells in the place of `node`."""
+    """Build a named event that is attributed to `node`, although the network observed it."""
     level = "warning" if is_bad else "info"
     actor = PORT if node == NETWORK else "node"
     return Event(at=at, clock=clock, node=node, event=name, level=level, actor=actor, fields=fields)

@@ -1,4 +1,4 @@
-"""The events of a network's trail, as many as can be read, and what is wrong with the rest."""
+"""Fault-tolerant reader of the events in the network's trail."""
 
 from __future__ import annotations
 
@@ -13,19 +13,19 @@ from capture.events import FILE, FORMAT, Event, RunBegan
 from capture.reading import Line
 
 _SHOWN: Final = 20
-"""So many damaged lines are told one by one."""
+"""Maximum number of damaged lines that are reported individually."""
 
 _decode: Final = msgspec.json.Decoder(Event).decode
 
 
 def ignore(_problem: Problem, /) -> None:
-    """Whoever reads a second time has heard it."""
+    """Discard a problem. This is the default for later passes, because the first pass has already reported it."""
 
 
 def events_of(directory: Path, complain: Callable[[Problem], None] = ignore) -> Iterator[Line]:
-    """All events that can be read; raises OSError.
+    """Yield all readable events, and pass problems to `complain`. Raises OSError.
 
-    Unlike `capture.reading`, which trusts the file or refuses it, this goes on behind a line that is damaged.
+    Unlike `capture.reading`, which rejects a damaged file, this continues after a damaged line.
     """
     damaged = 0
     with (directory / FILE).open("rb") as file:

@@ -1,4 +1,4 @@
-"""Reading the network's trail, and what replicas print, while the run goes on."""
+"""Incremental reading of the network's trail and the replicas' captured output during a live run."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _decode: Final = msgspec.json.Decoder(Event).decode
 
 
 class NetworkFollower:
-    """Gives what has come since it was asked last, of replicas that leave no trails of their own."""
+    """Poller of the network's trail and the captured output, for replicas that write no trails of their own."""
 
     def __init__(self, directory: Path) -> None:
         self._directory: Final = directory
@@ -35,16 +35,16 @@ class NetworkFollower:
 
     @property
     def problems(self) -> tuple[Problem, ...]:
-        """The lines that were no events."""
+        """The lines found so far that could not be decoded as events."""
         return tuple(self._problems)
 
     def poll(self) -> list[Located]:
-        """The records that are new, in order; raises ReadError when the directory is gone."""
+        """Return the records written since the last call, in time order. Raises ReadError if the directory is gone."""
         if self._zero is None:
             network = network_in(self._directory, is_alone=True)
             self._zero = None if network is None else network.zero
         try:
-            # Until it is known when the first request is due, nobody knows when a line was printed.
+            # Printed lines are timed relative to the first request, so they cannot be placed until its time is known.
             paths = () if self._zero is None else self._directory.iterdir()
             names = sorted(path.name for path in paths if path.name.endswith(PRINTED))
             news = [*self._events(), *(located for name in names for located in self._printed(name))]
@@ -53,7 +53,9 @@ class NetworkFollower:
         return [self._numbered(located) for located in sorted(news, key=lambda located: located.record.at)]
 
     def _numbered(self, located: Located) -> Located:
-        """What was printed came between events, so the order is known only now."""
+        """Assign the logical clock and position, which are known only once events and printed lines have been
+        merged.
+        """
         self._count += 1
         record = msgspec.structs.replace(located.record, clock=self._count)
         return Located(record=record, file=located.file, line=located.line, position=self._count)
@@ -78,7 +80,7 @@ class NetworkFollower:
                 yield Located(record=record, file=name, line=number, position=0)
 
     def _lines(self, name: str) -> Iterator[tuple[int, bytes]]:
-        """The new ones that are whole, with their numbers."""
+        """Yield the new complete lines of the file `name`, with their line numbers."""
         with (self._directory / name).open("rb") as file:
             file.seek(self._offsets[name])
             *lines, _ = file.read().split(b"\n")

@@ -1,4 +1,4 @@
-"""Why datagrams of our replicas were lost: their own trails know only that they were sent."""
+"""Reasons for datagram loss, taken from the network's trail; a replica's own trail records only the send."""
 
 from __future__ import annotations
 
@@ -10,14 +10,14 @@ from audit.reading.network.events import events_of
 from capture.events import DatagramArrived, DatagramSent
 
 LOST: Final = frozenset({"dropped", "cut off", "to nobody", "before hello"})
-"""The fates of datagrams that never arrive."""
+"""Values of the `fate` field for datagrams that never arrive."""
 
 
 class Losses:
-    """Remembers those that were lost, by sender and logical clock, which name one sending."""
+    """Index of lost datagrams, keyed by sender and logical clock, which together identify one send."""
 
     def __init__(self, directory: Path) -> None:
-        """Raises OSError."""
+        """Read the network's trail in `directory`. Raises OSError."""
         self._reasons: Final[dict[tuple[str, int], str]] = {}
         in_flight: dict[int, tuple[str, int]] = {}
         for _, seen in events_of(directory):
@@ -33,5 +33,7 @@ class Losses:
                     self._reasons[sent] = "to nobody"
 
     def reason(self, src: str, clock: int) -> str:
-        """Why what `src` sent at `clock` did not arrive; empty where the network lost nothing."""
+        """Return why the datagram that `src` sent at `clock` was lost, or an empty string if the network did not lose
+        it.
+        """
         return self._reasons.get((src, clock), "")

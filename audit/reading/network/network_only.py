@@ -1,4 +1,4 @@
-"""A run as its network saw it, told as records of its replicas, which left no trail of their own."""
+"""Reconstruction of replica records from the network's trail, for replicas that wrote no trail of their own."""
 
 from __future__ import annotations
 
@@ -17,19 +17,19 @@ from capture import events
 from capture.events import Event
 
 IN_FLIGHT_MAX: Final = 20_000
-"""So many messages are remembered until they come; of one that takes longer, nobody knows what it was."""
+"""Maximum number of in-flight messages that are tracked. The arrival of an older one produces no record."""
 
 
 @dataclass(slots=True)
 class _RaftStatus:
-    """What a replica has let show of itself."""
+    """A replica's leadership and term, as inferred from the messages that it sent."""
 
     leads: bool = False
     term: int = 0
 
 
 class NetworkOnlyConverter:
-    """Makes records of events, in their order, which is that of cause and effect: the network is one process."""
+    """Converter of network events to replica records. The network is one process, so its event order is causal."""
 
     def __init__(self) -> None:
         self._clock = 0
@@ -38,12 +38,12 @@ class NetworkOnlyConverter:
         self._in_flight: Final[OrderedDict[int, Carried]] = OrderedDict()
 
     def clock(self) -> int:
-        """The logical time of the next record."""
+        """Advance the logical clock and return its value for the next record."""
         self._clock += 1
         return self._clock
 
     def convert(self, seen: Event) -> Iterator[Record]:
-        """What is to be said of an event."""
+        """Yield the records that represent one network event."""
         match seen:
             case events.DatagramSent():
                 yield from self._sent(seen)
@@ -112,14 +112,16 @@ class NetworkOnlyConverter:
         )
 
     def _did(self, at: float, message: Carried) -> Did:
-        """Nobody outside knows what a replica handles when it sends, so it is of no delivery (0)."""
+        """Build the record of a sent message. Its delivery number is 0, since the network cannot see what caused the
+        send.
+        """
         node, raw = message.src, msgspec.Raw(msgspec.json.encode(message))
         return Did(at=at, clock=self.clock(), node=node, actor=ACTOR, n=0, port=PORT, call="send", value=raw)
 
     # --- replicas --------------------------------------------------------------------------------------------------
 
     def _role_events(self, at: float, node: str, *, leads: bool, leader: str, term: int | None) -> Iterator[Record]:
-        """Whether a replica leads, and in which term, is what it says itself."""
+        """Yield role and term changes, inferred from the leader and term fields of a message that the replica sent."""
         status = self._statuses.setdefault(node, _RaftStatus())
         term = max(term or 0, status.term)
         if leads != status.leads or (leads and term > status.term):
@@ -155,7 +157,7 @@ class NetworkOnlyConverter:
 
 
 class _Ends(msgspec.Struct):
-    """Who speaks to whom."""
+    """The type, sender and recipient of a message."""
 
     type: str = ""
     src: str = ""
@@ -163,7 +165,7 @@ class _Ends(msgspec.Struct):
 
 
 def _ends(message: msgspec.Raw, which: str = "src") -> tuple[str, str]:
-    """The client of a message, and what the message is; empty where it cannot be understood."""
+    """Return the client (the field `which`) and the type of a message, or empty strings if it cannot be decoded."""
     try:
         found = msgspec.json.decode(message, type=_Ends)
     except (msgspec.MsgspecError, ValueError):

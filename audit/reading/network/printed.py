@@ -1,4 +1,4 @@
-"""What replicas printed, as the simulator kept it: `SECONDS out|err TEXT` a line, seconds from the first request."""
+"""Parser of the replicas' captured output. Each line is `SECONDS out|err TEXT`, timed from the first request."""
 
 from __future__ import annotations
 
@@ -16,27 +16,27 @@ _LINE: Final = re.compile(r" *(-?\d{1,12}\.\d{3}) (out|err) (.*)", re.DOTALL)
 
 
 class PrintedLine(NamedTuple):
-    """A line that a replica printed."""
+    """A line that a replica printed on stdout or stderr."""
 
     at_s: float
-    """When it came, in seconds from the first request, to a millisecond."""
+    """Capture time in seconds from the first request, with millisecond precision."""
     node: str
     number: int
-    """Of the line in its file."""
+    """Line number in the capture file."""
     stream: Stream
     text: str
 
     @property
     def file(self) -> str:
-        """The file that it stands in."""
+        """The name of the capture file that contains the line."""
         return f"{self.node}{PRINTED}"
 
 
 class Printed:
-    """All that the replicas of a run printed, by time: the simulator keeps a megabyte of each at most."""
+    """The captured output of all replicas of a run, in time order. The simulator keeps at most 1 MB per replica."""
 
     def __init__(self, directory: Path) -> None:
-        """Raises OSError."""
+        """Read all capture files in `directory`. Raises OSError."""
         self._problems: Final[list[Problem]] = []
         files = sorted(path for path in directory.iterdir() if path.name.endswith(PRINTED))
         lines = [line for path in files for line in self._lines_of(path)]
@@ -44,7 +44,7 @@ class Printed:
 
     @property
     def problems(self) -> tuple[Problem, ...]:
-        """The first line of each file that the simulator did not write so."""
+        """The first malformed line of each capture file."""
         return tuple(self._problems)
 
     def _lines_of(self, path: Path) -> Iterator[PrintedLine]:
@@ -59,7 +59,7 @@ class Printed:
 
 
 def printed_line(node: str, number: int, text: bytes) -> PrintedLine | None:
-    """A line of the file of `node`; None where the simulator did not write it so."""
+    """Parse one line of the capture file of `node`; return None if it is malformed."""
     found = _LINE.fullmatch(text.decode(errors="backslashreplace"))
     if found is None:
         return None

@@ -1,4 +1,4 @@
-"""What the network's trail has of one replica, when it is too large for memory."""
+"""Lazy access to one replica's records in a network trail that is too large for memory."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ _LAST: Final = 100
 
 
 class ReplicaRecords(LazyRecords):
-    """Looks like a list of all records of `node`; the first and the last are at hand, the others are read again.
+    """A read-only sequence of the records of `node`. The first and the last 100 are cached; others are read from disk.
 
-    Built by `append`, in order.
+    It is built by calling `append` for each record, in order.
     """
 
     def __init__(self, network: NetworkTrail, node: str) -> None:
@@ -28,7 +28,7 @@ class ReplicaRecords(LazyRecords):
         self._count = 0
 
     def append(self, located: Located) -> None:
-        """The next one."""
+        """Register the replica's next record."""
         self._first = self._first or located
         self._last.append(located)
         self._count += 1

@@ -1,4 +1,4 @@
-"""The replicas of a run that left no trails of their own, as its network saw them."""
+"""Per-replica trails built from the network's trail, for replicas that wrote none themselves."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from audit.reading.trails import NodeTrail
 
 
 def replicas_of(network: NetworkTrail, *, keeps: bool) -> tuple[NodeTrail, ...]:
-    """A trail for each replica that anything is known of; the records stay in memory if `keeps`."""
+    """Return a trail for each replica that appears in the network's trail. With `keeps`, records stay in memory."""
     found: dict[str, list[Located] | ReplicaRecords] = {}
     kept = list[Located]()
     for located in network.records():
@@ -29,7 +29,7 @@ def replicas_of(network: NetworkTrail, *, keeps: bool) -> tuple[NodeTrail, ...]:
 
 
 def _trail(node: str, records: Sequence[Located]) -> NodeTrail:
-    """Nothing in it says how the replica can be run again."""
+    """Wrap records derived from the network as a trail. It has no `opened` record, so it cannot be replayed."""
     return NodeTrail(
         node=node,
         incarnation=1,

@@ -1,4 +1,4 @@
-"""What the network tells of a run whether replicas left trails of their own or not, as named events."""
+"""Record builders for the network events that are shown whether or not the replicas wrote their own trails."""
 
 from __future__ import annotations
 
@@ -15,18 +15,18 @@ from capture import events
 from capture.events import Event
 
 _SHOWN: Final = 500
-"""Of a datagram that is no message, so many characters are kept."""
+"""Maximum number of characters kept of an invalid datagram."""
 
 
 class Clock(Protocol):
-    """Knows where a record stands in the order of cause and effect."""
+    """A source of logical clock values, which place records in causal order."""
 
     def clock(self) -> int:
-        """The logical time of what is told now."""
+        """Return the logical clock for the record being built."""
 
 
 def run_events(seen: Event, clock: Clock) -> Iterator[EventRecord]:
-    """What concerns the run as a whole."""
+    """Yield a record if the event concerns the whole run: its start, the start of requests, or a note."""
     match seen:
         case events.RunBegan(at=at, scenario=scenario, program=program, seed=seed):
             yield event(at, clock.clock(), NETWORK, "run.began", scenario=scenario, program=program, seed=seed)
@@ -39,20 +39,20 @@ def run_events(seen: Event, clock: Clock) -> Iterator[EventRecord]:
 
 
 def answer_event(seen: events.RequestAnswered, clock: int) -> EventRecord:
-    """A client objects to an answer: it had been answered already, or the answer is wrong."""
+    """Build the warning event for a reply that the client found to be duplicate or incorrect."""
     mid, node = text_in(common_fields(seen.message).MID), seen.replica
     name = "answer.repeated" if seen.verdict == "duplicate" else "answer.incorrect"
     return event(seen.at, clock, node, name, is_bad=True, mid=mid, verdict=seen.verdict)
 
 
 def incorrect_event(seen: events.DatagramIncorrect, clock: int) -> EventRecord:
-    """A replica sent what reaches nobody."""
+    """Build the warning event for an invalid datagram, which the network cannot deliver."""
     shown = bytes(seen.message).decode(errors="replace")[:_SHOWN]
     return event(seen.at, clock, seen.src, "datagram.incorrect", is_bad=True, why=seen.why, message=shown)
 
 
 def printed_record(line: PrintedLine, at: float, clock: int) -> Record:
-    """A line that a replica printed left it through a port, as all does that leaves."""
+    """Build the record of a printed line, modelled like any other output as a call on a port."""
     stream = STREAMS[line.stream]
     text = msgspec.Raw(msgspec.json.encode({"text": line.text}))
     return Did(at=at, clock=clock, node=line.node, actor=stream, n=0, port=stream, call="prints", value=text)

@@ -1,4 +1,4 @@
-"""What only the network knows of a run whose replicas left trails of their own."""
+"""Records from the network's trail that supplement the replicas' own trails with facts that only the network knows."""
 
 from __future__ import annotations
 
@@ -12,21 +12,21 @@ from capture.events import Event
 
 
 class SupplementConverter:
-    """Makes records of events that no replica writes down.
+    """Converter of the network events that no replica records, such as a killed process or an incorrect reply.
 
-    The network hears all messages, so its logical clock is the highest that it has heard (Lamport 1978): what it tells
-    stands behind all that was sent before.
+    The network sees every message, so its logical clock is the highest clock seen in one (Lamport 1978). Its records
+    therefore sort after everything that was sent before them.
     """
 
     def __init__(self) -> None:
         self._clock = 0
 
     def clock(self) -> int:
-        """The logical time of the next record."""
+        """Return the logical clock for the next record."""
         return self._clock
 
     def convert(self, seen: Event) -> Iterator[Record]:
-        """What is to be said of an event."""
+        """Yield the records that represent one network event."""
         match seen:
             case events.DatagramSent():
                 self._clock = max(self._clock, number_in(common_fields(seen.message).clock) or 0)

@@ -1,4 +1,4 @@
-"""The network's trail of a run: what it says of the run as a whole, and its records."""
+"""The simulator's network trail: summary information about the run, and its events as records."""
 
 from __future__ import annotations
 
@@ -21,39 +21,39 @@ from audit.reading.records import Located, Record
 from capture.events import FILE, Event, ReplicaEnded, RequestsBegan, RunBegan, RunJudged
 
 ClockOf = Callable[[str, float], float]
-"""What the clock of a replica showed when the network's showed this."""
+"""A function that converts a time on the network's clock to the clock of the named replica."""
 
 _ROUNDED_S: Final = 0.0005
-"""What was printed stands behind what came in the same millisecond: it may be the answer to that."""
+"""Rounding margin in seconds. A printed line sorts after events of the same millisecond, which may have caused it."""
 
 
 def _same(_node: str, at: float) -> float:
-    """All processes of a machine have one clock."""
+    """Return the time unchanged: processes on one machine share a monotonic clock."""
     return at
 
 
 @dataclass(slots=True, kw_only=True)
 class NetworkTrail:
-    """What the simulator wrote in `directory`; the records are read from there each time."""
+    """The network's trail in `directory`. Unless they are cached in `kept`, records are read from disk on each pass."""
 
     directory: Path
     is_alone: bool
-    """Whether no replica left a trail of its own, so that this one tells of them all."""
+    """True if no replica wrote its own trail, so that this trail is the only source of records."""
     printed: tuple[PrintedLine, ...] = ()
     began: RunBegan | None = None
     requests_began_at: float | None = None
-    """When the first request was due, by the network's clock."""
+    """Scheduled time of the first request, on the network's clock."""
     last_at: float | None = None
     over_at: float | None = None
-    """When the run was over and its replicas were ended, by the network's clock."""
+    """Time at which the run finished and the replicas were stopped, on the network's clock."""
     judged: RunJudged | None = None
     problems: list[Problem] = field(default_factory=list)
     is_empty: bool = True
     kept: list[Located] | None = None
-    """The records, where there is room for them."""
+    """The cached records, if the trail is small enough to keep in memory."""
 
     def look(self, seen: Event) -> None:
-        """Take the next event, when the trail is read for the first time."""
+        """Update the summary fields from the next event, during the first pass over the file."""
         self.is_empty = False
         if not isinstance(seen, RunJudged):
             self.last_at = max(seen.at, self.last_at or seen.at)
@@ -71,18 +71,18 @@ class NetworkTrail:
 
     @property
     def zero(self) -> float | None:
-        """When the first request was due, or will be, by the network's clock; None where that is not known."""
+        """The actual or planned time of the first request on the network's clock, or None if it is unknown."""
         if self.requests_began_at is not None or self.began is None:
             return self.requests_began_at
         return self.began.at + self.began.start_wait
 
     @property
     def is_damaged(self) -> bool:
-        """Whether lines of it cannot be believed."""
+        """True if the network's trail or the captured output contains damaged lines."""
         return any(problem.severity is Severity.DAMAGE for problem in self.problems)
 
     def records(self, clock_of: ClockOf = _same) -> Iterator[Located]:
-        """What it tells, in the order of cause and effect; raises OSError."""
+        """Yield the events and printed lines as records, in causal order. Raises OSError."""
         if self.kept is not None:
             yield from self.kept
             return
@@ -99,7 +99,9 @@ class NetworkTrail:
             yield _printed(*printed.popleft(), converter, clock_of)
 
     def _printed_at(self) -> Iterator[tuple[float, PrintedLine]]:
-        """The lines with their times by the network's clock; without its zero, nobody knows them."""
+        """Yield the printed lines with their times on the network's clock; none if the first request's time is
+        unknown.
+        """
         zero = self.zero
         if zero is not None:
             yield from ((zero + line.at_s, line) for line in self.printed)
@@ -113,13 +115,13 @@ def _printed(
 
 
 def _moved(record: Record, clock_of: ClockOf) -> Record:
-    """Beside a replica's own records, what is told of it has the time that its own clock showed."""
+    """Convert the record's time to its replica's clock, so that it is comparable with the replica's own records."""
     at = clock_of(record.node, record.at)
     return record if at == record.at else msgspec.structs.replace(record, at=at)
 
 
 def network_in(directory: Path, *, is_alone: bool) -> NetworkTrail | None:
-    """The trail of the network in `directory`, read once; None where there is none."""
+    """Scan the network's trail in `directory` once and return it, or None if there is none."""
     if not (directory / FILE).exists():
         return None
     trail = NetworkTrail(directory=directory, is_alone=is_alone)

@@ -1,6 +1,7 @@
-"""Whether replicas and their network tell the same of each datagram: two trails of one run, written by two programs.
+"""Cross-check of the replicas' trails against the network's trail: both must record the same datagrams.
 
-`tally` counts what both say; `judging` explains what one of them does not say, or finds that nothing explains it.
+`fingerprints` hashes the datagrams of both sides, `check` counts and compares them, and `discrepancies` locates and
+explains those that only one side recorded.
 """
 
 from audit.rules.delivery.check import DeliveryCheck

@@ -1,4 +1,4 @@
-"""Datagrams of which only one side knows: why, or that nothing explains it."""
+"""Comparison of the datagrams in the replicas' trails with those in the network's trail."""
 
 from __future__ import annotations
 
@@ -21,14 +21,18 @@ from audit.rules.invariants.violations import Violations
 
 
 class DeliveryCheck:
-    """Is told of all records of the replicas' own, and then holds them against the trail of their network."""
+    """Observer that counts the datagrams in the replicas' records; `conclude` compares them with the network's
+    trail.
+    """
 
     def __init__(self, trails: Trails, network: NetworkTrail) -> None:
         self._trails: Final = trails
         self._network: Final = network
         self._times: Final = times_of(trails)
         self._balance: Final[Counter[int]] = Counter()
-        """By the hash of a datagram, for there may be millions: how many more replicas tell of than the network."""
+        """The replicas' count minus the network's count for each datagram, keyed by hash because there may be
+        millions.
+        """
         self._violations: Final = Violations()
         self._unread: Final[defaultdict[str, Counter[str]]] = defaultdict(Counter)
         whole = {trail.node: True for trail in trails.nodes}
@@ -36,21 +40,23 @@ class DeliveryCheck:
             is_whole = trail.level == "full" and trail.is_complete_from_start and not trail.has_gaps
             whole[trail.node] = whole[trail.node] and is_whole
         self._whole: Final = frozenset(node for node, is_whole in whole.items() if is_whole)
-        """The replicas of which all is known: only what these sent and took can be held against the network."""
+        """The replicas with complete trails at level `full`. Only their datagrams can be compared with the
+        network's.
+        """
 
     @property
     def can_check(self) -> bool:
-        """Whether there is anything that both sides tell of; of a damaged trail of the network nothing is believed."""
+        """True if at least one replica's trail is complete and the network's trail is undamaged."""
         return bool(self._whole) and not self._network.is_damaged
 
     @property
     def violations(self) -> tuple[Violation, ...]:
-        """What nothing explains; at most a few."""
+        """The unexplained discrepancies, up to a limit."""
         return tuple(self._violations.kept)
 
     @property
     def remarks(self) -> tuple[str, ...]:
-        """What was delivered and never read, and why."""
+        """Counts of the datagrams that were delivered but never read for a harmless reason, by replica and reason."""
         return tuple(
             f"{count} datagram{'' if count == 1 else 's'} delivered to {node} and never read: {reason}"
             for node, reasons in sorted(self._unread.items())
@@ -58,20 +64,20 @@ class DeliveryCheck:
         )
 
     def ended(self, located: Located, /) -> None:
-        """What follows is seen when all is told."""
+        """Ignore the end of a trail: `conclude` takes it into account."""
 
     def observe(self, located: Located, /) -> None:
-        """Take the next record of a replica."""
+        """Count the datagrams that a replica's next record sends or receives."""
         if located.record.node not in self._whole:
             return
         try:
             for datagram in map(hash, recorded_by_replica(located)):
                 self._balance[datagram] = self._balance.get(datagram, 0) + 1
         except (msgspec.MsgspecError, ValueError):
-            pass  # no datagram of ours; running it again says so
+            pass  # not a valid datagram; replay reports it
 
     def conclude(self) -> None:
-        """Hold all that against what the network tells."""
+        """Compare the counted datagrams with the network's trail, and report unexplained differences."""
         if not self.can_check:
             return
         in_flight: dict[int, Datagram] = {}
@@ -95,7 +101,9 @@ class DeliveryCheck:
             )
 
     def _check_sent(self, node: str, by_replica: Sequence[Sighting], by_network: Sequence[Sighting]) -> None:
-        """What one side alone tells of what a replica sent; where both do, they tell the same one differently."""
+        """Report sends that only one side recorded. If both sides have one, they are reported as one altered
+        datagram.
+        """
         for mine, seen in zip_longest(by_replica, by_network):
             if mine is not None and seen is not None:
                 self._report(f"{node} sent a datagram of which the network tells otherwise", mine, seen)
@@ -106,7 +114,9 @@ class DeliveryCheck:
                 self._report(f"{what}, of which the trail of that knows nothing", seen)
 
     def _check_received(self, node: str, taken: Sequence[Sighting], delivered: Sequence[Sighting]) -> None:
-        """What was damaged on its way was taken as nobody sent it; anything else must have been delivered as it is."""
+        """Report receipts without a matching delivery, unless corrupted in transit, and unexplained unread
+        deliveries.
+        """
         unread = deque(sorted(delivered, key=lambda each: (bool(each.reason), each.at_s)))
         for mine in sorted(taken, key=lambda each: each.reason != DAMAGED):
             seen = unread.popleft() if unread else None

@@ -1,4 +1,4 @@
-"""Where one side tells of datagrams that the other does not know, and what explains that."""
+"""Search for the datagrams that only a replica or only the network recorded, and for harmless explanations."""
 
 from __future__ import annotations
 
@@ -22,24 +22,24 @@ from capture.events import FILE, RunJudged
 from messages.codec import stamp_of
 
 SHUTDOWN_MARGIN_S: Final = 1.0
-"""What a replica sends so shortly before its end, or that of the run, may be read by nobody."""
+"""Seconds before the end of a process or of the run in which a sent datagram may never be read by the network."""
 
 FLIGHT_S: Final = 0.001
-"""A datagram reaches its socket within that, and one that was sent a little later may overtake it."""
+"""Maximum seconds for a datagram to reach its socket. Within this time, a later datagram may overtake it."""
 
 DAMAGED: Final = "damaged"
-"""Why something was taken as nobody sent it: its seal does not fit."""
+"""Reason given for a received datagram that matches no send because its checksum is wrong."""
 
 _AT_ITS_END: Final = "its process ended, or stood still until then"
 _BUFFER_FULL: Final = "its socket had no room"
 
 Side: TypeAlias = tuple[str, bool]
-"""A replica, and whether it is the sender."""
+"""A replica's name, and True for the datagrams that it sent or False for those that it received."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Sighting:
-    """One side tells of a datagram, `at_s` seconds after zero; `reason` is why the other need not know it."""
+    """One side's record of a datagram, at `at_s` seconds. `reason`, if set, explains why the other side lacks it."""
 
     at_s: float
     place: str
@@ -47,7 +47,9 @@ class Sighting:
 
 
 class _Socket:
-    """When datagrams were given to a replica, and when it took some: so how many waited is known."""
+    """The times at which datagrams were delivered to a replica's socket and read from it, which give its queue
+    length.
+    """
 
     def __init__(self) -> None:
         self.given_s: Final = array("d")
@@ -55,9 +57,10 @@ class _Socket:
         self.lost = 0
 
     def why_unread(self, at_s: float, end_s: float) -> str:
-        """Why a datagram was not taken that was given to a process which ended at `end_s`; empty: nothing explains it.
+        """Explain why a datagram delivered at `at_s` was never read by a process that ended at `end_s`; empty if
+        unexplained.
 
-        An empty socket has room, so others must have waited in one that had none.
+        A full receive buffer is accepted as the explanation only if other datagrams were waiting in it.
         """
         taken = bisect_right(self.taken_s, at_s)
         if taken == len(self.taken_s) or self.taken_s[taken] > end_s:
@@ -67,9 +70,10 @@ class _Socket:
 
 
 class Discrepancies:
-    """Both trails read again, to find what `balance` says is told by one side more often than by the other.
+    """A second pass over both sides' trails that locates the datagrams whose count in `balance` is not zero.
 
-    What explains itself at the sender's side is left out; what was delivered and never taken is there with its reason.
+    Discrepancies with a harmless cause at the sender are omitted. Datagrams that were delivered but never read are
+    included, with the reason if there is one.
     """
 
     def __init__(self, trails: Trails, network: NetworkTrail, times: Times, balance: Counter[int]) -> None:
@@ -82,7 +86,7 @@ class Discrepancies:
         self._sockets: Final[defaultdict[str, _Socket]] = defaultdict(_Socket)
         self._unsent: Final[Counter[str]] = Counter()
         self._ends: Final[defaultdict[str, list[tuple[float, float]]]] = defaultdict(list)
-        """From when to when each process of a replica wrote."""
+        """The times of the first and last record of each process, by replica."""
         for trail in trails.nodes:
             first, last = (times.since_start(trail.records[place].record) for place in (0, -1))
             self._ends[trail.node].append((first, last))
@@ -96,28 +100,30 @@ class Discrepancies:
         for datagram, sightings in self._sightings.items():
             self._sort(datagram, sightings)
         for node, count in self._unsent.items():
-            # The system refused to send these: the replica's trail has both, the sending and the refusal.
+            # The OS refused to send these; the replica's trail records both the send and the failure.
             del self.missing_from_network[node, True][:count]
 
     def _explain(self, at_s: float, place: str, datagram: Datagram) -> None:
-        """Say why a datagram was not taken, now that all are known that came at the same time."""
+        """Determine why a delivered datagram was not read. This needs all deliveries around the same time to be
+        known.
+        """
         socket, sightings = self._sockets[datagram.node], self._sightings[datagram]
         reason = socket.why_unread(at_s, self._end_of(datagram.node, at_s))
         sightings.append(Sighting(at_s=at_s, place=place, reason=reason))
         socket.lost += len(sightings) <= abs(self._balance[hash(datagram)])
 
     def _sort(self, datagram: Datagram, sightings: list[Sighting]) -> None:
-        """Of one that came several times, as many are in doubt as one side tells of more, those first with a reason."""
+        """Select as many sightings of a duplicated datagram as one side has in excess, preferring explained ones."""
         surplus = self._balance[hash(datagram)]
         untold = self.missing_from_network if surplus > 0 else self.missing_from_replica
         found = sorted(sightings, key=lambda each: not each.reason)[: abs(surplus)]
         untold[datagram.node, datagram.is_sent] += found
 
     def _end_of(self, node: str, at_s: float) -> float:
-        """The last that is known of the process that was there at a time."""
+        """Return the time of the last record of the process of `node` that was running at `at_s`."""
         return max((last for first, last in self._ends[node] if first <= at_s), default=-math.inf)
 
-    # --- what replicas tell ----------------------------------------------------------------------------------------
+    # --- the replicas' trails --------------------------------------------------------------------------------------
 
     def _add_replica_record(self, located: Located) -> None:
         record = located.record
@@ -143,7 +149,7 @@ class Discrepancies:
             elif at_s < self._end_of(node, at_s) - SHUTDOWN_MARGIN_S:
                 self._sightings[datagram].append(Sighting(at_s=at_s, place=located.place))
 
-    # --- what the network tells ------------------------------------------------------------------------------------
+    # --- the network's trail ---------------------------------------------------------------------------------------
 
     def _read_network(self, trails: Trails) -> None:
         in_flight: dict[int, Datagram] = {}

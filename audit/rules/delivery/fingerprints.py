@@ -1,4 +1,4 @@
-"""Datagrams as small numbers, so that those of a long run can be held against one another."""
+"""Hashing of the datagrams in replica records and network events, so that a long run can be compared in memory."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _NO_SEAL: Final = b'{"clock":%d,"crc":"00000000",'
 
 
 class Datagram(NamedTuple):
-    """One that left `node`, or came to it; `said` is a hash of what it says."""
+    """A datagram that `node` sent or received. `said` is a hash of its content."""
 
     node: str
     is_sent: bool
@@ -42,7 +42,9 @@ _sent: Final = msgspec.json.Decoder(_Sent).decode
 
 
 def recorded_by_replica(located: Located) -> Iterator[Datagram]:
-    """What a record of a replica's own says that it sent or took; what is for everybody, only the network hears."""
+    """Yield the datagrams that a replica's record sends or receives, except broadcasts, which only the network
+    reads.
+    """
     record = located.record
     if isinstance(record, Did):
         if record.port == "datagrams" and (ends := _sent(record.value)).dst != EVERYBODY:
@@ -53,15 +55,15 @@ def recorded_by_replica(located: Located) -> Iterator[Datagram]:
 
 
 def payloads_in(took: Took) -> Iterator[bytes]:
-    """The datagrams that a replica took at once, as they came."""
+    """Yield the raw bytes of each datagram in one socket read."""
     for payload in _datagrams(took.message).payloads:
         yield payload.encode() if isinstance(payload, str) else b64decode(payload.get("base64", ""))
 
 
 def recorded_by_network(seen: Event, in_flight: dict[int, Datagram]) -> Iterator[Datagram]:
-    """What an event of the network's says that a replica sent, or was given; `in_flight` is remembered between them.
+    """Yield the sends and deliveries in a network event. Pass the same `in_flight` dict to every call.
 
-    What is under way may come more than once.
+    A datagram stays in `in_flight` after it arrives, because it may be delivered more than once.
     """
     match seen:
         case events.DatagramSent(src=src, dst=dst, message=message, fate=fate, number=number):
@@ -84,7 +86,7 @@ def recorded_by_network(seen: Event, in_flight: dict[int, Datagram]) -> Iterator
 
 
 def _sealed(message: msgspec.Raw, dst: str, kind: str) -> int:
-    """What a datagram of ours says to whom, with its logical clock, but without its checksum."""
+    """Hash a sent datagram's recipient, type, logical clock and body, leaving out its checksum."""
     text = bytes(message)
     seal = _SEAL.match(text)
     said = text if seal is None else (int(seal[1]), text[seal.end() :])

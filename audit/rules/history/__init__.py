@@ -1,12 +1,13 @@
-"""What clients asked, what they were answered, and whether the answers were true.
+"""Checks of the client history: the requests, their replies, and whether the replies were correct.
 
     history = History(cluster)
     feed(merged(trails), history)
     history.conclude()
     history.violations, history.unchecked
 
-A replica's own trail shows when its socket reader had a request, and when the answer left. Both lie within the time
-that the client saw, and a leader reads what had been committed by the first: it must be linearizable between them.
+A replica's trail shows when its socket reader received a request and when the reply was sent. That interval lies within
+the one that the client saw, and a leader reads everything committed before its start, so each operation must be
+linearizable within it.
 """
 
 from audit.rules.history.observer import History

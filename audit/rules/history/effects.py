@@ -1,4 +1,4 @@
-"""Which puts took effect, beside what their clients were told of it."""
+"""Comparison of the puts that were applied with the replies that their clients received."""
 
 import math
 from collections import Counter, defaultdict, deque
@@ -14,12 +14,14 @@ from audit.rules.model.processes import ObservedProcess, ObservedProcesses
 from audit.rules.model.state_model import DEDUPLICATION_WINDOW
 
 LAST_REQUESTS_S: Final = 10.0
-"""A replica's last requests may be missing in its trail; who has no answer asks again within less, if it can be."""
+"""Maximum seconds before a client retries an unanswered request. For this long after a trail ends, a put may be a retry
+of one that is missing from the end of that trail.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _PendingOk:
-    """A put that was answered `ok` in the delivery `n` of Consensus, before its entry was seen to be applied."""
+    """A put that was answered `ok` in Consensus delivery `n`, and whose entry has not yet been seen applied."""
 
     put: ClientRequest
     n: int
@@ -27,10 +29,9 @@ class _PendingOk:
 
 
 class Effects:
-    """Remembers which puts were applied, which were denied, and which are still to be seen applied.
+    """Tracker of the puts that were applied, rejected, or acknowledged but not yet seen applied.
 
-    A put that comes again is applied again, and changes nothing, unless so many entries lie between the two that the
-    first is not remembered any more (Raft §8).
+    A retried put is applied again without effect, unless the first one has left the deduplication window (Raft §8).
     """
 
     def __init__(
@@ -43,29 +44,29 @@ class Effects:
         self._last_index = 0
         self._remembered: Final[set[int]] = set()
         self._in_order: Final[deque[tuple[int, int]]] = deque()
-        """The same, with the indexes at which they took effect."""
+        """The puts in the deduplication window, oldest first, with the indexes at which they took effect."""
         self._again: Final[Counter[int]] = Counter()
-        """How often a put took effect besides the first time."""
+        """For each put, the number of times that it took effect after the first."""
         self._brought: Final[set[int]] = set()
-        """Writes that were in a log before any trail begins."""
+        """Writes that were already in a log before any trail began."""
         self._denied: Final[dict[int, tuple[Located, bool]]] = {}
-        """Puts that have no effect, where that was said, and whether the same put may have come before."""
+        """Rejected puts, each with the location of the reply and whether an unobserved earlier attempt is possible."""
         self._doubtful: Final[list[tuple[str, str, tuple[Located, ...]]]] = []
-        """Clients, and what is wrong if they never send anything again."""
+        """Possible violations by client, which are reported only if that client never retries a request."""
         self._promises: Final[defaultdict[str, list[_PendingOk]]] = defaultdict(list)
         self._latest_end = -math.inf
-        """When a trail ended last, by its clock."""
+        """The time of the last record of the trail that ended most recently, on that replica's clock."""
         self._installed_in: Final[dict[str, int]] = {}
-        """The delivery of Consensus in which each replica's log began anew with a snapshot, the latest."""
+        """For each replica, the Consensus delivery in which it last installed a snapshot."""
 
     def times(self, name: int) -> int:
-        """How often a put was seen to take effect."""
+        """Return the number of times that the put with id `name` was observed to take effect."""
         return self._again[name] + 1 if name in self._applied else 0
 
-    # --- what clients are told ---------------------------------------------------------------------------------
+    # --- replies -----------------------------------------------------------------------------------------------
 
     def deny(self, replica: ObservedProcess, put: ClientRequest, answer: str, here: Located) -> None:
-        """A put was answered `redirect` or `fail`: it has no effect, and never will; another of its name might."""
+        """Register a `redirect` or `fail` reply: the put must never be applied, unless it was sent more than once."""
         name = name_of(put.src, put.MID)
         if self._requests.times_asked(name) > 1:
             return
@@ -76,7 +77,9 @@ class Effects:
         self._denied[name] = (here, is_doubtful)
 
     def _may_have_come_before(self, put: ClientRequest, here: Located) -> bool:
-        """Whether a replica may hide that the same put came to it; who sends `since` may have waited for long."""
+        """Return True if an earlier attempt at this put may be unobserved. A put with `since` may be a very
+        late retry.
+        """
         if (
             put.since is not None
             or self._replicas.unseen
@@ -92,36 +95,38 @@ class Effects:
             self._violations.report(Rule.ANSWER_KEPT, sentence, *places)
 
     def conclude(self) -> None:
-        """Nothing more comes: who never sent anything twice did not do so where it is not shown."""
+        """Report the deferred violations of clients that never retried, and so are assumed to have no unobserved
+        retries.
+        """
         for client, sentence, places in self._doubtful:
             if client not in self._requests.repeating:
                 self._violations.report(Rule.ANSWER_KEPT, sentence, *places)
 
     def ended(self, here: Located) -> None:
-        """Nothing more is known of a replica."""
+        """Note the time at which a replica's trail ended."""
         self._latest_end = here.record.at
 
     def confirm(self, replica: ObservedProcess, put: ClientRequest, did: Did, here: Located) -> None:
-        """A put was answered `ok`: it is committed, though perhaps not applied yet."""
+        """Register an `ok` reply: the put must be committed, although it may not be applied yet."""
         if replica.gap_reason is None and name_of(put.src, put.MID) not in self._applied:
             n = did.n if did.actor == "consensus" else 0
             self._promises[replica.name].append(_PendingOk(put=put, n=n, place=here))
 
-    # --- what happens ------------------------------------------------------------------------------------------
+    # --- applied entries ---------------------------------------------------------------------------------------
 
     def bring(self, entries: Iterable[LoggedEntry]) -> None:
-        """A log has these entries from before any trail begins: who asked for them is not shown."""
+        """Register log entries that predate all trails, whose requests therefore cannot be observed."""
         writes = (entry.write for entry in entries if entry.write is not None)
         self._brought.update(name_of(write.client, write.MID) for write in writes)
 
     def applied(self, replica: ObservedProcess, batch: Applied, here: Located) -> None:
-        """A state machine takes committed entries."""
+        """Check the puts in a batch of committed entries delivered to a state machine."""
         for index, entry in enumerate(batch.entries, start=batch.first):
             if entry.write is not None:
                 self._applied_one(replica, index, entry.write, here)
 
     def _applied_one(self, replica: ObservedProcess, index: int, write: LoggedWrite, here: Located) -> None:
-        """A put is applied: nobody was told that it has no effect, and somebody asked for it."""
+        """Check that an applied put was requested by a client and was not rejected."""
         name = name_of(write.client, write.MID)
         if name in self._denied and self._requests.times_asked(name) == 1:
             denied, is_doubtful = self._denied.pop(name)
@@ -136,7 +141,9 @@ class Effects:
             self._check_requested(replica, name, write, here)
 
     def _take_effect(self, index: int, name: int) -> None:
-        """The log goes on with a put, which has an effect unless it is remembered."""
+        """Advance to the put at `index`, which takes effect unless it is a duplicate within the deduplication
+        window.
+        """
         self._last_index = index
         while self._in_order and self._in_order[0][0] + DEDUPLICATION_WINDOW < index:
             self._remembered.remove(self._in_order.popleft()[1])
@@ -155,13 +162,14 @@ class Effects:
             sentence = f"{replica.node} applies the put {write.MID} of {write.client}, who never asked for it"
             self._violations.report(Rule.ASKED_FOR, sentence, here)
 
-    # --- what was promised -------------------------------------------------------------------------------------
+    # --- acknowledged puts -------------------------------------------------------------------------------------
 
     def check_pending_oks(self, replica: ObservedProcess, took: Took) -> None:
-        """Behind what the state machine takes: Consensus answers `ok` and has the entry applied in one go.
+        """Check, after a delivery to the state machine, that all puts answered `ok` before it have been applied.
 
-        So whatever the state machine is told in a later delivery of Consensus comes behind that entry; or behind a
-        snapshot that includes it, of which is only known what others applied before (Raft §7).
+        Consensus replies `ok` and sends the entry to the state machine in the same delivery. Any later message to the
+        state machine therefore follows that entry, or follows a snapshot that includes it. The contents of such a
+        snapshot are known only from what other replicas applied (Raft §7).
         """
         told_in = took.by[1] if took.by is not None and took.by[0] == "consensus" else 0
         if took.type == "TakeChunk":

@@ -1,4 +1,4 @@
-"""The clients' history, shown one record after another."""
+"""The observer that builds the client history from trail records and checks it."""
 
 from collections.abc import Collection, Iterator, Mapping
 from typing import Final
@@ -20,7 +20,7 @@ _ANSWERS: Final = frozenset({"ok", "redirect", "fail"})
 
 
 class _Answer(msgspec.Struct, frozen=True, gc=False):
-    """A datagram; one to a client when its type says so."""
+    """A sent datagram, which is a reply to a client if its type is `ok`, `redirect` or `fail`."""
 
     type: str
     dst: str
@@ -32,10 +32,10 @@ _answer: Final = msgspec.json.Decoder(_Answer).decode
 
 
 class History:
-    """Watches the clients of a cluster through the replicas' records, causes before effects.
+    """Checker of the client requests and replies in the replicas' records, fed in causal order.
 
-    `cluster` and `gaps` are as for `Invariants`. Answers are judged as they leave; `conclude` judges the history as a
-    whole, once nothing more comes.
+    `cluster` and `gaps` are as for `Invariants`. Each reply is checked when it is sent. Call `conclude` after the last
+    record to check linearizability.
     """
 
     def __init__(self, cluster: Collection[str], gaps: Mapping[str, str] | None = None) -> None:
@@ -45,24 +45,24 @@ class History:
         self._requests: Final = Requests(self._lines)
         self._effects: Final = Effects(self._requests, self._replicas, self._violations)
         self._reading: Final[dict[str, int]] = {}
-        """The delivery of Consensus in which each state machine was told what it handles."""
+        """For each replica, the Consensus delivery that sent the message its state machine is currently handling."""
         self._seen_at: Final[dict[str, float]] = {}
-        """When each replica wrote its last record so far."""
+        """The time of each replica's latest record."""
         self._unchecked: Final[list[str]] = []
 
     @property
     def violations(self) -> tuple[Violation, ...]:
-        """What was found so far; of each rule the first few."""
+        """The violations found so far, up to a limit per rule."""
         return tuple(self._violations.kept)
 
     @property
     def counts(self) -> Mapping[Rule, int]:
-        """How often each rule was broken; those that were not are missing."""
+        """The number of violations of each rule; rules without violations are absent."""
         return self._violations.counts
 
     @property
     def unchecked(self) -> tuple[str, ...]:
-        """What could not be checked, and why."""
+        """Sentences that state what could not be checked, and why."""
         silent = (
             f"{name} left no trail: what its clients were answered was not checked." for name in self._replicas.silent
         )
@@ -74,12 +74,12 @@ class History:
         return (*silent, *gap_reason, *self._unchecked)
 
     def ended(self, located: Located, /) -> None:
-        """Nothing more is known of the replica that wrote `located`, though it may have gone on."""
+        """Mark the end of the trail whose last record is `located`. The replica may have kept running."""
         self._replicas.of(located).has_ended = True
         self._effects.ended(located)
 
     def observe(self, located: Located, /) -> None:
-        """Take the next record."""
+        """Check the next record."""
         replica = self._replicas.of(located)
         record = located.record
         self._seen_at[replica.name] = record.at
@@ -109,7 +109,7 @@ class History:
             self._effects.check_pending_oks(replica, record)
 
     def _consensus_took(self, replica: ObservedProcess, record: Took, here: Located) -> None:
-        """Requests; and what a replica begins with, of which no trail shows who asked for it, if none came before."""
+        """Register incoming requests, and the writes that a replica's first observed incarnation loads from storage."""
         if record.type == "Inbound":
             self._requests.came(replica.name, record, here)
         elif record.type in {"RestoredChunk", "Restored"} and self._replicas.before(replica) is None:
@@ -131,7 +131,7 @@ class History:
             self._answered(replica, request, answer, record, here)
 
     def _unexpected(self, replica: ObservedProcess, request: Request | None, answer: _Answer, here: Located) -> None:
-        """An answer to nobody, or a second one; the request for it may hide in a gap."""
+        """Report a duplicate reply or a reply without a request, unless a gap in the trail may hide the request."""
         if replica.gap_reason is not None:
             return
         sentence = f"{replica.node} answers {answer.type} to {answer.MID} of {answer.dst}, "
@@ -148,7 +148,7 @@ class History:
         request.answer, request.value = answer.type, answer.value
         request.answered_in = self._lines.number(here)
         is_get = request.asked.type == "get"
-        if not is_get or replica.gap_reason is None:  # a blind replica may read what no trail shows
+        if not is_get or replica.gap_reason is None:  # after a gap, a get may return an unobserved write
             request.answered_at = max(record.at, request.came.at)
         told_in = self._reading.get(replica.name, 0) if record.actor == "state_machine" else record.n
         self._requests.answered(replica.name, request, told_in)
@@ -159,10 +159,10 @@ class History:
         else:
             self._effects.deny(replica, request.asked, answer.type, here)
 
-    # --- the whole ---------------------------------------------------------------------------------------------
+    # --- the whole history -------------------------------------------------------------------------------------
 
     def conclude(self) -> None:
-        """Judge the history as a whole: nothing more comes."""
+        """Check the whole history for linearizability. Call this after the last record."""
         self._effects.conclude()
         spread_s = clock_spread_s(offsets_of(self._lives()))
         if spread_s > ONE_MACHINE_MAX_S:
@@ -181,10 +181,12 @@ class History:
                 yield Lifetime(each.node, each.incarnation, opened.at, ends, opened.wall - opened.at)
 
     def operations(self) -> list[Operation]:
-        """What clients saw, as far as the trails show it."""
+        """Return the client operations found in the trails, as input for the linearizability checker."""
         return operations_of(self._requests, self._effects, all_shown=not self._has_gaps)
 
     @property
     def _has_gaps(self) -> bool:
-        """Whether any trail, or a part of one, is missing; the very end of a killed replica's is not looked for."""
+        """True if any trail is missing or has a gap. Records lost at the very end of a killed replica's do not
+        count.
+        """
         return bool(self._replicas.unseen) or any(each.gap_reason is not None for each in self._replicas)

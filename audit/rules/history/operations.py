@@ -1,4 +1,4 @@
-"""What clients saw, as the checker of histories takes it: a put that was sent several times is one operation."""
+"""Conversion of requests to operations for the linearizability checker. A retried put becomes one operation."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
@@ -10,13 +10,13 @@ from linearizability import Operation
 
 NOBODY: Final = "nobody"
 BEFORE: Final = "(in a snapshot)"
-"""In the place of client and MID, where only the value is known."""
+"""Placeholder MID for a write that is known only from its value in a snapshot."""
 
 
 def operations_of(requests: Requests, effects: Effects, *, all_shown: bool) -> list[Operation]:
-    """Puts of unknown outcome are included, those that were denied not.
+    """Return the operations of the history, including puts with an unknown outcome and excluding rejected ones.
 
-    With `all_shown`, no put took effect more often than was seen.
+    `all_shown` means that the trails are complete, so that no put took effect more often than was observed.
     """
     alone: list[Operation] = []
     together: defaultdict[int, list[Request]] = defaultdict(list)
@@ -35,10 +35,10 @@ def operations_of(requests: Requests, effects: Effects, *, all_shown: bool) -> l
 
 
 def _repeated(sendings: Sequence[Request], times: int, *, all_shown: bool) -> Iterator[Operation]:
-    """A put that was sent several times under one name: it takes effect once, at or before its first `ok` (Raft §8).
+    """Yield the operations for a retried put, which takes effect once, no later than its first `ok` (Raft §8).
 
-    It may take effect again when it is not remembered any more. Of several puts under one name, which nobody should
-    send, it is not known which had an effect.
+    It may take effect again after leaving the deduplication window. If a client wrongly reuses one MID for different
+    puts, the outcome of each is unknown.
     """
     by_content: defaultdict[tuple[str, str], list[Request]] = defaultdict(list)
     for each in sendings:
@@ -66,7 +66,7 @@ def _put(sendings: Sequence[Request], returned_at: float | None) -> Operation:
 
 
 def _unseen(requests: Requests) -> Iterator[Operation]:
-    """Writes that nobody was seen to ask for may have been asked for at any time, by those who began before us."""
+    """Yield the writes without an observed request, as puts that may take effect at any time from the start."""
     start = requests.began_at
     for write in requests.unasked:
         yield _begun_before(write.client, write.MID, write.key, write.value, start)

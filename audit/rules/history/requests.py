@@ -1,4 +1,4 @@
-"""The requests of all clients, and what became of each."""
+"""Tracking of all client requests and their replies."""
 
 from collections import defaultdict, deque
 from collections.abc import Iterable
@@ -13,11 +13,11 @@ from audit.rules.model.facts import LoggedWrite
 from linearizability import Operation
 
 DENIALS: Final = frozenset({"redirect", "fail"})
-"""What is answered to a request that has no effect."""
+"""Reply types that guarantee that the request had no effect."""
 
 
 class ClientRequest(msgspec.Struct, frozen=True, gc=False):
-    """A client's request, as Consensus took it."""
+    """A client's request, as delivered to Consensus."""
 
     type: Literal["get", "put"]
     src: str
@@ -35,13 +35,13 @@ _inbound: Final = msgspec.json.Decoder(_Inbound).decode
 
 
 def name_of(client: str, mid: str) -> int:
-    """A request's name in eight bytes; that two have the same is so unlikely that it can be neglected."""
+    """Hash a client and MID into a 64-bit request id. The chance of a collision is negligible."""
     return hash((client, mid))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Arrival:
-    """In which delivery of Consensus a request came, and the line's number; `at` is when the socket reader had it."""
+    """A request's arrival: the Consensus delivery `n`, the time `at` of the socket read, and the encoded trail line."""
 
     n: int
     at: float
@@ -50,12 +50,12 @@ class Arrival:
 
 @dataclass(slots=True, kw_only=True)
 class Request:
-    """A request to one replica, and its answer; lines are numbers of the place book, times the replica's clock's."""
+    """A request to one replica, and its reply. Lines are encoded by `PlaceTable`; times are on the replica's clock."""
 
     asked: ClientRequest
     came: Arrival
     again: tuple[Arrival, ...] = ()
-    """Later ones of the same request, before an answer was seen."""
+    """Duplicates of this request that arrived before a reply was observed."""
     answer: str | None = None
     value: str = ""
     answered_at: float | None = None
@@ -63,7 +63,7 @@ class Request:
 
     @property
     def operation(self) -> Operation | None:
-        """As the checker takes it; None when it had no effect that anybody saw."""
+        """The operation for the linearizability checker, or None for a rejected request or an unanswered get."""
         asked = self.asked
         if self.answer in DENIALS or (asked.type == "get" and self.answered_at is None):
             return None
@@ -79,28 +79,30 @@ class Request:
 
 
 class Requests:
-    """Every request, in the order in which they came, and by the replica that was asked, the client and the MID."""
+    """All requests in order of arrival, also indexed by replica, client and MID."""
 
     def __init__(self, places: PlaceTable) -> None:
         self._places: Final = places
         self.all: Final[list[Request]] = []
         self.unasked: Final[list[LoggedWrite]] = []
-        """Writes that took effect, and of which no trail shows the request."""
+        """Writes that took effect although no trail shows their request."""
         self.brought: Final[defaultdict[str, set[str]]] = defaultdict(set)
-        """By key, the values that snapshots have of writes that no trail need show."""
+        """For each key, the values found in snapshots, whose writes may not appear in any trail."""
         self.repeating: Final[set[str]] = set()
-        """Clients that send a request again when they do not know what became of it; those of the contract do not."""
+        """Clients that retry a request whose outcome is unknown. Clients of the simulator protocol never do."""
         self._by_replica: Final[dict[tuple[str, str, str], Request]] = {}
         self._times_asked: Final[defaultdict[int, int]] = defaultdict(int)
         self._read: Final[defaultdict[str, deque[tuple[int, float]]]] = defaultdict(deque)
-        """By replica, deliveries of its socket reader of which Consensus has not taken what came of them."""
+        """For each replica, the number and time of the socket reads whose requests have not yet reached Consensus."""
 
     def read(self, replica: str, took: Took) -> None:
-        """The socket reader took datagrams: Consensus judges what is in them by that time, whenever it takes it."""
+        """Note the time of a socket read, which Consensus uses as the arrival time of its requests however late it gets
+        them.
+        """
         self._read[replica].append((took.n, took.at))
 
     def came(self, replica: str, took: Took, here: Located) -> None:
-        """Consensus took requests; one that came again before it was answered is the same."""
+        """Register the requests delivered to Consensus. A duplicate of an unanswered request is merged with it."""
         arrival = Arrival(n=took.n, at=self._read_at(replica, took), line=self._places.number(here))
         for asked in _inbound(took.message).requests:
             known = self.find(replica, asked.src, asked.MID)
@@ -110,7 +112,9 @@ class Requests:
                 known.again = (*known.again, arrival)
 
     def _read_at(self, replica: str, took: Took) -> float:
-        """When the socket reader took the datagrams; where no trail shows it, not later than Consensus did."""
+        """Return the time of the socket read behind a Consensus delivery, or the delivery's own time if that is
+        unknown.
+        """
         waiting = self._read[replica]
         while waiting and took.by is not None:
             n, at = waiting.popleft()
@@ -127,40 +131,42 @@ class Requests:
             self.repeating.add(asked.src)
 
     def answered(self, replica: str, request: Request, told_in: int) -> None:
-        """It was answered in the handling of that delivery of Consensus, or by whom that told so.
+        """Handle a reply that was caused by Consensus delivery `told_in`, turning later duplicates into a new request.
 
-        What came in the same delivery may have come before or behind that, and what came later came behind it: it may
-        be another request, with an answer of its own.
+        A duplicate from a later delivery arrived after the reply, and one from the same delivery may have. It can
+        therefore get a reply of its own.
         """
         later = [arrival for arrival in request.again if arrival.n >= told_in]
         if later:
             self._begin(replica, Request(asked=request.asked, came=later[0], again=tuple(later[1:])))
 
     def find(self, replica: str, client: str, mid: str) -> Request | None:
-        """The latest request of that name to `replica`."""
+        """Return the latest request with this client and MID that `replica` received, or None."""
         return self._by_replica.get((replica, client, mid))
 
     def times_asked(self, name: int) -> int:
-        """How many requests of that name came to any replica; a client that keeps the contract asks once."""
+        """Return the number of requests with id `name` on all replicas. The simulator protocol allows one."""
         return self._times_asked.get(name, 0)
 
     def unseen(self, write: LoggedWrite) -> None:
-        """`write` took effect, and no trail shows its request: it may have come at any time."""
+        """Register a write that took effect without an observed request, which may therefore have arrived at
+        any time.
+        """
         self.unasked.append(write)
 
     def bring(self, records: Iterable[tuple[str, str]]) -> None:
-        """A snapshot says what was written before, and no trail may show by whom."""
+        """Register the values in a snapshot, whose writes may not appear in any trail."""
         for name, content in records:
             if name.startswith("v/"):
                 self.brought[name.removeprefix("v/")].add(content)
 
     @property
     def began_at(self) -> float:
-        """When the first request came."""
+        """The arrival time of the first request, or 0.0 if there is none."""
         return min((request.came.at for request in self.all), default=0.0)
 
     def places(self, operations: Iterable[Operation]) -> list[str]:
-        """Where the requests of `operations` and their answers stand."""
+        """Return the trail locations of the requests and replies of `operations`."""
         wanted = {(each.client, each.mid) for each in operations}
         named = (request for request in self.all if (request.asked.src, request.asked.MID) in wanted)
         lines = (line for request in named for line in (request.came.line, request.answered_in) if line is not None)

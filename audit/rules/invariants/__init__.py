@@ -1,12 +1,12 @@
-"""What must hold in every run of Raft, checked against what a trail shows, fact by fact, in the order of causality.
+"""Checks of Raft's safety invariants against the records of a run, processed in causal order.
 
     invariants = Invariants(cluster)
     feed(merged(trails), invariants)
     invariants.violations, invariants.unchecked
 
-It believes no actor: it looks at what was written to the storages, at what was sent, and at what was applied. `votes`,
-`logs`, `commits`, `promises` and `progress` hold the rules, and `Rules` all of them. `Invariants` tells them what
-records say; whoever runs a cluster may tell them directly what happens in it.
+The checks do not rely on the actors' internal state, only on what was written to storage, sent and applied. Modules
+such as `votes`, `logs`, `commits`, `durability` and `monotonicity` hold the rules, and `Rules` combines them.
+`Invariants` feeds `Rules` from trail records; a simulator can call `Rules` directly.
 """
 
 from audit.rules.invariants.feed import Observer, feed, feed_all, gaps

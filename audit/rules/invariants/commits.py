@@ -1,4 +1,4 @@
-"""What is committed: applied everywhere alike, stored by a majority, and known to every later leader (Raft §5.4)."""
+"""Commit rules: a committed entry is stored on a majority, and all replicas apply the same entries (Raft §5.4)."""
 
 from array import array
 from typing import Final, NamedTuple
@@ -17,17 +17,21 @@ from audit.rules.model.state_model import StateModel
 
 
 class _SuspectCommit(NamedTuple):
-    """So many stored an entry when it was applied."""
+    """An entry that was applied while too few replicas (`holders`) stored it; a pending membership change may explain
+    it.
+    """
 
     holders: frozenset[str]
     sentence: str
     here: Place
     entries_left: int = 2
-    """So many entries may come before the one that says why: a store has one under way at a time."""
+    """Maximum number of further entries before the explaining membership change. The store has one in flight at
+    a time.
+    """
 
 
 class Commits:
-    """Rebuilds the committed log from what the state machines take."""
+    """Checker of the commit rules, which rebuilds the committed log from the entries delivered to state machines."""
 
     def __init__(
         self,
@@ -41,35 +45,39 @@ class Commits:
         self._members: Final = members
         self._rolls: Final = MembershipLog()
         self._suspects: Final[dict[int, list[_SuspectCommit]]] = {}
-        """By the term of who has decided so: what seems to have been committed by too few."""
+        """Entries that appear to have been committed without a majority, by the term of the leader that
+        committed them.
+        """
         self._ledger: Final = ledger
         self._places: Final = places
         self._violations: Final = violations
         self.log: Final = LogTerms()
-        """The committed log, as far as it is known without a gap; behind the model's base, entry by entry."""
+        """The terms of the known prefix of the committed log. After the model's base, it is observed entry by entry."""
         self._terms: Final = array("q")
-        """For each of these, the term of whoever applied it first: in that term or before, it was committed."""
+        """For each observed entry, the term of the replica that applied it first. It was committed in that term or
+        earlier.
+        """
         self.model: Final = StateModel()
-        """What it makes of an empty map."""
+        """The state that results from applying the committed log to an empty store."""
         self._fingerprints: Final = array("q")
         self._lines: Final = array("q")
 
     @property
     def are_all_shown(self) -> bool:
-        """Whether nothing can have been committed that was not shown."""
+        """True if the trails are complete, so that no commit can have gone unobserved."""
         return self._replicas.are_fully_observed
 
     @property
     def may_be_hidden(self) -> bool:
-        """Whether there are replicas that may have committed entries out of sight."""
+        """True if a missing trail or a gap in one may hide commits."""
         return bool(self._replicas.unseen) or any(each.gap_reason is not None for each in self._replicas)
 
     def is_first(self, replica: Replica) -> bool:
-        """Whether what a process begins with was there before anything was shown."""
+        """Return True if this is the replica's first observed incarnation, whose stored state predates all trails."""
         return self._replicas.before(replica) is None
 
     def begin(self, last: int, read: SnapshotContent) -> None:
-        """The committed log begins with what a snapshot up to `last` says: that is believed."""
+        """Restart the committed log from a snapshot up to index `last`, whose contents are trusted."""
         self.log.begin(last, read.terms)
         self._rolls.begin(last, read.membership)
         writes = {index: name for record in read.writes.values() for index, name in record.items()}
@@ -77,16 +85,18 @@ class Commits:
         del self._terms[:], self._fingerprints[:], self._lines[:]
 
     def is_committed_in(self, term: int, index: int) -> bool:
-        """Whether the committed entry at `index` is known to have been committed in `term`, or before."""
+        """Return True if the committed entry at `index` is known to have been committed in `term` or earlier."""
         place = self._place(index)
         return place >= 0 and term >= self._terms[place]
 
     def _place(self, index: int) -> int:
-        """Where it stands; below 0, when it was committed before anything was shown."""
+        """Convert a log index to an array offset, which is negative for entries committed before observation began."""
         return index - self.model.base - 1
 
     def applied(self, replica: Replica, batch: Batch, led: int | None, here: Place) -> None:
-        """Committed entries are applied; `led` is the term that the replica led when it found them to be committed."""
+        """Check a batch of applied entries. `led` is the replica's term if it committed them as leader,
+        otherwise None.
+        """
         self._in_order(replica, batch, here)
         self._own_term(replica, batch, led, here)
         self._safe(replica, batch, here)
@@ -94,7 +104,7 @@ class Commits:
         replica.applied_in = replica.term
 
     def taken(self, replica: Replica, last_included: int, here: Place) -> None:
-        """A snapshot takes the place of what was applied: nothing of that is taken back (Raft §7)."""
+        """Check that a snapshot loaded by the state machine is ahead of everything it has applied (Raft §7)."""
         last = replica.last_applied
         if last is not None and last_included <= last:
             sentence = f"{replica.node} begins with a snapshot up to {last_included}, and has applied {last}"
@@ -103,14 +113,16 @@ class Commits:
         replica.taken.add(last_included)
 
     def _in_order(self, replica: Replica, batch: Batch, here: Place) -> None:
-        """From 1 on, each index once; a replica whose trail has gaps may have applied what was not shown."""
+        """Check that entries are applied consecutively from index 1. Skipped if the replica's trail has gaps."""
         last = replica.last_applied
         if last is not None and batch.first != last + 1:
             sentence = f"{replica.node} applies {batch.first} after {last}"
             self._violations.report(Rule.APPLIED_IN_ORDER, sentence, here)
 
     def _own_term(self, replica: Replica, batch: Batch, led: int | None, here: Place) -> None:
-        """A leader's commit ends with an entry of its own term; what lies before that is committed with it."""
+        """Check that a leader's commit ends with an entry of its own term; earlier entries commit only along
+        with it.
+        """
         if led is None or not batch.entries:
             return
         term, last = batch.entries[-1].term, batch.first + len(batch.entries) - 1
@@ -119,7 +131,7 @@ class Commits:
             self._violations.report(Rule.COMMIT_OWN_TERM, sentence, here)
 
     def _safe(self, replica: Replica, batch: Batch, here: Place) -> None:
-        """The entry at an index is the same wherever it is applied; the first to apply it shows that it is stored."""
+        """Check that all replicas apply the same entry at each index, and that new entries are stored on a majority."""
         known = self.log.last_index
         for index, entry in enumerate(batch.entries, start=batch.first):
             if 0 < index <= known:
@@ -151,7 +163,10 @@ class Commits:
             self._violations.report(Rule.STATE_MACHINE_SAFETY, sentence, written.place, here)
 
     def _by_majority(self, replica: Replica, here: Place) -> None:
-        """Whoever stores the last entry stores all before it (log matching). What was not shown may store it, too."""
+        """Check that a majority stores the last committed entry, and so by log matching all earlier ones.
+
+        A replica with an incomplete trail is assumed to store it.
+        """
         index, term = self.log.last_index, self.log.last_term
         holders = {each.node for each in self._replicas if each.holds(index, term)}
         unseen = {each.node for each in self._replicas if each.may_hold_unseen}.union(self._replicas.unseen) - holders
@@ -163,15 +178,17 @@ class Commits:
             f"{replica.node} applies up to {index}, an entry of term {term}, which is stored by "
             f"{', '.join(sorted(holders)) or 'nobody'}, and needs {memberships[0].majority}"
         )
-        if said is None or said[0] == index:  # behind a change that is not committed, there is no other one
+        if said is None or said[0] == index:  # no further change can follow an uncommitted one
             self._violations.report(Rule.COMMIT_BY_MAJORITY, sentence, here)
         else:
             self._suspects.setdefault(term, []).append(_SuspectCommit(frozenset(holders | unseen), sentence, here))
 
     def appended(self, term: int, membership: Membership | None) -> None:
-        """The storage of who leads `term` gets another entry, which may say why fewer were enough before.
+        """Re-check the suspect commits of `term` when its leader's storage appends an entry, which may be a new
+        membership.
 
-        A leader counts by other members as soon as it has told its storage of them, which may not have come to that.
+        A leader uses a new configuration as soon as it hands it to its storage, so the append can be recorded after a
+        commit that relied on it.
         """
         left = []
         for doubt in self._suspects.pop(term, ()):

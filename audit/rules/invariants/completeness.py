@@ -1,4 +1,4 @@
-"""Leader completeness: whoever leads has all that was committed in earlier terms (Raft §5.4)."""
+"""Leader completeness: a leader's log contains every entry committed in earlier terms (Raft §5.4)."""
 
 from dataclasses import dataclass
 from typing import Final
@@ -11,7 +11,9 @@ from audit.rules.model.place import Place
 
 @dataclass(slots=True, kw_only=True)
 class _Election:
-    """A leader, and its log when it was elected; `checked` says how far that was compared with what is committed."""
+    """A leader and its log at election time. `checked` is the index up to which it was compared with the
+    committed log.
+    """
 
     term: int
     leader: str
@@ -21,11 +23,11 @@ class _Election:
 
 
 class Completeness:
-    """Compares every leader's log at its election with all that was applied in earlier terms, before or after it.
+    """Checker that compares each leader's log at its election with all entries applied in earlier terms.
 
-    The trail may show a commit behind the election of a leader of a later term, when whoever committed it did not know
-    of the election yet. What was applied by a replica in term T was committed in T or earlier, so every leader of a
-    later term must have it. An entry is named by its index and term (log matching).
+    A commit can appear in the trail after the election of a later term, if the committing replica did not know of that
+    election yet. An entry that a replica applied in term T was committed in T or earlier, so every leader of a later
+    term must have it. Entries are identified by index and term (log matching).
     """
 
     def __init__(self, committed: LogTerms, violations: Violations) -> None:
@@ -34,10 +36,10 @@ class Completeness:
         self._elections: Final[list[_Election]] = []
         self._latest_term = 0
         self._applied_in: Final[dict[int, tuple[int, Place]]] = {}
-        """For each term, how far anybody had applied the log while it was in that term, and where that was seen."""
+        """For each term, the highest index that any replica applied while in that term, and where that was observed."""
 
     def elected(self, replica: Replica, term: int, here: Place) -> None:
-        """A leader's first sign; before it leads, its storage has its own vote, and before that all of its log."""
+        """Check a new leader's log. Its storage is up to date, because it wrote the log before its vote for itself."""
         if replica.gap_reason is not None:
             return
         election = _Election(term=term, leader=replica.node, log=replica.log.copy(), place=here)
@@ -48,7 +50,9 @@ class Completeness:
                 self._compare(election, index, place)
 
     def applied(self, replica: Replica, here: Place) -> None:
-        """A state machine has applied the log up to `last_applied`, its replica being in its term."""
+        """Note that a replica has applied up to `last_applied` in its current term, and check leaders of later
+        terms.
+        """
         if replica.gap_reason is not None or replica.last_applied is None:
             return
         index = replica.last_applied

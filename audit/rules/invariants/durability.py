@@ -1,4 +1,4 @@
-"""What is promised is durable before the promise leaves ('updated on stable storage before responding', Figure 2)."""
+"""Durability rules: state is 'updated on stable storage before responding' (Raft Figure 2)."""
 
 from typing import Final
 
@@ -9,17 +9,17 @@ from audit.rules.model.place import Place
 
 
 class Durability:
-    """Compares what a replica sends with what its storage holds; where a storage syncs, with what was synced.
+    """Checker that compares a replica's outgoing messages with its stored state, or its synced state if storage syncs.
 
-    A promise of a term that the storage has left behind is as if the network had delayed it: it binds nobody any more,
-    and the newer term may have replaced the entries that it was about. It is not looked at.
+    A reply from a term older than the stored term is not checked. It is equivalent to a message delayed by the network,
+    and the newer term may have replaced the entries that it refers to.
     """
 
     def __init__(self, violations: Violations) -> None:
         self._violations: Final = violations
 
     def vote(self, replica: Replica, vote: Sent, here: Place) -> None:
-        """A vote that is given away is durable (Raft §5.2)."""
+        """Check that a vote is durable before it is granted (Raft §5.2)."""
         term, voted_for = replica.durable_state
         if replica.gap_reason is not None or term > vote.term:
             return
@@ -27,13 +27,13 @@ class Durability:
             self._report(replica, f"gives {vote.dst} its vote of term {vote.term}", term, voted_for, here)
 
     def candidacy(self, replica: Replica, request: Sent, here: Place) -> None:
-        """A candidate asks for votes when its own, for itself, is durable (Raft §5.2)."""
+        """Check that a candidate's vote for itself is durable before it requests votes (Raft §5.2)."""
         term, voted_for = replica.durable_state
         if replica.gap_reason is None and (term, voted_for) != (request.term, replica.node):
             self._report(replica, f"asks {request.dst} for its vote of term {request.term}", term, voted_for, here)
 
     def acknowledgement(self, replica: Replica, accepted: Sent, here: Place) -> None:
-        """Entries that are acknowledged are durable, and so is the term in which they are (Raft §5.3)."""
+        """Check that entries and the current term are durable before the entries are acknowledged (Raft §5.3)."""
         term, voted_for = replica.durable_state
         if replica.gap_reason is not None or term > accepted.term:
             return

@@ -1,4 +1,4 @@
-"""Showing a whole trail to observers, and telling them where each replica's part of it ends."""
+"""Feeding of a run's records to observers, with a notification at the end of each replica's trail."""
 
 from collections.abc import Iterable, Sequence
 from itertools import islice
@@ -10,19 +10,19 @@ from audit.reading.trails import NodeTrail
 
 
 class Observer(Protocol):
-    """Takes the records of all replicas, causes before effects."""
+    """A consumer of the records of all replicas, in causal order."""
 
     def observe(self, located: Located, /) -> None:
-        """Take the next record."""
+        """Process the next record."""
 
     def ended(self, located: Located, /) -> None:
-        """Nothing more is known of the replica that wrote `located`, though it may have gone on."""
+        """Handle the end of the trail whose last record is `located`. The replica may have kept running."""
 
 
 def feed_all(trails: Iterable[NodeTrail], records: Iterable[Located], *observers: Observer) -> None:
-    """Show `records`, those of `trails` in order, to every observer, but for damaged ones.
+    """Feed `records`, the merged records of `trails`, to every observer, skipping damaged ones.
 
-    What a replica did is not judged by what it did not write.
+    A damaged record is not what the replica wrote, so it must not count as evidence against it.
     """
     damaged, last = set[tuple[str, int]](), set[tuple[str, int]]()
     for trail in trails:
@@ -44,7 +44,7 @@ def _line(located: Located) -> tuple[str, int]:
 
 
 def feed(trail: Sequence[Located], *observers: Observer) -> None:
-    """Show every record of `trail`, whose order is `merge.merged`'s, to every observer."""
+    """Feed every record of `trail`, a list in the order of `merge.merged`, to every observer."""
     last_of_files = {located.file: place for place, located in enumerate(trail)}
     last_of_replicas: dict[TrailFile | str, int] = {}
     for file, place in last_of_files.items():
@@ -62,7 +62,7 @@ def feed(trail: Sequence[Located], *observers: Observer) -> None:
 
 
 def gaps(trails: Iterable[NodeTrail]) -> dict[str, str]:
-    """Which trails do not show everything between their first record and their last, and why."""
+    """Map the name of each incomplete trail to the reason: a missing start, or missing or damaged records."""
     found: dict[str, str] = {}
     for trail in trails:
         if not trail.is_complete_from_start:

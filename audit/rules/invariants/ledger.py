@@ -1,4 +1,4 @@
-"""Every entry that any replica has ever written, in little memory: a log may have a million of them."""
+"""A compact index of every log entry that any replica has written; a log may have a million entries."""
 
 from array import array
 from dataclasses import dataclass
@@ -11,7 +11,9 @@ _LINE_BITS: Final = 40
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Known:
-    """An entry as it was first seen: its fingerprint, the term before it in that log, and where that stands."""
+    """An entry as first observed: its fingerprint, the term of the preceding entry, and the trail line that
+    shows it.
+    """
 
     fingerprint: int
     previous_term: int
@@ -19,14 +21,14 @@ class Known:
 
 
 class PlaceTable:
-    """Lines of trails as numbers."""
+    """Encoder of trail locations (file and line) as single integers, to save memory."""
 
     def __init__(self) -> None:
         self._files: Final[dict[str, int]] = {}
         self._names: Final[list[str]] = []
 
     def number(self, place: Place) -> int:
-        """The line of `place`."""
+        """Encode the file and line of `place` as one integer."""
         file = self._files.get(place.file)
         if file is None:
             file = self._files[place.file] = len(self._names)
@@ -34,24 +36,23 @@ class PlaceTable:
         return file << _LINE_BITS | place.line
 
     def place(self, number: int) -> str:
-        """The line as people find it."""
+        """Decode an integer from `number` to `file:line`."""
         return f"{self._names[number >> _LINE_BITS]}:{number & (1 << _LINE_BITS) - 1}"
 
 
 class Ledger:
-    """For each index the entry that was first written there, in columns; for others, of other terms, a table.
+    """All entries ever written, by index and term. The first at each index is kept in arrays, any others in a dict.
 
-    The columns begin with the first entry that is shown, for logs may begin behind snapshots (Raft §7); what is written
-    before that, or where they have a gap, stands in the table, too.
+    The arrays start at the first observed entry, since a log may start after a snapshot (Raft §7). Entries before that
+    index, or after a gap, also go into the dict.
 
-    A fingerprint is Python's hash of an entry, of 64 bits: two different entries have the same one by a chance that can
-    be neglected.
+    A fingerprint is Python's 64-bit hash of an entry. The chance of a collision is negligible.
     """
 
     def __init__(self, places: PlaceTable) -> None:
         self._places: Final = places
         self._base = 0
-        """The columns begin behind this index."""
+        """The log index just before the first element of the arrays."""
         self._terms: Final = array("q")
         self._previous_terms: Final = array("q")
         self._fingerprints: Final = array("q")
@@ -59,7 +60,7 @@ class Ledger:
         self._others: Final[dict[tuple[int, int], tuple[int, int, int]]] = {}
 
     def write(self, index: int, term: int, previous_term: int, fingerprint: int, line: int) -> Known | None:
-        """Enter what is not known yet; what was known of (index, term) before, if it is another entry."""
+        """Record an entry if it is new. If a different entry is known for (index, term), return that one."""
         if not self._terms:
             self._base = index - 1
         place = index - self._base - 1
@@ -77,7 +78,7 @@ class Ledger:
         return None if other[:2] == (fingerprint, previous_term) else self.known(index, term)
 
     def known(self, index: int, term: int) -> Known | None:
-        """The entry of `term` at `index`, if it was written anywhere."""
+        """Return the entry of `term` at `index`, or None if no replica has written one."""
         place = index - self._base - 1
         if 0 <= place < len(self._terms) and self._terms[place] == term:
             fingerprint, previous, line = self._fingerprints[place], self._previous_terms[place], self._lines[place]

@@ -1,4 +1,4 @@
-"""The logs, rebuilt from what the storages were told (Raft §5.3)."""
+"""Log rules, checked on logs that are rebuilt from each replica's storage calls (Raft §5.3)."""
 
 from typing import Final
 
@@ -13,7 +13,7 @@ from audit.rules.model.place import Place
 
 
 class Logs:
-    """Enters what each replica writes into one ledger; looks at what is truncated, beside the log that is committed."""
+    """Checker that records all appended entries in one ledger, and compares truncations with the committed log."""
 
     def __init__(
         self, ledger: Ledger, commits: Commits, members: Members, places: PlaceTable, violations: Violations
@@ -25,9 +25,9 @@ class Logs:
         self._violations: Final = violations
 
     def appended(self, replica: Replica, entries: tuple[LogEntry, ...], here: Place) -> None:
-        """Log matching: the same index and term are the same entry, behind an entry of the same term.
+        """Check log matching: entries with the same index and term are identical and follow entries of the same term.
 
-        By induction, logs that have an entry in common are then the same up to it.
+        By induction, two logs that share an entry are then identical up to that entry.
         """
         log = replica.log
         line = self._places.number(here)
@@ -48,7 +48,7 @@ class Logs:
                 self._violations.report(Rule.TERMS_ALONG_A_LOG, sentence, here)
 
     def restored(self, replica: Replica, first: int, entries: tuple[LogEntry, ...], here: Place) -> None:
-        """A replica is given back entries from `first` on; its snapshot may include some of them."""
+        """Check the entries that a replica loads at startup, from index `first`. Its snapshot may overlap them."""
         included = replica.log.last_index + 1 - first
         if included < 0:
             sentence = f"{replica.node} comes back with a log that goes on at {first} behind {replica.log.last_index}"
@@ -73,12 +73,12 @@ class Logs:
         self._violations.report(Rule.LOG_MATCHING, sentence, known.place, here)
 
     def truncated(self, replica: Replica, after: int, here: Place) -> None:
-        """A leader never drops an entry, and nobody drops what is committed, once it is in the term of that.
+        """Check that a leader never truncates, and that no replica removes an entry committed in its term or earlier.
 
-        Whoever has not entered that term may follow an older leader, and drop it: a majority has it all the same. What
-        is dropped in the place of committed entries is no loss: if the first entry that is dropped is not the committed
-        one, those behind it are neither. The storage's own term counts: it is told of terms and truncations in order,
-        and may lag so much that what it does in an older term was decided before the replica applied anything.
+        A replica still in an earlier term may follow an older leader and remove the entry; a majority keeps it anyway.
+        Removing conflicting entries is no loss: if the first removed entry is not the committed one, neither are those
+        after it. The term that counts is the storage's own, because the storage receives terms and truncations in order
+        and may lag: a truncation in an older term may have been decided before the replica applied anything.
         """
         if replica.is_leading:
             sentence = f"{replica.node} truncates its log behind {after} while it leads term {replica.leadership.term}"

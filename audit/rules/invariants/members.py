@@ -1,4 +1,4 @@
-"""Members that come and go: at each index of the log, other majorities decide (thesis §4.1)."""
+"""Membership change rules: the majority that decides depends on the configuration at each log index (thesis §4.1)."""
 
 from collections.abc import Iterator
 from typing import Final
@@ -11,7 +11,9 @@ from audit.rules.model.processes import ObservedProcesses
 
 
 class Members:
-    """Knows whose votes and whose logs count; where no log says it, those of all that there are."""
+    """Checker of membership changes and source of quorums. If the log has no configuration, every replica is a
+    voter.
+    """
 
     def __init__(self, replicas: ObservedProcesses[Replica], violations: Violations) -> None:
         self._replicas: Final = replicas
@@ -20,14 +22,14 @@ class Members:
         self._everybody: Final = Membership(voters=everybody, names=everybody, next=0)
 
     def of(self, replica: Replica) -> Membership:
-        """Who counts for a replica: what its own log says last."""
+        """Return the membership that a replica uses: the latest configuration in its own log."""
         latest = replica.memberships.latest
         return self._everybody if latest is None else latest[1]
 
     def may_have_committed(self, said: tuple[int, Membership] | None) -> Iterator[Membership]:
-        """By whose logs an entry may have been committed, where the committed log `said` last who belongs.
+        """Yield the memberships under which an entry may have been committed; `said` is the latest committed one.
 
-        A leader counts by a later change as soon as it has appended it.
+        Later configurations are included, because a leader uses a configuration as soon as it has appended it.
         """
         if said is None:
             yield self._everybody
@@ -37,12 +39,12 @@ class Members:
         yield from {each[1] for each in latest if each is not None and each[0] > said[0]}
 
     def changed(self, replica: Replica, index: int, new: Membership, here: Place) -> None:
-        """An entry is appended that says who belongs from now on; whoever leads has decided that."""
+        """Check a configuration entry if it is appended by the leader that created it."""
         before = replica.memberships.latest
         if before is None or not replica.is_leading or replica.gap_reason is not None:
             return
         if replica.log.last_term != replica.leadership.term:
-            return  # it was decided in an earlier reign, and the storage lags
+            return  # the entry is from an earlier term as leader, and the storage lags
         stands_at, old = before
         if len(old.voters ^ new.voters) > 1:
             sentence = f"{replica.node} replaces the voters {_listed(old)} by {_listed(new)} at once"
@@ -63,10 +65,10 @@ class Members:
             self._violations.report(Rule.MEMBERS_AFTER_COMMITS, sentence, here)
 
     def _name(self, replica: Replica, old: Membership, new: Membership, here: Place) -> None:
-        """A name is for one directory, and a directory has one name."""
+        """Check that a member name is never reused, and that no data directory has two names."""
         again = sorted(name for name in new.names - old.names if int(name, 16) < old.next)
         if new.next < old.next:
-            again.append(f"{new.next:04X}")  # whoever joins next
+            again.append(f"{new.next:04X}")  # the name that the next new member would get
         if again:
             sentence = f"{replica.node} gives the name {again[0]} to a new member, and there was one before"
             self._violations.report(Rule.NAMES_ONCE, sentence, here)
@@ -75,7 +77,7 @@ class Members:
             self._violations.report(Rule.ONE_NAME, sentence, here)
 
     def _votes(self, replica: Replica, newcomer: str, here: Place) -> None:
-        """It has the entry at least that made it a member; what was not shown may be so."""
+        """Check that a promoted member stores at least the entry that added it. An incomplete trail is assumed to."""
         since = replica.memberships.newcomer_since(newcomer)
         if since is None or newcomer in self._replicas.unseen:
             return
@@ -89,7 +91,7 @@ class Members:
             self._violations.report(Rule.VOTES_BEHIND_THE_LOG, sentence, here)
 
     def _is_stored(self, index: int, term: int, membership: Membership) -> bool:
-        """Whether a majority may have it; what was not shown may be so."""
+        """Return True if a majority may store the entry. Replicas with incomplete trails are assumed to store it."""
         there = {each.node for each in self._replicas if each.holds(index, term) or each.may_hold_unseen}
         return len(membership.voters & there.union(self._replicas.unseen)) >= membership.majority
 

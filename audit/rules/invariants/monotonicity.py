@@ -1,4 +1,4 @@
-"""What only grows: terms and commit indexes (Raft §5.1, Figure 2)."""
+"""Monotonicity rules: terms and commit indexes never decrease (Raft §5.1, Figure 2)."""
 
 from typing import Final
 
@@ -9,28 +9,28 @@ from audit.rules.model.place import Place
 
 
 class Monotonicity:
-    """Follows the term that a replica saves, the term that it enters, and what each of its actors sends.
+    """Checker of the terms that a replica saves and enters, and of the terms and commit indexes that its actors send.
 
-    Actors are followed one by one: a replicator, or an acknowledgement that waits for the storage, may lag behind what
-    Consensus knows already. What a gap hides cannot make anything fall, so this is looked at in every trail.
+    Each actor is tracked separately, because a replicator, or an acknowledgement that waits for storage, may lag behind
+    Consensus. A gap cannot cause a false decrease, so incomplete trails are checked too.
     """
 
     def __init__(self, violations: Violations) -> None:
         self._violations: Final = violations
 
     def saved(self, replica: Replica, state: HardState, here: Place) -> None:
-        """A term that was saved is never replaced by a lower one."""
+        """Check that a saved term is never replaced by a lower one."""
         term = replica.hard_state[0]
         if state.term < term:
             self._violations.report(Rule.TERM_GROWS, f"{replica.node} saves term {state.term} after {term}", here)
 
     def entered(self, replica: Replica, term: int, here: Place) -> None:
-        """A replica enters newer terms only."""
+        """Check that a replica enters only higher terms."""
         if term <= replica.term:
             self._violations.report(Rule.TERM_GROWS, f"{replica.node} enters term {term} after {replica.term}", here)
 
     def sent(self, replica: Replica, actor: str, message: Sent, here: Place) -> None:
-        """The terms and commit indexes that an actor tells others never fall."""
+        """Check that the terms and commit indexes in one actor's outgoing messages never decrease."""
         term, commit_index, before = replica.said.get(actor, (0, 0, None))
         if 0 <= message.term < term:
             sentence = f"{actor} of {replica.node} sends {message.type} of term {message.term} after term {term}"

@@ -1,4 +1,4 @@
-"""All invariants, shown one record after another."""
+"""The observer that decodes trail records and passes them to the invariant checks."""
 
 from collections.abc import Collection, Mapping
 from typing import Final
@@ -13,14 +13,14 @@ from audit.rules.model import facts
 from audit.rules.model.processes import ObservedProcesses
 
 _MACHINES: Final = frozenset({"state_machine", "store"})
-"""What applies the log: one of them."""
+"""Names of the actors that apply committed entries. A replica has one of them."""
 
 
 class Invariants:
-    """Watches a cluster, whose members' names are `cluster`, through its records, causes before effects.
+    """Checker of Raft's invariants over the records of the replicas named in `cluster`, fed in causal order.
 
-    `gaps` names replicas whose trails do not show everything, and says why, as `feed.gaps` does; gaps that the records
-    themselves show are found here. What cannot be decided because of them is not reported, and `unchecked` says so.
+    `gaps` maps incomplete trails to the reason, as returned by `feed.gaps`; gaps evident from the records themselves
+    are detected here. Anything that a gap makes undecidable is listed in `unchecked` and not reported as a violation.
     """
 
     def __init__(self, cluster: Collection[str], gaps: Mapping[str, str] | None = None) -> None:
@@ -30,17 +30,19 @@ class Invariants:
 
     @property
     def violations(self) -> tuple[Violation, ...]:
-        """What was found so far, in the order in which it showed; of each rule the first few."""
+        """The violations found so far, in order of detection, up to a limit per rule."""
         return tuple(self._violations.kept)
 
     @property
     def counts(self) -> Mapping[Rule, int]:
-        """How often each rule was broken; those that were not are missing."""
+        """The number of violations of each rule; rules without violations are absent."""
         return self._violations.counts
 
     @property
     def unchecked(self) -> tuple[str, ...]:
-        """What could not be checked, and why: a sentence for each replica that did not show everything."""
+        """One sentence for each replica with a missing or incomplete trail, stating what could not be checked
+        and why.
+        """
         silent = (
             f"{name} left no trail: what it did was not checked, and wherever a majority was needed it was believed to "
             "be part of it."
@@ -56,11 +58,11 @@ class Invariants:
         return (*silent, *gap_reason)
 
     def ended(self, located: Located, /) -> None:
-        """Nothing more is known of the replica that wrote `located`, though it may have gone on."""
+        """Mark the end of the trail whose last record is `located`. The replica may have kept running."""
         self._replicas.of(located).has_ended = True
 
     def observe(self, located: Located, /) -> None:
-        """Take the next record."""
+        """Check the next record."""
         replica = self._replicas.of(located)
         record = located.record
         try:
@@ -75,7 +77,7 @@ class Invariants:
         except msgspec.MsgspecError:
             replica.mark_gap(f"the record at {located.place} cannot be understood")
 
-    # --- what is taken -----------------------------------------------------------------------------------------
+    # --- deliveries --------------------------------------------------------------------------------------------
 
     def _took(self, replica: Replica, record: Took, here: Located) -> None:
         if record.actor == "consensus":
@@ -89,7 +91,7 @@ class Invariants:
                 self._rules.state_taken(replica, chunk.last_included_index, here)
 
     def _consensus_took(self, replica: Replica, record: Took, here: Located) -> None:
-        """What comes first: what its storage held, and the start."""
+        """Handle the startup messages of Consensus: the initial configuration, the restored state and `Start`."""
         if record.type == "Founded":
             self._rules.founded(replica, facts.founded(record.message).configuration)
         elif record.type == "RestoredChunk" and replica.gap_reason is None:
@@ -103,7 +105,7 @@ class Invariants:
         elif record.type == "Start":
             self._rules.started(replica, here)
 
-    # --- what is done ------------------------------------------------------------------------------------------
+    # --- port calls --------------------------------------------------------------------------------------------
 
     def _did(self, replica: Replica, record: Did, here: Located) -> None:
         if record.port == "datagrams":
@@ -130,7 +132,7 @@ class Invariants:
             case _:
                 pass
 
-    # --- what is said ------------------------------------------------------------------------------------------
+    # --- named events ------------------------------------------------------------------------------------------
 
     def _event(self, replica: Replica, record: Event, here: Located) -> None:
         term = record.fields.get("term")
@@ -148,10 +150,10 @@ class Invariants:
 
 
 def _led(replica: Replica, apply: Took) -> int | None:
-    """The term that a replica led when it committed what `apply` hands to its state machine; None if it did not lead.
+    """Return the term in which the replica, as leader, committed the entries in `apply`, or None if it was not leader.
 
-    A commit is applied in one batch, told in the handling of the delivery that completed the majority: whether the
-    replica led is asked of that delivery, for it may have stepped down before the state machine came to it.
+    Consensus sends a commit as one batch while handling the delivery that completed the majority. Leadership is tested
+    at that delivery, since the replica may have stepped down before the state machine received the batch.
     """
     is_told = apply.by is not None and apply.by[0] == "consensus" and replica.leadership.covers(apply.by[1])
     return replica.leadership.term if is_told else None

@@ -1,4 +1,4 @@
-"""What one replica holds and believes at a point of the trail, rebuilt from what its storage was told."""
+"""Model of one replica's storage, term and role at a point in the trail, rebuilt from its records."""
 
 from typing import Final
 
@@ -11,7 +11,9 @@ from audit.rules.model.snapshot_content import SnapshotContent
 
 
 class Leadership:
-    """The last time that a replica led: its term, and which deliveries of its Consensus began and ended that."""
+    """A replica's latest period as leader: the term, and the numbers of the Consensus deliveries that began and ended
+    it.
+    """
 
     __slots__ = ("began_in", "ended_in", "term")
 
@@ -21,45 +23,47 @@ class Leadership:
         self.ended_in = ended_in
 
     def covers(self, delivery: int) -> bool:
-        """Whether it led from before until after that delivery was handled."""
+        """Return True if the replica was leader both before and after it handled that Consensus delivery."""
         return self.began_in < delivery and (self.ended_in is None or delivery < self.ended_in)
 
 
 class Replica(ObservedProcess):
-    """The storage, the term and the role of one incarnation of a replica."""
+    """The modelled storage, term and role of one incarnation of a replica."""
 
     def __init__(self, name: str, incarnation: int) -> None:
         super().__init__(name, incarnation)
         self.log = LogTerms()
-        """All of it since the first entry, whether the storage keeps it or not."""
+        """The terms of the whole log from index 1, including compacted entries."""
         self.memberships: Final = MembershipLog()
-        """Who belongs to the cluster, by what that log says."""
+        """The cluster configurations in the replica's log."""
         self.first_index = 1
-        """From there on the storage keeps entries."""
+        """The first log index that the storage still keeps."""
         self.snapshot_index = 0
-        """Up to there the storage's snapshot includes them."""
+        """The last index included in the stored snapshot."""
         self.writes: Final[dict[str, int]] = {}
-        """The snapshot's records of writes, and the last index in each."""
+        """The snapshot's deduplication records, each with the highest log index in it."""
         self.taken: Final[set[int]] = set()
-        """Up to where snapshots include entries that its state machine took, and its storage did not install yet."""
+        """The last included indexes of snapshots that the state machine has loaded but the storage has not yet
+        installed.
+        """
         self.restoring: Final[list[tuple[str, str]]] = []
-        """The records of a snapshot that it was given back so far."""
+        """The snapshot records loaded so far during startup."""
         self.hard_state: tuple[int, str | None] = (0, None)
         self.term = 0
-        """The latest that Consensus entered; the storage may not know of it yet."""
+        """The latest term that Consensus entered, which may not have reached the storage yet."""
         self.leadership = Leadership(term=0, began_in=0, ended_in=0)
         self.consensus_took = 0
-        """The number of the delivery that Consensus handles."""
+        """The number of the delivery that Consensus is currently handling."""
         self.last_applied: int | None = 0
-        """None when that was not shown."""
+        """The last applied log index, or None if a gap in the trail makes it unknown."""
         self.applied_in = 0
-        """The term that Consensus was in by then."""
+        """The term that Consensus was in when entries were last applied."""
         self.said: Final[dict[str, tuple[int, int, Place | None]]] = {}
-        """The latest term and commit index that each actor has sent."""
+        """For each actor, the highest term and commit index that it has sent, and the location of its last send."""
         self.acknowledged = 0
-        """How much of its log it has acknowledged."""
+        """The highest log index that the replica has acknowledged to a leader."""
         self.disk: str | None = None
-        """On which disk it keeps what it promises, where disks are told apart."""
+        """The disk id of the replica's storage, or None if the storage has no id."""
         self._synced_state: tuple[int, str | None] = (0, None)
         self._synced_index = 0
         self._synced_snapshot_index = 0
@@ -67,15 +71,15 @@ class Replica(ObservedProcess):
 
     @property
     def is_leading(self) -> bool:
-        """Whether it leads now."""
+        """True if the replica is currently leader."""
         return self.leadership.ended_in is None
 
     def mark_gap(self, reason: str) -> None:
-        """Entries that were applied meanwhile were perhaps not shown either."""
+        """Mark the trail as incomplete and forget `last_applied`, since the gap may hide applied entries."""
         super().mark_gap(reason)
         self.last_applied = None
 
-    # --- the storage -------------------------------------------------------------------------------------------
+    # --- storage -----------------------------------------------------------------------------------------------
 
     @property
     def _needs_sync(self) -> bool:
@@ -88,48 +92,50 @@ class Replica(ObservedProcess):
 
     @property
     def durable_index(self) -> int:
-        """How much of its log would survive a crash."""
+        """The last log index that would survive a crash."""
         return self._synced_index if self._needs_sync else self.log.last_index
 
     @property
     def durable_snapshot_index(self) -> int:
-        """How much the snapshot includes that would survive a crash."""
+        """The last included index of the snapshot that would survive a crash."""
         return self._synced_snapshot_index if self._needs_sync else self.snapshot_index
 
     def synced(self) -> None:
-        """All that was written is durable."""
+        """Mark everything written so far as durable."""
         self._syncs = True
         self._synced_state = self.hard_state
         self._synced_index = self.log.last_index
         self._synced_snapshot_index = self.snapshot_index
 
     def restored(self, term: int, voted_for: str | None) -> None:
-        """It begins with what its storage held: all that is in its log now, this term and this vote."""
+        """Set the term and vote loaded at startup, and mark them and the current log as durable."""
         self.hard_state = (term, voted_for)
         self.term = term
         self.synced()
 
     def replaced(self, *, is_lost: bool) -> None:
-        """Another incarnation has its storage now, or nobody has: what is lost counts as far as it was acknowledged."""
+        """Hand the storage over to the next incarnation. If it was lost instead, its acknowledged entries still
+        count.
+        """
         self.is_replaced = True
         if not is_lost:
             self.truncated(0)
 
     def truncated(self, after: int) -> None:
-        """Everything behind `after` is gone."""
+        """Remove the entries and configurations after index `after`."""
         self.log.truncate(after)
         self.memberships.truncate(after)
         self._synced_index = min(self._synced_index, after)
 
     def snapshot_saved(self, last_included: int, first: int, read: SnapshotContent) -> None:
-        """Its snapshot includes more, and its log begins later."""
+        """Advance the snapshot to `last_included`, and compact the log so that it starts at `first`."""
         self.snapshot_index, self.first_index = last_included, first
         for name in read.gone:
             self.writes.pop(name, None)
         self.writes.update({name: max(writes, default=0) for name, writes in read.writes.items()})
 
     def snapshot_replaced(self, last_included: int, term: int, read: SnapshotContent) -> None:
-        """Its snapshot is another, and its log is empty behind that; what is durable is still what was."""
+        """Replace the snapshot and empty the log after it. Nothing new becomes durable until the next sync."""
         log = LogTerms.of(last_included, read.terms)
         if log.last_term != term:
             log.truncate(last_included - 1)
@@ -143,17 +149,17 @@ class Replica(ObservedProcess):
         self.snapshot_saved(last_included, self.first_index, read)
 
     def holds(self, index: int, term: int) -> bool:
-        """Whether the entry of `term` at `index` is durable here."""
+        """Return True if this replica durably stores the entry of `term` at `index`."""
         reached = min(self.durable_index, self.acknowledged) if self.is_replaced else self.durable_index
         return index <= reached and self.log.term_at(index) == term
 
-    # --- the role ----------------------------------------------------------------------------------------------
+    # --- role --------------------------------------------------------------------------------------------------
 
     def led(self, term: int) -> None:
-        """It leads `term` from the delivery on that Consensus handles."""
+        """Record that the replica became leader of `term` in the current Consensus delivery."""
         self.leadership = Leadership(term=term, began_in=self.consensus_took)
 
     def step_down(self) -> None:
-        """It gave up in the delivery that Consensus handles."""
+        """Record that the replica stopped being leader in the current Consensus delivery."""
         if self.is_leading:
             self.leadership.ended_in = self.consensus_took

@@ -1,4 +1,4 @@
-"""Restarts: what was durable when a process ended is what the next one begins with (Raft Figure 2)."""
+"""Restart rule: a new process starts with everything that the previous one had made durable (Raft Figure 2)."""
 
 from collections.abc import Callable
 from typing import Final
@@ -12,11 +12,11 @@ from audit.rules.model.processes import ObservedProcesses
 
 
 class Restarts:
-    """Compares what a replica is given back with what the incarnation before it was known to have made durable.
+    """Checker that compares the state loaded at startup with the durable state of the previous incarnation.
 
-    It may be given back more: what was written, and became durable without anybody being told. Of one whose trail has
-    ended nobody knows what it made of its log after that; but its term cannot have fallen, nor its vote have changed.
-    Of one with another disk nothing is expected.
+    More may be loaded than was known to be durable, since a write can reach the disk without a recorded sync. If the
+    previous trail has ended, its log may have changed afterwards, but its term cannot have decreased nor its vote
+    changed. Nothing is checked if the replica restarts with a different disk.
     """
 
     def __init__(self, replicas: ObservedProcesses[Replica], logs: Logs, violations: Violations) -> None:
@@ -34,7 +34,7 @@ class Restarts:
         here: Place,
         voted: Callable[[Replica, HardState, Place], None],
     ) -> None:
-        """A replica is given back a term, a vote and entries, perhaps not all of them yet; `voted` notes the vote."""
+        """Check the term, vote and one batch of entries loaded at startup. `voted` is called to register the vote."""
         before = self._replicas.before(replica)
         replica.first_index = min(replica.first_index, first)
         self._logs.restored(replica, first, entries, here)
@@ -45,7 +45,7 @@ class Restarts:
             self._compare_state(before, state, here)
 
     def started(self, replica: Replica, here: Place) -> None:
-        """All has been given back."""
+        """Compare the log with the previous incarnation's, now that all stored state has been loaded."""
         before = self._replicas.before(replica)
         if before is None or replica.is_volatile:
             return

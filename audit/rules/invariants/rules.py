@@ -1,4 +1,4 @@
-"""All of Raft's rules together, told one fact after another: by a trail that is read, or by a cluster while it runs."""
+"""The combined checker of all Raft invariants, driven by trail records or directly by a running simulation."""
 
 from typing import Final
 
@@ -21,9 +21,9 @@ from audit.rules.model.processes import ObservedProcesses
 
 
 class Rules:
-    """Takes facts, causes before effects; what breaks a rule is reported to `violations`.
+    """Dispatcher of observed facts, in causal order, to the individual checkers, which report to `violations`.
 
-    It believes no actor: facts are what was written to the storages, what was sent, and what was committed.
+    The facts are what was written to storage, sent and committed. The actors' internal state is not trusted.
     """
 
     def __init__(self, replicas: ObservedProcesses[Replica], violations: Violations) -> None:
@@ -40,7 +40,7 @@ class Rules:
         self._progress: Final = Monotonicity(violations)
 
     def founded(self, replica: Replica, configuration: LoggedConfiguration) -> None:
-        """A process begins where the log says who belongs to the cluster; until it does, these do."""
+        """Set a process's initial membership, which applies until its log contains a configuration."""
         replica.memberships.begin(0, to_membership(configuration))
 
     def restored_snapshot(
@@ -52,7 +52,9 @@ class Rules:
         done: bool,
         here: Place,
     ) -> None:
-        """A replica is given back a part of the snapshot that its storage held, before all else."""
+        """Collect one chunk of the snapshot loaded at startup, before the log; check the snapshot after the
+        last chunk.
+        """
         replica.restoring.extend(records)
         if done:
             self._snapshots.restored(replica, last_included, term, replica.restoring, here)
@@ -67,54 +69,54 @@ class Rules:
         disk: str | None,
         here: Place,
     ) -> None:
-        """A replica is given back what its storage held, perhaps in several parts."""
+        """Check the term, vote and entries loaded at startup. A long log arrives in several calls."""
         self._restarts.restored(replica, state, first, entries, disk, here, self._votes.restored)
 
     def started(self, replica: Replica, here: Place) -> None:
-        """A replica begins, with all that it was given back."""
+        """Check a replica that has finished loading its stored state and starts running."""
         self._restarts.started(replica, here)
 
     def saved(self, replica: Replica, state: HardState, here: Place) -> None:
-        """A storage was told to keep a term and a vote."""
+        """Check a term and vote that were written to storage."""
         self._votes.saved(replica, state, here)
         self._progress.saved(replica, state, here)
         replica.hard_state = (state.term, state.voted_for)
 
     def appended(self, replica: Replica, entries: tuple[LogEntry, ...], here: Place) -> None:
-        """A storage was told to keep entries behind its last one."""
+        """Check entries that were appended to the stored log."""
         self._logs.appended(replica, entries, here)
 
     def truncated(self, replica: Replica, after: int, here: Place) -> None:
-        """A storage was told to forget what is behind `after`."""
+        """Check a truncation of the stored log after index `after`."""
         self._logs.truncated(replica, after, here)
         replica.truncated(after)
 
     def snapshot_saved(
         self, replica: Replica, last_included: int, changes: tuple[tuple[str, str | None], ...], first: int, here: Place
     ) -> None:
-        """A storage was told to change its snapshot, and to drop entries."""
+        """Check an incremental snapshot and the log compaction that accompanies it."""
         self._snapshots.saved(replica, last_included, changes, first, here)
 
     def snapshot_installed(
         self, replica: Replica, last_included: int, term: int, records: tuple[tuple[str, str], ...], here: Place
     ) -> None:
-        """A storage was told to begin anew with a snapshot; whatever its log had behind it is gone."""
+        """Check the installation of a leader's snapshot, which also discards any entries after it."""
         if replica.log.last_index > last_included:
             self._logs.truncated(replica, last_included, here)
         self._snapshots.installed(replica, last_included, term, records, here)
 
     def state_taken(self, replica: Replica, last_included: int, here: Place) -> None:
-        """A state machine has a snapshot in the place of all that it had applied."""
+        """Check a state machine that replaced its state with a snapshot."""
         self._commits.taken(replica, last_included, here)
         self._completeness.applied(replica, here)
 
     def applied(self, replica: Replica, batch: Batch, led: int | None, here: Place) -> None:
-        """Entries are committed, and applied; `led` is the term that the replica led when it found that, if it did."""
+        """Check applied entries. `led` is the replica's term if it committed them as leader, otherwise None."""
         self._commits.applied(replica, batch, led, here)
         self._completeness.applied(replica, here)
 
     def sent(self, replica: Replica, actor: str, message: Sent, here: Place) -> None:
-        """A datagram leaves for another replica, or for a client, which has no term and breaks no rule here."""
+        """Check a sent datagram. Replies to clients carry no term and are ignored."""
         if message.term < 0:
             return
         match message.type:
@@ -133,17 +135,19 @@ class Rules:
         self._progress.sent(replica, actor, message, here)
 
     def entered(self, replica: Replica, term: int, here: Place) -> None:
-        """A replica says that it enters a term."""
+        """Check a replica's event that it entered `term`."""
         self._progress.entered(replica, term, here)
         replica.term = max(replica.term, term)
 
     def led(self, replica: Replica, term: int, here: Place) -> None:
-        """A replica says that it leads from now on."""
+        """Check a replica's event that it became leader of `term`."""
         replica.led(term)
         self._leads(replica, term, here)
 
     def _leads(self, replica: Replica, term: int, here: Place) -> None:
-        """A reign begins with its first sign: a replica need not say that it leads."""
+        """Handle evidence of leadership. A leader's message is enough, since a replica may not record its role
+        change.
+        """
         if term > replica.leadership.term:
             replica.led(term)
         if self._votes.leads(replica, term, here):

@@ -1,4 +1,4 @@
-"""Snapshots: they include what is committed and applied, and say what that says (Raft §7)."""
+"""Snapshot rules: a snapshot covers only committed, applied entries and equals the state they produce (Raft §7)."""
 
 from collections.abc import Iterable, Iterator
 from typing import Final
@@ -12,14 +12,14 @@ from audit.rules.model.snapshot_content import Change, SnapshotContent, parse_re
 from audit.rules.model.state_model import DEDUPLICATION_WINDOW, StateModel
 
 SHOWN_MAX: Final = 3
-"""So many of a snapshot's faults are told."""
+"""Maximum number of faults listed for one snapshot."""
 
 
 class Snapshots:
-    """Holds what a storage is told of its snapshot against the log that is committed.
+    """Checker that compares the snapshots written to storage with the committed log.
 
-    A change is held against what happened since the last one; all of a snapshot, where a leader sent it or a process
-    was given it back.
+    An incremental snapshot is compared with the entries since the previous one. A snapshot that is received from a
+    leader or loaded at startup is compared in full.
     """
 
     def __init__(self, commits: Commits, violations: Violations) -> None:
@@ -30,10 +30,10 @@ class Snapshots:
     def _model(self) -> StateModel:
         return self._commits.model
 
-    # --- what is told ------------------------------------------------------------------------------------------
+    # --- storage calls -----------------------------------------------------------------------------------------
 
     def saved(self, replica: Replica, last: int, changes: Iterable[Change], first: int, here: Place) -> None:
-        """A storage was told what has changed in its snapshot, and which entries it need not keep."""
+        """Check an incremental snapshot up to index `last`, after which the log is kept from index `first`."""
         action = f"{replica.node} takes a snapshot up to {last}"
         applied = replica.last_applied
         if last <= replica.snapshot_index:
@@ -48,9 +48,9 @@ class Snapshots:
         replica.snapshot_saved(last, first, read)
 
     def installed(self, replica: Replica, last: int, term: int, records: Iterable[Change], here: Place) -> None:
-        """A storage was told to begin anew with a snapshot; the log is empty behind it.
+        """Check a leader's snapshot that the storage installed, leaving an empty log after it.
 
-        The state machine may have done so before, and gone on since.
+        The state machine may have loaded the snapshot earlier and applied further entries since.
         """
         action = f"{replica.node} installs a snapshot up to {last}, of term {term}"
         applied = replica.last_applied
@@ -60,7 +60,7 @@ class Snapshots:
         self._whole(replica, last, term, action, records, here, is_believed=self._commits.may_be_hidden)
 
     def restored(self, replica: Replica, last: int, term: int, records: Iterable[Change], here: Place) -> None:
-        """A process begins with a snapshot, all of which it was given back."""
+        """Check the complete snapshot that a process loaded at startup."""
         action = f"{replica.node} comes back with a snapshot up to {last}"
         is_believed = self._commits.may_be_hidden or self._commits.is_first(replica)
         self._whole(replica, last, term, action, records, here, is_believed=is_believed)
@@ -76,7 +76,9 @@ class Snapshots:
         *,
         is_believed: bool,
     ) -> None:
-        """`is_believed`: where it goes beyond what is known, its log was committed before, or out of sight."""
+        """Check a full snapshot. With `is_believed`, one beyond the known log is accepted as covering unobserved
+        commits.
+        """
         read = parse_records(records)
         if last > self._model.last_index and is_believed:
             self._begin(replica, last, term, read, here)
@@ -91,7 +93,9 @@ class Snapshots:
         replica.snapshot_replaced(last, term, read)
 
     def _begin(self, replica: Replica, last: int, term: int, read: SnapshotContent, here: Place) -> None:
-        """What it includes cannot be known; but it may not contradict itself, nor what is known of the log."""
+        """Adopt a snapshot of unobserved entries as the new base, unless it contradicts itself or the known log
+        terms.
+        """
         known = self._commits.log
         new = LogTerms.of(last, read.terms)
         if read.invalid or new.term_at(last) != term or new.first_difference(known, known.last_index) is not None:
@@ -109,10 +113,12 @@ class Snapshots:
             sentence = f"in the snapshot of {replica.node} up to {last}, {'; '.join(found[:SHOWN_MAX])}{more}"
             self._violations.report(Rule.SNAPSHOT_IS_STATE, sentence, here)
 
-    # --- what it must say --------------------------------------------------------------------------------------
+    # --- expected contents -------------------------------------------------------------------------------------
 
     def _faults_of_changes(self, replica: Replica, last: int, read: SnapshotContent) -> Iterator[str]:
-        """What has changed since the last one is there, and what is there is so."""
+        """Yield the faults of an incremental snapshot: changes since the previous one that it omits, and wrong
+        records.
+        """
         before = replica.snapshot_index
         yield from self._untrue(last, read)
         written = {self._model.key_at(index): index for index in sorted(self._model.writes_between(before, last))}
@@ -129,7 +135,7 @@ class Snapshots:
                 yield f"the writes {name} are forgotten"
 
     def _faults_of_all(self, last: int, read: SnapshotContent) -> Iterator[str]:
-        """All that must be there is, and what is there is so."""
+        """Yield the faults of a full snapshot: missing records and wrong records."""
         yield from self._untrue(last, read)
         keys = self._model.count_keys(last)
         if keys != len(read.values):

@@ -1,4 +1,4 @@
-"""The rules that a run can break, and how a breach is told."""
+"""The rules that a run is checked against, and the collection of their violations."""
 
 from collections import Counter
 from dataclasses import dataclass
@@ -8,11 +8,15 @@ from typing import Final
 from audit.rules.model.place import Place
 
 SHOWN_OF_EACH_RULE_MAX: Final = 20
-"""A replica that has gone wrong may break a rule with every message: the first breaches tell, the rest is counted."""
+"""Maximum number of violations kept per rule; the rest are only counted. A faulty replica may cause one per message."""
 
 
 class Rule(StrEnum):
-    """A rule, and the section of the paper (Ongaro & Ousterhout 2014) that it is from, or what else asks for it."""
+    """A checked rule. Its value states the rule and its source, and identifies it in reports and JSON output.
+
+    The source is a section of the Raft paper (Ongaro & Ousterhout 2014) or thesis, the simulator protocol (`contract`),
+    the network, or this project's membership rules (`members`).
+    """
 
     ELECTION_SAFETY = "one leader per term (Raft §5.2)"
     ELECTED_BY_A_MAJORITY = "a leader has the votes of a majority (Raft §5.2)"
@@ -51,7 +55,7 @@ class Rule(StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Violation:
-    """A rule that was broken: a sentence with the numbers, and the lines of the trails that show it, last one last."""
+    """A violation of a rule: a description, and the trail lines that show it, with the latest one last."""
 
     rule: Rule
     sentence: str
@@ -62,14 +66,14 @@ class Violation:
 
 
 class Violations:
-    """Collects violations; of each rule the first few are kept."""
+    """Collector that counts all violations and keeps the first few of each rule."""
 
     def __init__(self) -> None:
         self.kept: Final[list[Violation]] = []
         self.counts: Final[Counter[Rule]] = Counter()
 
     def report(self, rule: Rule, sentence: str, *places: str | Place | None) -> None:
-        """Take note of one; a place that is None, or that was named already, is left out."""
+        """Record a violation. Places that are None or duplicates are omitted."""
         self.counts[rule] += 1
         if self.counts[rule] <= SHOWN_OF_EACH_RULE_MAX:
             named = (place if place is None or isinstance(place, str) else place.place for place in places)

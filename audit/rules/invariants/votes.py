@@ -1,4 +1,4 @@
-"""Votes and elections: what makes that there is at most one leader per term (Raft §5.2)."""
+"""Voting and election rules, which ensure at most one leader per term (Raft §5.2)."""
 
 from collections import defaultdict
 from typing import Final
@@ -12,7 +12,7 @@ from audit.rules.model.processes import ObservedProcesses
 
 
 class Votes:
-    """Remembers who led each term, and whom each replica voted for, in its storage and in what it sent."""
+    """Checker that tracks the leader of each term and each replica's votes, both as stored and as sent."""
 
     def __init__(self, replicas: ObservedProcesses[Replica], members: Members, violations: Violations) -> None:
         self._replicas: Final = replicas
@@ -24,12 +24,12 @@ class Votes:
         self._voters: Final[defaultdict[tuple[int, str], set[str]]] = defaultdict(set)
         self._forgetful: Final[set[str]] = set()
         self._disks: Final[dict[str, str]] = {}
-        """With which disk each replica has first voted."""
+        """The disk id with which each replica first voted."""
         self._restored_from: Final[dict[str, str | None]] = {}
-        """With which disk each replica came back last."""
+        """The disk id with which each replica last restarted."""
 
     def saved(self, replica: Replica, state: HardState, here: Place) -> None:
-        """A replica voted, in its storage: once per term, also across its incarnations."""
+        """Check a vote written to storage: a replica votes once per term, across all its incarnations."""
         if state.voted_for is None:
             return
         self._voters[state.term, state.voted_for].add(replica.node)
@@ -37,7 +37,9 @@ class Votes:
         self._not_forgotten(replica, state.term, here)
 
     def restored(self, replica: Replica, state: HardState, here: Place) -> None:
-        """A replica comes back: a vote of an earlier process that was not durable yet was never given."""
+        """Handle a restart: discard votes of the earlier process that were neither durable nor sent, then check this
+        one.
+        """
         is_same_disk = self._restored_from.get(replica.node, replica.disk) == replica.disk
         self._restored_from[replica.node] = replica.disk
         lost = [
@@ -54,12 +56,12 @@ class Votes:
         self.saved(replica, state, here)
 
     def granted(self, replica: Replica, vote: Sent, here: Place) -> None:
-        """A replica gave its vote away."""
+        """Check a vote that a replica sent to a candidate."""
         self._once(self._granted, replica, vote.term, vote.dst, here)
         self._not_forgotten(replica, vote.term, here)
 
     def leads(self, replica: Replica, term: int, here: Place) -> bool:
-        """A replica shows that it leads `term`; whether nobody was known to lead it before."""
+        """Check evidence that a replica leads `term`. Return True if the term had no known leader before."""
         known = self._leaders.get(term)
         if known is None:
             self._leaders[term] = (replica.node, here)
@@ -84,7 +86,7 @@ class Votes:
             self._violations.report(Rule.ONE_VOTE, sentence, place, here)
 
     def _not_forgotten(self, replica: Replica, term: int, here: Place) -> None:
-        """A replica whose memory went with its process cannot know whom it voted for before."""
+        """Report a vote by a restarted replica with volatile storage, which cannot know how it voted before."""
         if replica.disk is not None:
             self._not_with_another_disk(replica, replica.disk, term, here)
         if replica.incarnation == 1 or not replica.is_volatile or replica.name in self._forgetful:
@@ -97,14 +99,16 @@ class Votes:
         self._violations.report(Rule.AMNESIA, sentence, here)
 
     def _not_with_another_disk(self, replica: Replica, disk: str, term: int, here: Place) -> None:
-        """Nor can one whose disk was lost."""
+        """Report a vote by a replica that voted with another disk before, and has therefore lost its earlier votes."""
         first = self._disks.setdefault(replica.node, disk)
         if first != disk:
             sentence = f"{replica.node} votes in term {term} with disk {disk}, and has voted with disk {first} before"
             self._violations.report(Rule.AMNESIA, sentence, here)
 
     def _elected(self, replica: Replica, term: int, here: Place) -> None:
-        """A vote is saved before it is given, so the voters of whoever leads are known by then."""
+        """Check that a new leader has a majority. Votes are saved before they are sent, so all of them are known by
+        now.
+        """
         membership = self._members.of(replica)
         voters = self._voters[term, replica.node] & membership.voters
         unseen = {each.node for each in self._replicas if not each.is_fully_observed}.union(

@@ -1,1 +1,1 @@
-"""What a cluster is known to be, record by record: its facts, its logs, its state."""
+"""The audit's own model of a cluster (logs, membership and state), rebuilt record by record."""

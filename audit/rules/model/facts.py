@@ -1,4 +1,4 @@
-"""As much of the recorded messages as the rules look at, decoded; what is not named here is skipped."""
+"""Types and decoders for the fields of recorded messages that the rules need. Other fields are skipped."""
 
 from typing import Final, Protocol
 
@@ -7,99 +7,99 @@ from msgspec import UNSET, UnsetType
 
 
 class Put(Protocol):
-    """A client's put in an entry, whatever its class."""
+    """Interface of a client's put in a log entry."""
 
     @property
     def client(self) -> str:
-        """Whose it is."""
+        """The id of the client that sent the put."""
 
     @property
-    def MID(self) -> str:  # noqa: N802  # the contract's name
-        """What the client calls it."""
+    def MID(self) -> str:  # noqa: N802 # the simulator protocol's name
+        """The message id that the client gave the request."""
 
     @property
     def key(self) -> str:
-        """What is written."""
+        """The key that is written."""
 
     @property
     def value(self) -> str:
-        """What it will be."""
+        """The key's new value."""
 
 
 class ChangeBatch(Protocol):
-    """What the commands of Redis clients have changed, whatever its class."""
+    """Interface of a batch of record changes made by Redis commands."""
 
     @property
     def changes(self) -> tuple[tuple[str, str | None], ...]:
-        """Records by name, and what they say from then on; None: nothing more."""
+        """The name and new content of each changed record; None means deleted."""
 
 
 class LoggedMember(Protocol):
-    """One of those that belong to the cluster, whatever its class."""
+    """Interface of a member in a cluster configuration."""
 
     @property
     def node(self) -> str:
-        """Its name."""
+        """The member's node name."""
 
     @property
     def disk(self) -> str:
-        """The name of its directory."""
+        """The id of the member's data directory."""
 
     @property
     def standing(self) -> str:
-        """Whether it is a `voter`."""
+        """The member's voting status; only `voter` counts towards a majority."""
 
 
 class LoggedConfiguration(Protocol):
-    """Who belongs to the cluster, whatever its class."""
+    """Interface of a cluster configuration in a log entry."""
 
     @property
     def members(self) -> "tuple[LoggedMember, ...]":
-        """All of them."""
+        """All members, voting or not."""
 
     @property
     def next(self) -> int:
-        """The number of the next name."""
+        """The number from which the next new member's name is formed."""
 
     @property
     def version(self) -> int | UnsetType:
-        """Of the data from there on."""
+        """The data format version from this entry on."""
 
 
 class LogEntry(Protocol):
-    """An entry of the log, whatever its class: entries that are the same have the same hash."""
+    """Interface of a log entry. Equal entries must have equal hashes."""
 
     @property
     def term(self) -> int:
-        """In which a leader created it."""
+        """The term in which a leader created the entry."""
 
     @property
     def write(self) -> Put | None:
-        """What it does; None where it does nothing."""
+        """The entry's put, or None if it has none."""
 
     @property
     def batch(self) -> ChangeBatch | UnsetType:
-        """The same, where nodes serve Redis clients."""
+        """The record changes made by Redis commands, if the entry has any."""
 
     @property
     def configuration(self) -> LoggedConfiguration | UnsetType:
-        """Who belongs to the cluster from there on."""
+        """The cluster configuration from this entry on, if the entry changes it."""
 
 
 class Batch(Protocol):
-    """Committed entries, the first of which has index `first`."""
+    """Interface of consecutive committed entries, starting at index `first`."""
 
     @property
     def first(self) -> int:
-        """Its index."""
+        """The log index of the first entry."""
 
     @property
     def entries(self) -> "tuple[LogEntry, ...]":
-        """Some, in order."""
+        """The entries, in log order."""
 
 
 class LoggedWrite(msgspec.Struct, frozen=True, gc=False):
-    """A client's put in an entry."""
+    """A client's put in a log entry."""
 
     client: str
     MID: str
@@ -108,13 +108,15 @@ class LoggedWrite(msgspec.Struct, frozen=True, gc=False):
 
 
 class LoggedBatch(msgspec.Struct, frozen=True, gc=False):
-    """What the commands of Redis clients have changed."""
+    """The record changes made by Redis commands in a log entry."""
 
     changes: tuple[tuple[str, str | None], ...]
 
 
 class Member(msgspec.Struct, frozen=True, gc=False):
-    """One of those that belong to the cluster; written again, it is the same JSON."""
+    """A member in a cluster configuration. It must encode back to the same JSON, since snapshots are compared
+    as text.
+    """
 
     node: str
     disk: str
@@ -124,16 +126,16 @@ class Member(msgspec.Struct, frozen=True, gc=False):
 
 
 class Configuration(msgspec.Struct, frozen=True, gc=False):
-    """All of them; likewise."""
+    """A cluster configuration. It must encode back to the same JSON, since snapshots are compared as text."""
 
     members: tuple[Member, ...]
     next: int
     version: int | UnsetType = UNSET
-    """Of the data from there on."""
+    """The data format version from this configuration on."""
 
 
 class LoggedEntry(msgspec.Struct, frozen=True, gc=False):
-    """An entry of the log, as a storage got it or the state machine took it."""
+    """A log entry, as appended to storage or delivered to the state machine."""
 
     term: int
     write: LoggedWrite | None = None
@@ -142,32 +144,32 @@ class LoggedEntry(msgspec.Struct, frozen=True, gc=False):
 
 
 class HardState(msgspec.Struct, frozen=True, gc=False):
-    """What a storage was told to save."""
+    """The term and vote passed to the storage's `save_hard_state`."""
 
     term: int
     voted_for: str | None = None
 
 
 class Entries(msgspec.Struct, frozen=True):
-    """What a storage was told to append."""
+    """The entries passed to the storage's `append`."""
 
     entries: tuple[LoggedEntry, ...]
 
 
 class Founded(msgspec.Struct, frozen=True):
-    """With which configuration a process begins."""
+    """The initial cluster configuration with which a process starts."""
 
     configuration: Configuration
 
 
 class Truncation(msgspec.Struct, frozen=True, gc=False):
-    """Behind which index a storage was told to forget everything."""
+    """The argument of the storage's `truncate`: all entries after index `after` are removed."""
 
     after: int
 
 
 class SnapshotSaved(msgspec.Struct, frozen=True):
-    """What a storage was told to change in its snapshot, and from where on to keep the log."""
+    """The arguments of the storage's `save_snapshot`: the changed records, and the first log index to keep."""
 
     last_included: int
     changes: tuple[tuple[str, str | None], ...]
@@ -175,7 +177,7 @@ class SnapshotSaved(msgspec.Struct, frozen=True):
 
 
 class SnapshotInstalled(msgspec.Struct, frozen=True):
-    """What a storage was told to begin anew with."""
+    """The arguments of the storage's `install_snapshot`: a complete snapshot that replaces the log."""
 
     last_included: int
     term: int
@@ -183,7 +185,7 @@ class SnapshotInstalled(msgspec.Struct, frozen=True):
 
 
 class Chunk(msgspec.Struct, frozen=True):
-    """A part of a snapshot, with which it is complete if it is `done`."""
+    """A chunk of a snapshot; `done` marks the last one."""
 
     last_included_index: int
     last_included_term: int
@@ -192,13 +194,13 @@ class Chunk(msgspec.Struct, frozen=True):
 
 
 class WithChunk(msgspec.Struct, frozen=True):
-    """A message that is about a part of a snapshot."""
+    """Any message that carries a snapshot chunk."""
 
     chunk: Chunk
 
 
 class Restored(msgspec.Struct, frozen=True):
-    """What a storage held when its replica was started: term and vote, and the next entries of the log."""
+    """State loaded from storage at startup: the term, the vote and a batch of log entries from index `first`."""
 
     term: int
     first: int
@@ -208,14 +210,14 @@ class Restored(msgspec.Struct, frozen=True):
 
 
 class Applied(msgspec.Struct, frozen=True):
-    """Committed entries, the first of which has index `first`."""
+    """Consecutive committed entries delivered to the state machine, starting at index `first`."""
 
     first: int
     entries: tuple[LoggedEntry, ...]
 
 
 class Sent(msgspec.Struct, frozen=True, gc=False):
-    """A datagram to another replica; fields that its type does not have are -1, False or empty."""
+    """A datagram sent to another replica. Fields that its type lacks are -1, False or empty."""
 
     type: str
     src: str

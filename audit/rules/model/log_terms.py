@@ -1,4 +1,4 @@
-"""Which term each entry of a log has, in runs: what is known of a log that may be wrong."""
+"""Run-length encoded terms of a log's entries, for a log that may violate Raft's rules."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from bisect import bisect_right
 
 
 class LogTerms:
-    """The terms of the entries 1 to `last_index`; unlike a replica's own map, it takes whatever it is told."""
+    """The terms of entries 1 to `last_index`. Unlike the replicas' own term index, it does not validate its input."""
 
     __slots__ = ("_firsts", "_terms", "last_index", "last_term")
 
@@ -17,13 +17,13 @@ class LogTerms:
         self.last_term = 0
 
     def term_at(self, index: int) -> int:
-        """The term of the entry at `index`; 0 where there is none."""
+        """Return the term of the entry at `index`, or 0 if there is no such entry."""
         if not 0 < index <= self.last_index:
             return 0
         return self._terms[bisect_right(self._firsts, index) - 1]
 
     def append(self, term: int) -> None:
-        """One more entry."""
+        """Append an entry of `term`."""
         self.last_index += 1
         if term != self.last_term:
             self._firsts.append(self.last_index)
@@ -31,19 +31,19 @@ class LogTerms:
             self.last_term = term
 
     def runs(self, after: int, up_to: int) -> list[tuple[int, int]]:
-        """Which terms begin behind `after`, at `up_to` at the latest, and where."""
+        """Return (first index, term) for each term whose first entry is after `after` and at most `up_to`."""
         runs = zip(self._firsts, self._terms, strict=True)
         return [(first, term) for first, term in runs if after < first <= up_to]
 
     @classmethod
     def of(cls, last_index: int, runs: dict[int, int]) -> LogTerms:
-        """A log of so many entries, in which terms begin where `runs` say."""
+        """Build a log of `last_index` entries; `runs` maps the first index of each term to that term."""
         made = cls()
         made.begin(last_index, runs)
         return made
 
     def begin(self, last_index: int, runs: dict[int, int]) -> None:
-        """Become a log of so many entries, in which terms begin where `runs` say."""
+        """Reset to a log of `last_index` entries; `runs` maps the first index of each term to that term."""
         self._firsts, self._terms = [0], [0]
         for first, term in sorted(runs.items()):
             self._firsts.append(first)
@@ -52,7 +52,7 @@ class LogTerms:
         self.last_term = self._terms[-1]
 
     def truncate(self, after: int) -> None:
-        """Forget what is behind `after`; what is not there need not be forgotten."""
+        """Remove the entries after index `after`, if there are any."""
         if 0 <= after < self.last_index:
             keep = bisect_right(self._firsts, after)
             del self._firsts[keep:], self._terms[keep:]
@@ -60,14 +60,16 @@ class LogTerms:
             self.last_term = self._terms[-1]
 
     def copy(self) -> LogTerms:
-        """As it is now."""
+        """Return an independent copy."""
         copied = LogTerms()
         copied._firsts, copied._terms = self._firsts.copy(), self._terms.copy()
         copied.last_index, copied.last_term = self.last_index, self.last_term
         return copied
 
     def first_difference(self, other: LogTerms, up_to: int) -> int | None:
-        """The first index, at most `up_to`, whose entry has another term there, or is missing in one of the two."""
+        """Return the first index, at most `up_to`, at which the logs differ in term or only one has an entry,
+        or None.
+        """
         ends = {self.last_index + 1, other.last_index + 1}
         candidates = sorted(ends.union(self._firsts, other._firsts))
         return next((i for i in candidates if 0 < i <= up_to and self.term_at(i) != other.term_at(i)), None)

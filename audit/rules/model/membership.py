@@ -1,4 +1,4 @@
-"""Who belongs to the cluster, as the entries of one log say it: worked out anew, and believed of no actor."""
+"""Cluster membership as derived from the configuration entries of one log, independently of the actors' code."""
 
 from collections import Counter
 from typing import Final, NamedTuple
@@ -9,19 +9,21 @@ from msgspec import UNSET
 from audit.rules.model.facts import Configuration, LogEntry, LoggedConfiguration
 
 CONFIGURATION: Final = "c/members"
-"""So snapshots call the record of it."""
+"""Name of the snapshot record that holds the cluster configuration."""
 
 _GUARD: Final = "!"
-"""Behind a configuration with a version, so that no release reads it that knows none."""
+"""Suffix of a configuration record that has a data version. It makes releases without data versions reject the
+record.
+"""
 
 _encode: Final = msgspec.json.Encoder().encode
 _decode: Final = msgspec.json.Decoder(Configuration).decode
 
 
 class Membership(NamedTuple):
-    """One configuration: whose votes count, who is there, whose directory belongs to several, what the next is called.
+    """One cluster configuration: its voters, all its members (`names`), and members that share a disk id (`doubles`).
 
-    `next` is the number of the next name, and `version` that of the data, 0 for the first.
+    `next` is the number of the next new member's name. `version` is the data format version, 0 for the first.
     """
 
     voters: frozenset[str]
@@ -32,27 +34,27 @@ class Membership(NamedTuple):
 
     @property
     def majority(self) -> int:
-        """How many voters are more than half."""
+        """The smallest number of voters that is more than half."""
         return len(self.voters) // 2 + 1
 
 
 def membership_of(entry: LogEntry) -> Membership | None:
-    """What an entry says; None where it says nothing of members."""
+    """Return the membership that an entry sets, or None if it is not a configuration entry."""
     return None if entry.configuration is UNSET else to_membership(entry.configuration)
 
 
 def parse_membership(content: str) -> Membership:
-    """What the record of a snapshot says; raises ValueError."""
+    """Parse the configuration record of a snapshot. Raises ValueError."""
     return to_membership(_decode(content.removesuffix(_GUARD)))
 
 
 def content_of(configuration: LoggedConfiguration) -> str:
-    """What that record has to say."""
+    """Return the content that a snapshot's configuration record must have for `configuration`."""
     return _encode(configuration).decode() + ("" if configuration.version is UNSET else _GUARD)
 
 
 def to_membership(configuration: LoggedConfiguration) -> Membership:
-    """The same, as the rules look at it."""
+    """Convert a logged configuration to the form that the rules use."""
     members = configuration.members
     directories = Counter(each.disk for each in members)
     return Membership(
@@ -65,38 +67,44 @@ def to_membership(configuration: LoggedConfiguration) -> Membership:
 
 
 class MembershipLog:
-    """By index, all that a log says; the latest one counts, committed or not (thesis §4.1)."""
+    """The configurations in one log, by index. The latest one is in effect, committed or not (thesis §4.1)."""
 
     def __init__(self) -> None:
         self._known: Final[list[tuple[int, Membership]]] = []
 
     def begin(self, index: int, membership: Membership | None) -> None:
-        """Up to `index` only this is known; where it is None, what was said at first stands."""
+        """Reset to one configuration at `index`. If `membership` is None, keep only the initial configuration."""
         self._known[:] = [(index, membership)] if membership is not None else self._known[:1]
 
     def append(self, index: int, membership: Membership) -> None:
-        """The entry at `index` says so."""
+        """Add the configuration of the entry at `index`."""
         self._known.append((index, membership))
 
     def truncate(self, after: int) -> None:
-        """What is behind `after` is gone."""
+        """Remove the configurations after index `after`, always keeping the oldest one."""
         while len(self._known) > 1 and self._known[-1][0] > after:
             self._known.pop()
 
     def newcomer_since(self, name: str) -> int | None:
-        """Where the entry stands that made this one a member; None where it came before all that is known."""
+        """Return the index of the entry that added the member `name`, or None if it is in the oldest known
+        configuration.
+        """
         begun, *later = self._known
         return None if name in begun[1].names else next(index for index, known in later if name in known.names)
 
     def is_taking_vote_of(self, name: str, applied: int) -> bool:
-        """Whether this one had a vote before the latest entry, which is not `applied` yet."""
+        """Return True if the latest configuration is not applied yet and `name` was a voter in the one before it."""
         return len(self._known) > 1 and self._known[-1][0] > applied and name in self._known[-2][1].voters
 
     @property
     def latest(self) -> tuple[int, Membership] | None:
-        """The one that counts, and where it stands; None where the log is not asked who belongs."""
+        """The index and value of the configuration in effect, or None if membership is static and not kept in
+        the log.
+        """
         return self._known[-1] if self._known else None
 
     def at(self, index: int) -> tuple[int, Membership] | None:
-        """The latest one up to `index`."""
+        """Return the configuration in effect at `index` with its own index, or the latest if none is known that
+        early.
+        """
         return next((known for known in reversed(self._known) if known[0] <= index), self.latest)

@@ -1,4 +1,4 @@
-"""Who wrote a record, and whether what that trail shows can be relied upon to be everything."""
+"""Tracking of which process wrote each record, and whether its trail is a complete account of what it did."""
 
 from collections.abc import Callable, Collection, Iterator, Mapping
 from typing import Final, Generic, TypeVar
@@ -8,10 +8,10 @@ from audit.reading.records import MEMORY, VOLATILE, Event, Located, Opened
 
 
 class ObservedProcess:
-    """One incarnation of a replica, as its trail shows it.
+    """One incarnation (one process) of a replica, as observed through its trail.
 
-    `gap_reason` says why its trail is incomplete: None while it does. `has_ended` is set behind its last
-    record: it may have gone on, and its last records may be lost.
+    `gap_reason` is None while the trail is complete, and otherwise explains why it is not. `has_ended` is set after the
+    trail's last record; the process may have run on, with its final records lost.
     """
 
     def __init__(self, name: str, incarnation: int) -> None:
@@ -20,40 +20,42 @@ class ObservedProcess:
         self.gap_reason: str | None = None
         self.has_ended = False
         self.is_replaced = False
-        """Whether another incarnation has taken over what it had stored."""
+        """True once a later incarnation has taken over this one's storage."""
         self.storage: str | None = MEMORY
-        """What keeps its data; None when the line that says so cannot be read."""
+        """The kind of storage that the process uses, or None if its `opened` record is unreadable."""
         self.opened: Opened | None = None
-        """What the first part that is there says."""
+        """The `opened` record of the first existing part of the trail."""
         self._part = 0
 
     @property
     def name(self) -> str:
-        """The replica, and which incarnation of it when it is not the first: `0001`, `0001.2`."""
+        """The replica's name, with the incarnation number if it is not the first: `0001`, `0001.2`."""
         return self.node if self.incarnation == 1 else f"{self.node}.{self.incarnation}"
 
     @property
     def is_volatile(self) -> bool:
-        """Whether its storage is lost with its process."""
+        """True if the storage is lost when the process ends."""
         return self.storage in VOLATILE
 
     @property
     def is_fully_observed(self) -> bool:
-        """Whether all that it has done so far was shown."""
+        """True if the trail shows everything that the process has done so far: it has no gap and has not ended."""
         return self.gap_reason is None and not self.has_ended
 
     @property
     def may_hold_unseen(self) -> bool:
-        """Whether it may hold entries now that were not shown: not when another has taken over all that it had."""
+        """True if the process may hold unobserved log entries: its trail is incomplete and no successor took its
+        storage.
+        """
         return not self.is_fully_observed and not self.is_replaced
 
     def mark_gap(self, reason: str) -> None:
-        """From here on something may be missing; the first reason stands."""
+        """Mark the trail as incomplete from here on. Only the first reason is kept."""
         if self.gap_reason is None:
             self.gap_reason = reason
 
     def open(self, opened: Opened) -> None:
-        """A part of its trail begins."""
+        """Process the header of a part, marking a gap if the previous part is missing or messages were not recorded."""
         if opened.part != self._part + 1:
             self.mark_gap(f"part {self._part + 1} of its trail is missing")
         if opened.level != "full":
@@ -63,7 +65,7 @@ class ObservedProcess:
         self.opened = self.opened or opened
 
     def note(self, event: Event) -> None:
-        """Records were left out where the replica says so."""
+        """Mark a gap if the event reports that the replica dropped records."""
         if event.event == "trail.shed":
             self.mark_gap("it left out records that it could not write fast enough")
 
@@ -72,7 +74,7 @@ W = TypeVar("W", bound=ObservedProcess)
 
 
 class ObservedProcesses(Generic[W]):
-    """Finds the witness of each record, by the file in which it stands."""
+    """Registry of the observed processes of a cluster, which maps each record to its process by file name."""
 
     def __init__(
         self,
@@ -89,19 +91,21 @@ class ObservedProcesses(Generic[W]):
         self._by_file: Final[dict[str, W]] = {}
         self._by_name: Final[dict[str, W]] = {}
         self._missing: frozenset[tuple[str, int]] = frozenset()
-        """Earlier incarnations of those that were met, which left no trail."""
+        """Earlier incarnations of observed replicas that left no trail."""
 
     def __iter__(self) -> Iterator[W]:
-        """In the order in which they appeared."""
+        """Iterate over the processes in order of first appearance."""
         return iter(self._by_name.values())
 
     def of(self, located: Located) -> W:
-        """Whoever wrote this record."""
+        """Return the process that wrote this record, registering it if it is new."""
         observed = self._by_file.get(located.file)
         return self._meet(located) if observed is None else observed
 
     def _meet(self, located: Located) -> W:
-        """A file that was not seen before: another part of a trail, or another trail."""
+        """Register a file seen for the first time, which is either a new part of a known trail or a new process's
+        trail.
+        """
         record = located.record
         named = trail_file(located.file)
         incarnation = record.incarnation if isinstance(record, Opened) else (named.incarnation if named else 1)
@@ -119,7 +123,7 @@ class ObservedProcesses(Generic[W]):
         return observed
 
     def enter(self, node: str, incarnation: int) -> W:
-        """Take in one that shows itself directly, without a trail."""
+        """Register a process that is observed directly, as in a simulation, rather than through a trail."""
         made = self._make(node, incarnation)
         if made.name in self._by_name:
             raise AssertionError("an incarnation enters once")
@@ -127,32 +131,34 @@ class ObservedProcesses(Generic[W]):
         return made
 
     def before(self, observed: W) -> W | None:
-        """The incarnation of the same replica before this one, if it was met."""
+        """Return the latest observed earlier incarnation of the same replica, or None."""
         earlier = (each for each in self if each.node == observed.node and each.incarnation < observed.incarnation)
         return max(earlier, key=lambda each: each.incarnation, default=None)
 
     @property
     def majority(self) -> int:
-        """How many members of the cluster are more than half; worked out here, for the actors' own may be wrong."""
+        """The smallest number of members that is more than half, computed here because the actors' value may be
+        wrong.
+        """
         return len(self.cluster) // 2 + 1
 
     @property
     def silent(self) -> list[str]:
-        """Who left no trail: members of the cluster, and earlier incarnations of some."""
+        """The names of the cluster members and earlier incarnations that left no trail."""
         missing = {ObservedProcess(node, number).name for node, number in self._missing}
         return sorted(missing | self._never_met)
 
     @property
     def unseen(self) -> set[str]:
-        """The members of which something was perhaps never shown, for a trail is missing."""
+        """The members whose actions may be partly unobserved, because the trail of some incarnation is missing."""
         return self._never_met | {node for node, _ in self._missing}
 
     @property
     def _never_met(self) -> set[str]:
-        """Nobody, where who has not entered has done nothing yet."""
+        """The members without any observed process. Empty with `sees_all`, where such members have not started yet."""
         return set() if self._sees_all else set(self.cluster) - {observed.node for observed in self}
 
     @property
     def are_fully_observed(self) -> bool:
-        """Whether nothing that any member of the cluster has done so far can have gone unseen."""
+        """True if everything that any member of the cluster has done so far was observed."""
         return all(observed.is_fully_observed for observed in self) and not self.unseen

@@ -1,10 +1,11 @@
-"""What the committed log says of a store's records, worked out anew: nothing here is the store's (Raft §7).
+"""Model of the Redis store's records as derived from the committed log, sharing no code with the store (Raft §7).
 
-Entries hold changes of records, so no command needs to be known. A database is emptied by its next generation, named by
-a record `g/DATABASE`; of what keys' records of former generations say (`k/DATABASE.GENERATION/KEY`), nothing is asked.
+Entries contain record changes, so the model needs no knowledge of commands. Flushing a database starts a new
+generation, stored in the record `g/DATABASE`. Key records (`k/DATABASE.GENERATION/KEY`) of older generations are
+garbage and are not checked.
 
-The record of a hash or a set (`h` or `u` in front) ends with its owner, to whom fields and members belong
-(`m/DATABASE.GENERATION/OWNER/MEMBER`). While no key's record names an owner, nothing is asked of these either.
+The key record of a collection (its content starts with `h`, `u`, `z` or `l`) ends with a collection id, under which its
+elements are stored (`m/DATABASE.GENERATION/ID/MEMBER`). Elements whose id no key refers to are not checked either.
 """
 
 from array import array
@@ -20,14 +21,16 @@ SCRIPT: Final = "l/"
 USER: Final = "a/"
 SETTING: Final = "o/"
 MESSAGE: Final = "p/"
-"""What is said to whoever listens, and not kept."""
+"""Prefix of published messages, which are delivered to subscribers but not stored."""
 
 _COLLECTION_TYPES: Final = ("h", "u", "z", "l")
 _GONE: Final = 0
 
 
 class RecordModel:
-    """Each record's contents by the index of the entry that brought them, as hashes, so that a long log fits."""
+    """The history of each record's content by log index. Contents are kept as hashes, so that a long log fits in
+    memory.
+    """
 
     def __init__(self) -> None:
         self._written: Final[dict[str, tuple[array[int], array[int]]]] = {}
@@ -36,7 +39,7 @@ class RecordModel:
         self._owners: Final = CollectionIds()
 
     def begin(self, base: int, records: Mapping[str, str | None]) -> None:
-        """All that is known is what a snapshot up to `base` says."""
+        """Reset the model to the records of a snapshot whose last included index is `base`."""
         self._written.clear()
         self._generations.clear()
         self._changed.clear()
@@ -44,7 +47,7 @@ class RecordModel:
         self.commit(base, records.items())
 
     def commit(self, index: int, changes: Iterable[tuple[str, str | None]]) -> None:
-        """The entry at `index` is committed, and brings these."""
+        """Apply the record changes of the committed entry at `index`."""
         for name, content in changes:
             if name.startswith(MESSAGE):
                 continue
@@ -61,17 +64,19 @@ class RecordModel:
         self._owners.commit(index)
 
     def has(self, name: str, content: str | None, index: int) -> bool:
-        """Whether a record may say this in a snapshot up to `index`; None: that it is gone."""
+        """Return True if a snapshot up to `index` may have `content` for the record `name`; None means deleted."""
         return self._is_over(name, index) or self._at(name, index) == _hash(content)
 
     def changed(self, after: int, up_to: int) -> set[str]:
-        """The records that count and have changed between the two."""
+        """Return the records changed by entries after `after` and up to `up_to`, except those that are garbage
+        by then.
+        """
         first = bisect_right(self._changed, after, key=lambda change: change[0])
         last = bisect_right(self._changed, up_to, key=lambda change: change[0])
         return {name for _, name in self._changed[first:last] if not self._is_over(name, up_to)}
 
     def there(self, index: int) -> Iterator[str]:
-        """The records that a snapshot up to `index` must have."""
+        """Iterate over the names of the records that a snapshot up to `index` must contain."""
         return (name for name in self._written if self._at(name, index) != _GONE and not self._is_over(name, index))
 
     def _at(self, name: str, index: int) -> int:
@@ -80,7 +85,9 @@ class RecordModel:
         return hashes[count - 1] if count else _GONE
 
     def _is_over(self, name: str, index: int) -> bool:
-        """Whether a record belongs to a generation of its database that has ended, or to an owner without a key."""
+        """Return True if the record is garbage at `index`: its database was flushed, or no key refers to its
+        collection.
+        """
         if not name.startswith((KEY, MEMBER)):
             return False
         _, place, rest = name.split("/", 2)
@@ -93,23 +100,23 @@ class RecordModel:
 
 
 class CollectionIds:
-    """Which owners a key's record named, behind each entry."""
+    """History of which collection ids are referenced by a key record, by log index."""
 
     def __init__(self) -> None:
         self._named: Final[dict[str, str]] = {}
-        """By key's record, the owner that it names now."""
+        """The collection id that each key record currently refers to."""
         self._keys: Final[Counter[str]] = Counter()
         self._doubtful: Final[set[str]] = set()
         self._changed: Final[dict[str, array[int]]] = {}
-        """By owner, the entries behind which there was a key, and then none, in turns."""
+        """For each collection id, the log indexes at which it alternately became referenced and unreferenced."""
 
     def clear(self) -> None:
-        """Nothing is known."""
+        """Discard the whole history."""
         for each in (self._named, self._keys, self._doubtful, self._changed):
             each.clear()
 
     def note(self, name: str, content: str | None) -> None:
-        """An entry changes a key's record."""
+        """Register the new content of a key record, as part of the entry being committed."""
         before = self._named.pop(name, None)
         if before is not None:
             self._keys[before] -= 1
@@ -120,7 +127,7 @@ class CollectionIds:
             self._doubtful.add(owner)
 
     def commit(self, index: int) -> None:
-        """That was all of the entry at `index`."""
+        """Finish the entry at `index`, recording which collection ids it made referenced or unreferenced."""
         for owner in self._doubtful:
             changed = self._changed.setdefault(owner, array("q"))
             if (self._keys[owner] > 0) != bool(len(changed) % 2):
@@ -128,7 +135,7 @@ class CollectionIds:
         self._doubtful.clear()
 
     def has_key(self, owner: str, index: int) -> bool:
-        """Whether a key's record named it behind the entry at `index`."""
+        """Return True if a key record referred to the collection id `owner` after the entry at `index` was applied."""
         return bool(bisect_right(self._changed.get(owner, ()), index) % 2)
 
 

@@ -1,4 +1,4 @@
-"""A snapshot as a replica's storage has it: what its records say of writes and terms."""
+"""Parser of the records in a stored snapshot: key values, applied writes, terms and membership."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field
@@ -21,23 +21,23 @@ _writes: Final = msgspec.json.Decoder(tuple[tuple[int, str, str], ...]).decode
 
 @dataclass(slots=True)
 class SnapshotContent:
-    """What some records say, by their kind; those that say nothing stand under `invalid`."""
+    """Parsed snapshot records, grouped by kind. The names of malformed or unknown records are listed in `invalid`."""
 
     values: dict[str, str | None] = field(default_factory=dict)
     terms: dict[int, int] = field(default_factory=dict)
     writes: dict[str, dict[int, int]] = field(default_factory=dict)
-    """By the record's name: at which indexes which writes were applied."""
+    """Deduplication records by name, each mapping a log index to the hashed id of the write applied there."""
     gone: list[str] = field(default_factory=list)
-    """Records of writes that are there no more."""
+    """The names of deleted deduplication records."""
     records: dict[str, str | None] = field(default_factory=dict)
-    """Those of a store for Redis clients, whatever they say."""
+    """The Redis store's records and the configuration record, with their contents unparsed."""
     membership: Membership | None = None
-    """Who belongs to the cluster, if a record says it."""
+    """The cluster membership, if the records include a configuration."""
     invalid: list[str] = field(default_factory=list)
 
 
 def parse_records(records: Iterable[Change]) -> SnapshotContent:
-    """Read records, or changes of records."""
+    """Parse the records of a full snapshot, or the changed records of an incremental one."""
     read = SnapshotContent()
     for name, content in records:
         try:

@@ -1,4 +1,4 @@
-"""What a snapshot of the committed log must say, worked out anew: nothing here is the state machine's (Raft §7, §8)."""
+"""Model of the state that a snapshot must contain, sharing no code with the real state machine (Raft §7, §8)."""
 
 from array import array
 from bisect import bisect_right
@@ -14,23 +14,23 @@ from audit.rules.model.membership import CONFIGURATION, content_of
 from audit.rules.model.record_model import RecordModel
 
 DEDUPLICATION_WINDOW: Final = 10_000
-"""A write is repeated by one that stands at most so many entries behind it (`docs/architecture.md`)."""
+"""Maximum distance, in log entries, at which a repeated write is recognized as a duplicate (`docs/architecture.md`)."""
 
 _MID_SHOWN_MAX: Final = 32
 
 
 def mid_in_snapshot(mid: str) -> str:
-    """A MID as snapshots have it: a long one as a digest."""
+    """Return a MID (message id) as snapshots store it: unchanged up to 32 characters, otherwise as a digest."""
     if len(mid) <= _MID_SHOWN_MAX:
         return mid
     return "#" + blake2b(mid.encode("utf-8", "surrogatepass"), digest_size=16).hexdigest()
 
 
 class StateModel:
-    """The committed log as it takes effect: for each index the key and the value that are written there, if any are.
+    """The effect of the committed log: for each index, the key and value written there, if any.
 
-    Of what was committed up to `base`, before anything is shown, a snapshot says all that is known. Values and names of
-    writes are kept as hashes, so that a long log fits into memory.
+    Entries up to `base` were not observed and are known only through a snapshot. Values and write ids are kept as
+    hashes, so that a long log fits in memory.
     """
 
     def __init__(self) -> None:
@@ -41,9 +41,9 @@ class StateModel:
         self._names: Final = array("q")
         self._values: Final = array("q")
         self._written: Final[defaultdict[str, array[int]]] = defaultdict(lambda: array("q"))
-        """By key, the indexes of what was written to it behind the base."""
+        """For each key, the indexes after `base` at which it was written."""
         self.records: Final = RecordModel()
-        """Where the log is that of a store for Redis clients."""
+        """The model of the Redis store's records, for logs that contain them."""
         self._recent: Final[dict[int, int]] = {}
         self._in_order: Final[deque[tuple[int, int]]] = deque()
 
@@ -54,7 +54,7 @@ class StateModel:
         writes: Mapping[int, int],
         records: Mapping[str, str | None],
     ) -> None:
-        """All that is known is what a snapshot up to `base` says: values, names of writes by their indexes, records."""
+        """Reset the model to a snapshot up to `base`: its values, its write ids by index, and its store records."""
         self.records.begin(base, records)
         self.base = base
         self._keys.clear()
@@ -69,15 +69,15 @@ class StateModel:
 
     @property
     def last_index(self) -> int:
-        """How much of the log is known."""
+        """The index of the last committed entry that the model knows."""
         return self.base + len(self._keys)
 
     def knows(self, index: int) -> bool:
-        """Whether all that a snapshot up to `index` must say is known."""
+        """Return True if the model can determine the full contents of a snapshot up to `index`."""
         return self.base <= index <= self.last_index
 
     def commit(self, entry: LogEntry) -> None:
-        """The next entry is committed; a write that is repeated has no effect (Raft §8)."""
+        """Apply the next committed entry. A duplicate write has no effect (Raft §8)."""
         index = self.last_index + 1
         while self._in_order and self._in_order[0][0] + DEDUPLICATION_WINDOW < index:
             _, name = self._in_order.popleft()
@@ -105,11 +105,11 @@ class StateModel:
         self._in_order.append((index, name))
 
     def key_at(self, index: int) -> str | None:
-        """What is written there; None where nothing takes effect, or nobody knows."""
+        """Return the key written at `index`, or None if that entry has no effect or is at or before `base`."""
         return self._keys[index - self.base - 1] if index > self.base else None
 
     def has_write(self, index: int, name: int) -> bool:
-        """Whether a write of that name takes effect there, as far as is known."""
+        """Return True if the write with id `name` took effect at `index`, or that index is too old to rule it out."""
         if 0 < index <= self.base:
             is_forgotten = index + DEDUPLICATION_WINDOW <= self.base
             return self._names_at_base.get(index) == name or (is_forgotten and index not in self._names_at_base)
@@ -119,7 +119,7 @@ class StateModel:
         return self._names[index - self.base - 1]
 
     def has_value(self, key: str, value: str, index: int) -> bool:
-        """Whether `key` has `value` behind the entry at `index`."""
+        """Return True if `key` has `value` after the entry at `index` is applied."""
         written = self._written.get(key)
         count = bisect_right(written, index) if written is not None else 0
         if written is None or count == 0:
@@ -127,17 +127,17 @@ class StateModel:
         return self._values[written[count - 1] - self.base - 1] == hash(value)
 
     def count_keys(self, index: int) -> int:
-        """How many keys have a value behind the entry at `index`."""
+        """Return the number of keys that have a value after the entry at `index` is applied."""
         new = (indexes for key, indexes in self._written.items() if key not in self._values_at_base)
         return len(self._values_at_base) + sum(indexes[0] <= index for indexes in new)
 
     def writes_between(self, after: int, up_to: int) -> set[int]:
-        """The indexes behind `after`, up to `up_to`, at which writes take effect, as far as is known."""
+        """Return the known indexes after `after` and up to `up_to` at which a write took effect."""
         before = {index for index in self._names_at_base if after < index <= up_to}
         shown = range(max(after, self.base) + 1, up_to + 1)
         return before | {index for index in shown if self.key_at(index) is not None}
 
 
 def name_of(client: str, mid: str) -> int:
-    """A write's name in eight bytes; that two have the same is so unlikely that it can be neglected."""
+    """Hash a client and MID into a 64-bit write id. The chance of a collision is negligible."""
     return hash((client, mid))
