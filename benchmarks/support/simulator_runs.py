@@ -12,10 +12,10 @@ import msgspec
 from actors.settings import PROFILE
 from benchmarks.latency import PROGRAMS, measure
 from benchmarks.support.simulator_families import Family
-from simulator.report.report import FailoverFigures, Report
+from simulator.report.report import FailoverStats, Report
 
 
-def kills(run: Report) -> list[FailoverFigures]:
+def kills(run: Report) -> list[FailoverStats]:
     """Each time that the leader was killed."""
     return [failover for failover in run.failovers if failover.cause == "killed"]
 

@@ -10,15 +10,15 @@ from typing import Final
 from linearizability import Operation
 from simulator.clients.client import AnswerError, Answers, Client, datagram
 from simulator.clients.repeats import Repeats
-from simulator.clients.requests import Attempt, Kind, Outcome, Request, Sending, is_permitted
+from simulator.clients.requests import Attempt, Kind, Outcome, Request, Transmission, is_permitted
 from simulator.network.cluster import Cluster
+from simulator.network.observer import NULL_OBSERVER, RunObserver
 from simulator.network.wire import Answer
-from simulator.network.witness import NOBODY_WATCHES, Witness
 from simulator.scenarios.ids import NOBODY, NodeId
 
 _STORM: Final = 100
 """So many redirects of one request are told to people."""
-_TOLD_MAX: Final = 5
+_LOGGED_MAX: Final = 5
 """How many duplicates, and how many storms, are told one by one."""
 
 
@@ -40,7 +40,7 @@ class Clients:
         *,
         value_size: int = 32,
         shared_keys: int = 0,
-        witness: Witness = NOBODY_WATCHES,
+        observer: RunObserver = NULL_OBSERVER,
     ) -> None:
         self._clients = {name: Client(name) for name in names}
         self._cluster = cluster
@@ -48,7 +48,7 @@ class Clients:
         self._send = send
         self._note = note
         self._repeats = repeats
-        self._witness = witness
+        self._observer = observer
         self._value_size = value_size
         self._shared = tuple(f"shared{number:026d}" for number in range(shared_keys))
         self._attempts: dict[str, Attempt] = {}
@@ -119,23 +119,23 @@ class Clients:
         attempt = self._attempts.get(answer.mid)
         if attempt is None or attempt.request.client != to:
             raise AnswerError(f"answers MID {answer.mid!r}, which client {to} never sent")
-        sending = attempt.answered_by(sender, self._cluster.replicas[sender].incarnation)
-        if sending is None and attempt.outcome is Outcome.OK:
+        transmission = attempt.answered_by(sender, self._cluster.replicas[sender].incarnation)
+        if transmission is None and attempt.outcome is Outcome.OK:
             self._count_duplicate(now, sender, attempt)
             return None
-        if sending is None:
+        if transmission is None:
             raise AnswerError(f"answers MID {answer.mid} again, after a {attempt.outcome.name.lower()} answer")
         if answer.type == "ok" and attempt.request.kind == "get" and answer.value is None:
             raise AnswerError(f"answers the get {answer.mid} with ok and no value")
-        self._no_longer_waits(sending)
+        self._no_longer_waits(transmission)
         if attempt.outcome is not Outcome.WAITING:
-            return self._take_second(now, self._clients[to], attempt, answer)
-        return self._take(now, sender, self._clients[to], attempt, answer)
+            return self._handle_second_reply(now, self._clients[to], attempt, answer)
+        return self._handle_reply(now, sender, self._clients[to], attempt, answer)
 
-    def _no_longer_waits(self, sending: Sending) -> None:
-        sending.is_answered = True
-        if sending.is_owed and sending.incarnation > self._forgotten[sending.replica]:
-            self.waiting_at[sending.replica] -= 1
+    def _no_longer_waits(self, transmission: Transmission) -> None:
+        transmission.is_answered = True
+        if transmission.is_owed and transmission.incarnation > self._forgotten[transmission.replica]:
+            self.waiting_at[transmission.replica] -= 1
 
     def attempt(self, mid: str) -> Attempt | None:
         """The attempt with this MID, if there was one."""
@@ -165,8 +165,8 @@ class Clients:
 
     def _count_duplicate(self, now: float, sender: NodeId, attempt: Attempt) -> None:
         self.answers.duplicates += 1
-        self._witness.objects("duplicate")
-        if self.answers.duplicates <= _TOLD_MAX:
+        self._observer.reply_flagged("duplicate")
+        if self.answers.duplicates <= _LOGGED_MAX:
             ago_ms = (now - (attempt.answered_at or now)) * 1000
             self._note(now, f"duplicate: {sender} answers MID {attempt.mid} again, {ago_ms:.1f} ms after its ok")
 
@@ -174,11 +174,13 @@ class Clients:
         request.redirects += 1
         if request.redirects == _STORM:
             self.answers.storms += 1
-            if self.answers.storms <= _TOLD_MAX:
+            if self.answers.storms <= _LOGGED_MAX:
                 mids = f"MID {request.attempts[0].mid} to {request.attempts[-1].mid}"
                 self._note(now, f"a {request.kind} of client {request.client} was redirected {_STORM} times ({mids})")
 
-    def _take(self, now: float, sender: NodeId, client: Client, attempt: Attempt, answer: Answer) -> Attempt | None:
+    def _handle_reply(
+        self, now: float, sender: NodeId, client: Client, attempt: Attempt, answer: Answer
+    ) -> Attempt | None:
         self.answers.by_type[answer.type] += 1
         self.answers.latencies_s.append(now - attempt.sent_at)
         attempt.answered_at = now
@@ -193,7 +195,7 @@ class Clients:
         self._attempt(now, client, attempt.request, NodeId(answer.leader))
         return None
 
-    def _take_second(self, now: float, client: Client, attempt: Attempt, answer: Answer) -> Attempt | None:
+    def _handle_second_reply(self, now: float, client: Client, attempt: Attempt, answer: Answer) -> Attempt | None:
         """Of what was sent twice, both may be answered: it is done if one says so, and read as it is at either time.
 
         Whoever was turned away the first time has asked somebody else since, and goes on with that.
@@ -202,7 +204,7 @@ class Clients:
             attempt.redirects += answer.type == "redirect"
             return None
         if attempt.outcome is Outcome.OK:
-            self._judge_read(now, client, attempt, answer.value or "")
+            self._check_read(now, client, attempt, answer.value or "")
             return None
         attempt.answered_at = now
         self._succeed(now, client, attempt, answer.value or "")
@@ -215,11 +217,11 @@ class Clients:
             request.answered_at = now
         if request.kind == "get":
             attempt.value = value
-            self._judge_read(now, client, attempt, value)
+            self._check_read(now, client, attempt, value)
         elif not self._shared and request.key not in client.keys:
             client.keys.append(request.key)
 
-    def _judge_read(self, now: float, client: Client, read: Attempt, value: str) -> None:
+    def _check_read(self, now: float, client: Client, read: Attempt, value: str) -> None:
         key = read.request.key
         if read.request.kind == "put" or self._shared:
             return
@@ -235,23 +237,23 @@ class Clients:
             return
         replica = wanted if wanted in living and wanted is not None else self._rng.choice(living)
         mid = f"{request.client}-{len(self._attempts):06d}"
-        sending = self._sending(now, replica)
-        attempt = Attempt(mid=mid, request=request, sendings=[sending])
+        transmission = self._transmission(now, replica)
+        attempt = Attempt(mid=mid, request=request, transmissions=[transmission])
         self._attempts[mid] = attempt
         request.attempts.append(attempt)
         self.waiting_at[replica] += 1
         if request.kind == "put" and not self._shared:
             client.writes.setdefault(request.key, []).append(attempt)
-        self._put_to(replica, client, attempt)
+        self._transmit(replica, client, attempt)
         self._repeats.plan(now, attempt, self._repeat)
 
-    def _put_to(self, replica: NodeId, client: Client, attempt: Attempt) -> None:
+    def _transmit(self, replica: NodeId, client: Client, attempt: Attempt) -> None:
         payload = datagram(client, attempt, replica)
-        self._witness.asked(replica, payload, attempt.request.attempts[0].mid)
+        self._observer.request_sent(replica, payload, attempt.request.attempts[0].mid)
         self._send(replica, payload)
 
-    def _sending(self, now: float, replica: NodeId) -> Sending:
-        return Sending(replica=replica, sent_at=now, incarnation=self._cluster.replicas[replica].incarnation)
+    def _transmission(self, now: float, replica: NodeId) -> Transmission:
+        return Transmission(replica=replica, sent_at=now, incarnation=self._cluster.replicas[replica].incarnation)
 
     def _repeat(self, now: float, attempt: Attempt) -> None:
         """Send the same again: to the same replica, to the one that is believed to lead by now, or to any."""
@@ -260,14 +262,14 @@ class Clients:
             return
         wanted = self._repeats.one_of((attempt.replica, client.leader))
         replica = wanted if wanted in living and wanted is not None else self._repeats.one_of(living)
-        sending = self._sending(now, replica)
-        first = attempt.sendings[0]
-        is_there = (first.replica, first.incarnation) == (replica, sending.incarnation) and not first.is_answered
-        sending.is_owed = not is_there
-        attempt.sendings.append(sending)
-        self.waiting_at[replica] += sending.is_owed
+        transmission = self._transmission(now, replica)
+        first = attempt.transmissions[0]
+        is_there = (first.replica, first.incarnation) == (replica, transmission.incarnation) and not first.is_answered
+        transmission.is_owed = not is_there
+        attempt.transmissions.append(transmission)
+        self.waiting_at[replica] += transmission.is_owed
         self.repeated_at[replica] += 1
-        self._put_to(replica, client, attempt)
+        self._transmit(replica, client, attempt)
 
     def _learn_leader(self, client: Client, sender: NodeId, claimed: str) -> None:
         if claimed == NOBODY:

@@ -15,8 +15,8 @@ import msgspec
 from simulator.scenarios.ids import NOBODY, NodeId, outsider_ids
 
 DATAGRAM_BYTES_MAX: Final = 65_507
-_OVERHEARD_MAX: Final = 64
-_OVERHEARD_BYTES_MAX: Final = 8_192
+_CAPTURED_MAX: Final = 64
+_CAPTURED_BYTES_MAX: Final = 8_192
 _HUGE: Final = 10**30
 _object = msgspec.json.Decoder(dict[str, object])
 
@@ -27,7 +27,7 @@ class HostileSource:
     def __init__(self, rng: random.Random, peers: tuple[NodeId, ...]) -> None:
         self._rng = rng
         self._peers = peers
-        self._overheard: deque[bytes] = deque(maxlen=_OVERHEARD_MAX)
+        self._captured: deque[bytes] = deque(maxlen=_CAPTURED_MAX)
         self._kinds = (
             self._not_utf8,
             self._not_json,
@@ -43,10 +43,10 @@ class HostileSource:
             self._broken_message,
         )
 
-    def overhear(self, payload: bytes) -> None:
+    def capture(self, payload: bytes) -> None:
         """Remember a real message between replicas, to send it again broken."""
-        if len(payload) <= _OVERHEARD_BYTES_MAX:
-            self._overheard.append(payload)
+        if len(payload) <= _CAPTURED_BYTES_MAX:
+            self._captured.append(payload)
 
     def make(self, target: NodeId) -> bytes:
         """Make a hostile datagram for `target`, of 0 to 65,507 bytes."""
@@ -62,7 +62,7 @@ class HostileSource:
         return self._rng.choice((b"[]", b"null", b"0", b'"hello"', b"[{}]", b"{}"))
 
     def _truncated(self, target: NodeId) -> bytes:
-        message = self._rng.choice(self._overheard) if self._overheard else self._message(target)
+        message = self._rng.choice(self._captured) if self._captured else self._message(target)
         return message[: self._rng.randrange(len(message))]
 
     def _missing_field(self, target: NodeId) -> bytes:
@@ -89,8 +89,8 @@ class HostileSource:
     def _foreign(self, target: NodeId) -> bytes:
         """A message of a sender that does not exist: an overheard one under its name, or a request without a MID."""
         outsider: NodeId = self._rng.choice(outsider_ids())
-        if self._overheard and self._rng.random() < 0.5:
-            return msgspec.json.encode(self._overheard_fields() | {"src": outsider, "dst": target})
+        if self._captured and self._rng.random() < 0.5:
+            return msgspec.json.encode(self._captured_fields() | {"src": outsider, "dst": target})
         return msgspec.json.encode(self._fields(target) | {"src": outsider, "type": "put", "key": "k", "value": "v"})
 
     def _large(self, target: NodeId) -> bytes:
@@ -99,9 +99,9 @@ class HostileSource:
 
     def _broken_message(self, target: NodeId) -> bytes:
         """An overheard message with one field of an impossible type or size."""
-        if not self._overheard:
+        if not self._captured:
             return self._wrong_type(target)
-        fields = self._overheard_fields()
+        fields = self._captured_fields()
         name = self._rng.choice(sorted(fields))
         if isinstance(fields[name], bool | float | list | dict):
             broken: object = "broken"
@@ -111,8 +111,8 @@ class HostileSource:
             broken = self._rng.choice((1, [1], {"n": 1}, 0.5))
         return msgspec.json.encode(fields | {name: broken})
 
-    def _overheard_fields(self) -> dict[str, object]:
-        return _object.decode(self._rng.choice(self._overheard))
+    def _captured_fields(self) -> dict[str, object]:
+        return _object.decode(self._rng.choice(self._captured))
 
     def _message(self, target: NodeId) -> bytes:
         return msgspec.json.encode(self._fields(target))

@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from typing import Final, TypeAlias, TypeVar
 
 from simulator.clients.requests import Attempt, Outcome
-from simulator.network.agenda import Agenda
+from simulator.network.scheduler import Scheduler
 
 T = TypeVar("T")
 
@@ -24,10 +24,10 @@ _ATTEMPTS_MAX: Final = 3
 class Repeats:
     """Has this share of what clients send be sent once more; `sent` counts what was, `due` what is still to be."""
 
-    def __init__(self, share: float, rng: random.Random, agenda: Agenda) -> None:
+    def __init__(self, share: float, rng: random.Random, scheduler: Scheduler) -> None:
         self._share: Final = share
         self._rng: Final = rng
-        self._agenda: Final = agenda
+        self._scheduler: Final = scheduler
         self.due = 0
         self.sent = 0
 
@@ -37,13 +37,13 @@ class Repeats:
             self.due += 1
             shortest, longest = _AFTER_S
             after_s = shortest * math.pow(longest / shortest, self._rng.random())
-            self._agenda.at(now + after_s, lambda then: self._happen(then, attempt, send))
+            self._scheduler.at(now + after_s, lambda then: self._send_if_needed(then, attempt, send))
 
     def one_of(self, choices: Sequence[T]) -> T:
         """Whom to ask the second time."""
         return self._rng.choice(choices)
 
-    def _happen(self, now: float, attempt: Attempt, send: Send) -> None:
+    def _send_if_needed(self, now: float, attempt: Attempt, send: Send) -> None:
         """Its answer may have been lost; but who was turned away knows it, and has asked elsewhere since."""
         self.due -= 1
         if attempt.outcome in {Outcome.WAITING, Outcome.OK}:

@@ -37,7 +37,7 @@ class Request:
 
 
 @dataclass(slots=True, kw_only=True, eq=False)
-class Sending:
+class Transmission:
     """One message with a request to one replica."""
 
     replica: NodeId
@@ -55,7 +55,7 @@ class Attempt:
 
     mid: str
     request: Request
-    sendings: list[Sending]
+    transmissions: list[Transmission]
     outcome: Outcome = Outcome.WAITING
     """What the client knows of it; that it is done, if any answer says so."""
     answered_at: float | None = None
@@ -67,27 +67,27 @@ class Attempt:
     @property
     def replica(self) -> NodeId:
         """Who was asked first."""
-        return self.sendings[0].replica
+        return self.transmissions[0].replica
 
     @property
     def sent_at(self) -> float:
         """When that was."""
-        return self.sendings[0].sent_at
+        return self.transmissions[0].sent_at
 
     @property
     def incarnation(self) -> int:
         """Which process was asked first."""
-        return self.sendings[0].incarnation
+        return self.transmissions[0].incarnation
 
     @property
     def is_ruled_out(self) -> bool:
         """Whether it has not happened, and never will: whoever was asked has sent the client to somebody else."""
-        return self.outcome is Outcome.REDIRECTED and self.redirects == len(self.sendings)
+        return self.outcome is Outcome.REDIRECTED and self.redirects == len(self.transmissions)
 
-    def answered_by(self, sender: NodeId, incarnation: int) -> Sending | None:
+    def answered_by(self, sender: NodeId, incarnation: int) -> Transmission | None:
         """What the process `incarnation` of `sender` answers with its next answer; None when there is nothing left."""
-        unanswered = [each for each in self.sendings if not each.is_answered]
-        if len(self.sendings) > 1:
+        unanswered = [each for each in self.transmissions if not each.is_answered]
+        if len(self.transmissions) > 1:
             unanswered = [each for each in unanswered if each.replica == sender]
         of_process = (each for each in unanswered if each.incarnation == incarnation)
         return next(of_process, unanswered[0] if unanswered else None)

@@ -7,14 +7,14 @@ from collections.abc import Callable
 from typing import Final, Protocol
 
 from simulator.clients.requests import Kind
-from simulator.network.agenda import Agenda
+from simulator.network.scheduler import Scheduler
 from simulator.scenarios.config import Config
 from simulator.scenarios.ids import NodeId
 
 _BURST_CHECK_S: Final = 0.05
 
 
-class Asking(Protocol):
+class RequestSource(Protocol):
     """Clients of whatever kind, who ask when they are told to."""
 
     @property
@@ -33,11 +33,16 @@ class Workload:
     """Lets the clients ask: spread evenly over the lifetime, or in a burst as fast as answers come."""
 
     def __init__(
-        self, config: Config, clients: Asking, agenda: Agenda, rng: random.Random, finish: Callable[[float], None]
+        self,
+        config: Config,
+        clients: RequestSource,
+        scheduler: Scheduler,
+        rng: random.Random,
+        finish: Callable[[float], None],
     ) -> None:
         self._config = config
         self._clients = clients
-        self._agenda = agenda
+        self._scheduler = scheduler
         self._finish = finish
         gets: list[Kind] = ["get"] * config.gets
         puts: list[Kind] = ["put"] * (config.requests - config.gets)
@@ -66,7 +71,7 @@ class Workload:
             self._clients.ask(now, self._kinds.pop())
         if not self._kinds and self._clients.in_flight == 0:
             self._finishing = True
-            self._agenda.at(now + self._config.end_wait, self._finish)
+            self._scheduler.at(now + self._config.end_wait, self._finish)
 
     def flood(self, now: float, count: int) -> None:
         """Send so many requests more, all at once, as many of them gets as the configuration has it."""
@@ -89,10 +94,10 @@ class Workload:
         self._clients.ask(now, self._kinds.pop())
         if self._kinds:
             share_sent = 1 - len(self._kinds) / self._config.requests
-            self._agenda.at(self._config.start_wait + self._config.lifetime * share_sent, self._ask)
+            self._scheduler.at(self._config.start_wait + self._config.lifetime * share_sent, self._ask)
 
     def _check_burst(self, now: float) -> None:
         """Go on with a burst from time to time without an answer: those that were waited for may have died."""
         self.answered(now)
         if not self._finishing and now <= self._last_time:
-            self._agenda.at(now + _BURST_CHECK_S, self._check_burst)
+            self._scheduler.at(now + _BURST_CHECK_S, self._check_burst)

@@ -13,10 +13,10 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from simulator.console.session import TRAIL_VARIABLE, Job
+from simulator.console.job import TRAIL_VARIABLE, Job
 from simulator.real.hub import DATA_VARIABLE
 from simulator.real.processes import command_of
-from simulator.report.outputs import check_directory, check_file
+from simulator.report.output_paths import check_directory, check_file
 from simulator.scenarios.built_in import SCENARIOS
 from simulator.scenarios.config import Config
 from simulator.scenarios.limits import virtual_only
@@ -49,7 +49,7 @@ class Options:
 
     jobs: tuple[Job, ...]
     json: Path | None
-    side_by_side: int
+    parallelism: int
     plain: bool
     list: bool
     show: str | None
@@ -71,7 +71,7 @@ def parse_arguments(arguments: Sequence[str]) -> Options:
         _check_outputs(asked.json, asked.trails, asked.page)
     if asked.virtual and asked.replica is not None:
         raise ConfigError(f"{asked.replica}: no other program can be run in virtual time; leave out --virtual.")
-    found = [] if nothing_to_run else _found(names, virtual=asked.virtual)
+    found = [] if nothing_to_run else _resolve(names, virtual=asked.virtual)
     jobs = () if nothing_to_run else _jobs(found, asked)
     if asked.page is not None and len(jobs) != 1:
         raise ConfigError(f"{asked.page}: a page shows one run; {len(jobs)} are asked for.")
@@ -80,15 +80,15 @@ def parse_arguments(arguments: Sequence[str]) -> Options:
     return Options(
         jobs=jobs,
         json=asked.json,
-        side_by_side=asked.jobs,
+        parallelism=asked.jobs,
         plain=asked.plain,
         list=asked.list,
         show=asked.show,
-        remarks=tuple(_remarks(found, asked)),
+        remarks=tuple(_warnings(found, asked)),
     )
 
 
-def _remarks(found: Sequence[_Found], asked: argparse.Namespace) -> Iterator[str]:
+def _warnings(found: Sequence[_NamedConfig], asked: argparse.Namespace) -> Iterator[str]:
     """What is not heeded, a line each."""
     for each in found:
         yield from (f"{each.place}: ignored: {field}" for field in each.loaded.ignored)
@@ -138,16 +138,23 @@ def _parser() -> argparse.ArgumentParser:
         action="store_true",
         help="in virtual time: our own replica's actors on one thread, by the seed alone",
     )
-    add("--seed", type=_whole(0, 2**63 - 1), metavar="N", help="decides all that is random (default: random, shown)")
+    add(
+        "--seed",
+        type=_bounded_int(0, 2**63 - 1),
+        metavar="N",
+        help="decides all that is random (default: random, shown)",
+    )
     add(
         "--repeat",
-        type=_whole(1, _REPEAT_MAX),
+        type=_bounded_int(1, _REPEAT_MAX),
         default=1,
         metavar="N",
         help="run each N times, with the seeds from --seed on",
     )
     add("--json", type=Path, metavar="OUT", help="write the full reports to this file")
-    add("--jobs", type=_whole(1, _JOBS_MAX), default=1, metavar="N", help="so many runs side by side (default: 1)")
+    add(
+        "--jobs", type=_bounded_int(1, _JOBS_MAX), default=1, metavar="N", help="so many runs side by side (default: 1)"
+    )
     add("--trails", type=Path, metavar="DIR", help="keep every run's trails here (default: only of runs that fail)")
     add("--verify", action="store_true", help="run every actor again from the trails, and check all rules in them")
     add("--page", type=Path, metavar="OUT.html", help="write a page that shows the run, one run only")
@@ -157,7 +164,7 @@ def _parser() -> argparse.ArgumentParser:
     return parser
 
 
-class _whole:  # noqa: N801 (used as a function: argparse shows its name in messages)
+class _bounded_int:  # noqa: N801 (used as a function: argparse shows its name in messages)
     """Reads a whole number between two bounds."""
 
     def __init__(self, low: int, high: int) -> None:
@@ -171,7 +178,7 @@ class _whole:  # noqa: N801 (used as a function: argparse shows its name in mess
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Found:
+class _NamedConfig:
     """A configuration that the user named: what its runs are called, and where it is from."""
 
     scenario: str
@@ -181,7 +188,7 @@ class _Found:
     """Gives each seed a configuration of its own, instead of the one that is loaded."""
 
 
-def _jobs(found: Sequence[_Found], asked: argparse.Namespace) -> tuple[Job, ...]:
+def _jobs(found: Sequence[_NamedConfig], asked: argparse.Namespace) -> tuple[Job, ...]:
     program: str = asked.replica or str(DEFAULT_PROGRAM)
     # Ours runs with this Python: another one on PATH may lack what it needs.
     replica = command_of(program) if asked.replica else (sys.executable, program)
@@ -215,7 +222,7 @@ def _first_seed(asked: int | None, config: Config) -> int:
     return config.seed if config.seed is not None else random.SystemRandom().randrange(_SEEDS)
 
 
-def _found(names: Sequence[str], *, virtual: bool) -> list[_Found]:
+def _resolve(names: Sequence[str], *, virtual: bool) -> list[_NamedConfig]:
     found = []
     for name in names:
         if name == "all":
@@ -225,7 +232,9 @@ def _found(names: Sequence[str], *, virtual: bool) -> list[_Found]:
         elif name in _RANDOM:
             found.append(_random(name, virtual=virtual))
         elif Path(name).exists():
-            found += [_Found(scenario=path.stem, place=str(path), loaded=load(path)) for path in _files(Path(name))]
+            found += [
+                _NamedConfig(scenario=path.stem, place=str(path), loaded=load(path)) for path in _files(Path(name))
+            ]
         else:
             raise ConfigError(_unknown(name, (*SCENARIOS, *_RANDOM, *_COMMANDS)))
     if virtual:
@@ -245,14 +254,14 @@ def _files(path: Path) -> list[Path]:
     return files
 
 
-def _check_real(found: Sequence[_Found]) -> None:
+def _check_real(found: Sequence[_NamedConfig]) -> None:
     """Real machines take no orders to be slow."""
     for each in found:
         if (place := virtual_only(each.loaded.config)) is not None:
             raise ConfigError(f"{each.place}: {place}, which only virtual time can make happen: run it with --virtual.")
 
 
-def _check_virtual(found: Sequence[_Found]) -> None:
+def _check_virtual(found: Sequence[_NamedConfig]) -> None:
     """Settings that cannot be are refused before any run; real replicas find out by themselves."""
     from simulator.virtual import check_environment  # noqa: PLC0415 (only this knows the replica)
 
@@ -260,13 +269,13 @@ def _check_virtual(found: Sequence[_Found]) -> None:
         check_environment(each.loaded.config, each.place)
 
 
-def _random(name: str, *, virtual: bool) -> _Found:
+def _random(name: str, *, virtual: bool) -> _NamedConfig:
     """A scenario that is drawn anew for each seed."""
     if not virtual:
         raise ConfigError(f"{name}: a random scenario is for virtual time: run it with --virtual.")
     from simulator.explore.drawing.drawing import drawn  # noqa: PLC0415 (only who asks for it needs it)
 
-    return _Found(
+    return _NamedConfig(
         scenario=name,
         place=name,
         loaded=Loaded(config=SCENARIOS["steady-writes"].config),
@@ -274,8 +283,8 @@ def _random(name: str, *, virtual: bool) -> _Found:
     )
 
 
-def _built_in(name: str) -> _Found:
-    return _Found(scenario=name, place=name, loaded=Loaded(config=SCENARIOS[name].config))
+def _built_in(name: str) -> _NamedConfig:
+    return _NamedConfig(scenario=name, place=name, loaded=Loaded(config=SCENARIOS[name].config))
 
 
 def _unknown(name: str, known: Sequence[str]) -> str:

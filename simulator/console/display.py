@@ -19,7 +19,7 @@ from util.terminal import as_text
 
 _REFRESH_EVERY_S: Final = 0.15
 _REFRESH_AT_LEAST_EVERY_S: Final = 1.0
-_ROOM_NEEDED_S: Final = 0.015
+_IDLE_NEEDED_S: Final = 0.015
 """A refresh is put off when the next task is due sooner, so that it delays no request."""
 _ENTRIES_SHOWN: Final = 8
 _STYLES: Final = {
@@ -46,12 +46,12 @@ class LiveDisplay:
         self._started = False
         self._last = -_REFRESH_AT_LEAST_EVERY_S
 
-    def look(self, run: Run, now: float, *, idle: bool) -> None:
+    def refresh(self, run: Run, now: float, *, idle: bool) -> None:
         """Draw anew when it is time, and nobody has to wait for it."""
         since_s = now - self._last
         if self._started and since_s < _REFRESH_EVERY_S:
             return
-        if since_s >= _REFRESH_AT_LEAST_EVERY_S or (idle and run.is_at_rest(now, _ROOM_NEEDED_S)):
+        if since_s >= _REFRESH_AT_LEAST_EVERY_S or (idle and run.is_at_rest(now, _IDLE_NEEDED_S)):
             self._last = now
             self._draw(run, now)
 
@@ -71,7 +71,7 @@ class LiveDisplay:
         parts: list[RenderableType] = [self._progress(now)]
         if run.journal.caption:
             parts.append(Text(as_text(run.journal.caption), style="bold"))
-        parts += [_replicas(run), _figures(run), _entries(run)]
+        parts += [_replicas(run), _counters(run), _entries(run)]
         return Panel(Group(*parts), title=f"{self._scenario}, seed {run.seed}", border_style="dim")
 
     def _progress(self, now: float) -> RenderableType:
@@ -108,7 +108,7 @@ def _shown(number: int | None) -> str:
     return "-" if number is None else str(number)
 
 
-def _figures(run: Run) -> RenderableType:
+def _counters(run: Run) -> RenderableType:
     answers = run.clients.answers
     traffic = run.router.traffic
     counts = run.network.counts

@@ -21,7 +21,7 @@ class PlainDisplay:
         self._shown = 0
         self._next_line = 0.0
 
-    def look(self, run: Run, now: float, *, idle: bool) -> None:  # noqa: ARG002 (a line costs next to nothing)
+    def refresh(self, run: Run, now: float, *, idle: bool) -> None:  # noqa: ARG002 (a line costs next to nothing)
         """Print what is new."""
         entries = run.journal.entries
         while self._shown < len(entries):
@@ -30,7 +30,7 @@ class PlainDisplay:
             self._print(entry.at, entry.text)
         if now >= self._next_line:
             self._next_line = now + _LINE_EVERY_S
-            self._print(now - self._config.start_wait, _standing(run))
+            self._print(now - self._config.start_wait, _status_line(run))
 
     def close(self) -> None:
         """Have nothing to stop."""
@@ -40,7 +40,7 @@ class PlainDisplay:
         sys.stdout.flush()
 
 
-def _standing(run: Run) -> str:
+def _status_line(run: Run) -> str:
     answered = run.clients.answers.by_type["ok"]
     return (
         f"{len(run.cluster.living())} replicas up, leader {run.cluster.leader or 'unknown'}, "

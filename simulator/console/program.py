@@ -7,16 +7,16 @@ from collections.abc import Iterator
 from typing import Final
 
 from simulator.console.arguments import Options, parse_arguments
-from simulator.console.campaign import one_after_another, side_by_side
+from simulator.console.batch import run_in_parallel, run_sequentially
 from simulator.console.display import LiveDisplay
+from simulator.console.job import Job, NullDisplay, WorkerError
 from simulator.console.plain import PlainDisplay
-from simulator.console.session import Job, Unwatched, WorkerError
-from simulator.real.hub import Watcher
+from simulator.real.hub import Display
 from simulator.real.interruption import InterruptedRunError
 from simulator.real.processes import ProgramError
-from simulator.report.outputs import write_file
+from simulator.report.output_paths import write_file
 from simulator.report.report import Report, encode_reports
-from simulator.report.text import closing_table, full_text, line_of
+from simulator.report.text import full_text, summary_line, summary_table
 from simulator.scenarios.built_in import SCENARIOS
 from simulator.scenarios.loading import ConfigError
 from util.exit_codes import exit_code_of
@@ -73,8 +73,8 @@ def _run(options: Options) -> int:
     for report in _reports(options):
         reports.append(report)
         if len(options.jobs) > 1:
-            print(as_text(line_of(report)), flush=True)
-    print(as_text(full_text(reports[0]) if len(reports) == 1 else closing_table(reports)), end="")
+            print(as_text(summary_line(report)), flush=True)
+    print(as_text(full_text(reports[0]) if len(reports) == 1 else summary_table(reports)), end="")
     if options.json is not None:
         write_file(options.json, encode_reports(reports), "the report")
     if all(report.passed for report in reports):
@@ -83,18 +83,18 @@ def _run(options: Options) -> int:
 
 
 def _reports(options: Options) -> Iterator[Report]:
-    if options.side_by_side > 1:
-        return side_by_side(options.jobs, options.side_by_side)
-    return one_after_another(options.jobs, lambda job: _watcher(options, job))
+    if options.parallelism > 1:
+        return run_in_parallel(options.jobs, options.parallelism)
+    return run_sequentially(options.jobs, lambda job: _display(options, job))
 
 
-def _watcher(options: Options, job: Job) -> Watcher:
+def _display(options: Options, job: Job) -> Display:
     """A live display on a terminal; lines of progress elsewhere, unless several runs have a line each anyway.
 
     In virtual time there is nothing to wait for.
     """
     if job.virtual:
-        return Unwatched()
+        return NullDisplay()
     if sys.stdout.isatty() and not options.plain:
         return LiveDisplay(job.scenario, job.config)
-    return Unwatched() if len(options.jobs) > 1 else PlainDisplay(job.scenario, job.config)
+    return NullDisplay() if len(options.jobs) > 1 else PlainDisplay(job.scenario, job.config)

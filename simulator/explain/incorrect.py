@@ -7,16 +7,16 @@ from collections.abc import Iterator
 from typing import Final, NamedTuple
 
 from capture import events
-from simulator.explain.story import WRONG_VALUE, Answer, Attempt, Heard, Story
-from simulator.explain.telling import Moment, Told, counted, cut, listed
-from simulator.explain.twice import DUPLICATE, answered_again
-from simulator.explain.values import wrong_value
-from simulator.explain.views import Views
+from simulator.explain.duplicates import DUPLICATE, answered_again
+from simulator.explain.formatting import Diagnosis, Step, counted, listed, truncated
+from simulator.explain.leadership import LeaderHistory
+from simulator.explain.trace import WRONG_VALUE, Answer, Attempt, Received, Trace
+from simulator.explain.wrong_values import wrong_value
 
 _MESSAGE_SHOWN: Final = 200
 
 
-class Wrong(NamedTuple):
+class IncorrectResponse(NamedTuple):
     """Something that the contract does not allow."""
 
     at: float
@@ -89,35 +89,35 @@ _KINDS: Final = (
 _OTHER: Final = _Kind("", "others", "")
 
 
-def incorrect(story: Story, views: Views) -> Told | None:
+def incorrect(trace: Trace, leaders: LeaderHistory) -> Diagnosis | None:
     """Explain the first; None where there are none."""
-    found = list(_found(story))
+    found = list(_found(trace))
     if not found:
         return None
     first = found[0]
-    told = _told(story, views, first)
+    diagnosis = _diagnose(trace, leaders, first)
     if len(found) == 1:
-        return told
+        return diagnosis
     kinds = Counter(_kind(each.why).name for each in found)
     names = listed(f"{count:,} {name}" for name, count in kinds.most_common())
-    return Told(
-        [*told.moments, Moment(None, f"{counted(len(found), 'incorrect response')} in all: {names}")], told.guess
+    return Diagnosis(
+        [*diagnosis.steps, Step(None, f"{counted(len(found), 'incorrect response')} in all: {names}")], diagnosis.guess
     )
 
 
-def begins_with_values(story: Story) -> bool:
+def begins_with_values(trace: Trace) -> bool:
     """Whether the first is a wrong value, so that the history is wrong for the same reason."""
-    first = next(_found(story), None)
+    first = next(_found(trace), None)
     return first is not None and _kind(first.why).name == _VALUES
 
 
-def _found(story: Story) -> Iterator[Wrong]:
-    for event in story.events:
+def _found(trace: Trace) -> Iterator[IncorrectResponse]:
+    for event in trace.events:
         match event:
             case events.DatagramIncorrect():
-                yield Wrong(event.at, event.src, event.why, event)
+                yield IncorrectResponse(event.at, event.src, event.why, event)
             case events.RequestAnswered() if event.verdict and event.verdict != DUPLICATE:
-                yield Wrong(event.at, event.replica, event.verdict, event)
+                yield IncorrectResponse(event.at, event.replica, event.verdict, event)
             case _:
                 continue
 
@@ -126,39 +126,39 @@ def _kind(why: str) -> _Kind:
     return next((kind for kind in _KINDS if kind.words in why), _OTHER)
 
 
-def _told(story: Story, views: Views, wrong: Wrong) -> Told:
+def _diagnose(trace: Trace, leaders: LeaderHistory, wrong: IncorrectResponse) -> Diagnosis:
     kind = _kind(wrong.why)
-    found = _answer_of(story, wrong)
+    found = _answer_of(trace, wrong)
     if found is not None and kind.name == _VALUES:
-        return wrong_value(story, views, *found)
+        return wrong_value(trace, leaders, *found)
     if found is not None and kind.name == "answers after another answer":
-        return answered_again(story, *found)
-    heard = _last_heard(story, wrong)
-    moments = [Moment(heard.at, heard.words)] if heard else []
-    shown = cut(bytes(wrong.event.message).decode(errors="replace"), _MESSAGE_SHOWN)
-    moments += [Moment(wrong.at, f"{wrong.replica}{_owner(wrong)} {wrong.why}"), Moment(None, f"it is: {shown}")]
-    return Told(moments, kind.guess)
+        return answered_again(trace, *found)
+    received = _last_received(trace, wrong)
+    steps = [Step(received.at, received.words)] if received else []
+    shown = truncated(bytes(wrong.event.message).decode(errors="replace"), _MESSAGE_SHOWN)
+    steps += [Step(wrong.at, f"{wrong.replica}{_owner(wrong)} {wrong.why}"), Step(None, f"it is: {shown}")]
+    return Diagnosis(steps, kind.guess)
 
 
-def _owner(wrong: Wrong) -> str:
+def _owner(wrong: IncorrectResponse) -> str:
     """The simulator's sentences are about a datagram, or about who answers."""
     return "'s datagram" if isinstance(wrong.event, events.DatagramIncorrect) else ""
 
 
-def _answer_of(story: Story, wrong: Wrong) -> tuple[Attempt, Answer] | None:
-    for attempt in story.attempts.values():
+def _answer_of(trace: Trace, wrong: IncorrectResponse) -> tuple[Attempt, Answer] | None:
+    for attempt in trace.attempts.values():
         for answer in attempt.answers:
             if answer.at == wrong.at and answer.verdict == wrong.why:
                 return attempt, answer
     return None
 
 
-def _last_heard(story: Story, wrong: Wrong) -> Heard | None:
+def _last_received(trace: Trace, wrong: IncorrectResponse) -> Received | None:
     """What reached the replica last before it sent that: it is mostly the answer to it."""
     last = None
-    for heard in story.heard():
-        if heard.at > wrong.at:
+    for received in trace.received():
+        if received.at > wrong.at:
             break
-        if heard.replica == wrong.replica:
-            last = heard
+        if received.replica == wrong.replica:
+            last = received
     return last

@@ -6,13 +6,13 @@ from collections.abc import Sequence
 from typing import Final
 
 from capture import events
-from simulator.explain.printed import complaint_in, last_printed, shown_of
-from simulator.explain.story import Heard, Story
-from simulator.explain.telling import Moment, Told, counted, cut
+from simulator.explain.formatting import Diagnosis, Step, counted, truncated
+from simulator.explain.replica_output import last_error, last_printed, summarize_error
+from simulator.explain.trace import Received, Trace
 
 _KILLED: Final = -9
 
-_USUAL: Final = (
+_COMMON_ERRORS: Final = (
     (
         "KeyError",
         "it looks for something that a dictionary does not have{word}: a field that this message lacks, a type "
@@ -38,44 +38,46 @@ _USUAL: Final = (
 )
 
 
-def deaths(story: Story) -> Told | None:
+def deaths(trace: Trace) -> Diagnosis | None:
     """The first replica that ended by itself, and how many did."""
-    died = [each for each in story.events if isinstance(each, events.ReplicaEnded) and each.how == "died"]
+    died = [each for each in trace.events if isinstance(each, events.ReplicaEnded) and each.how == "died"]
     if not died:
         return None
     first = died[0]
-    complaint = _complaint(story, first)
-    heard = _last_heard(story, first, complaint)
-    moments = []
-    if heard is not None:
-        moments.append(Moment(heard.at, f"{heard.words}: {cut(bytes(heard.message).decode(errors='replace'))}"))
-    moments.append(Moment(first.at, f"{first.replica} ends by itself, with exit code {first.code}"))
-    moments += [Moment(None, f"| {cut(line)}") for line in shown_of(complaint)]
+    error_lines = _error_output(trace, first)
+    received = _last_received(trace, first, error_lines)
+    steps = []
+    if received is not None:
+        steps.append(
+            Step(received.at, f"{received.words}: {truncated(bytes(received.message).decode(errors='replace'))}")
+        )
+    steps.append(Step(first.at, f"{first.replica} ends by itself, with exit code {first.code}"))
+    steps += [Step(None, f"| {truncated(line)}") for line in summarize_error(error_lines)]
     if len(died) > 1:
-        moments.append(Moment(died[-1].at, f"{counted(len(died), 'replica')} have ended by themselves by now"))
-    return Told(moments, _guess(complaint, first, heard))
+        steps.append(Step(died[-1].at, f"{counted(len(died), 'replica')} have ended by themselves by now"))
+    return Diagnosis(steps, _guess(error_lines, first, received))
 
 
-def _complaint(story: Story, death: events.ReplicaEnded) -> list[str]:
+def _error_output(trace: Trace, death: events.ReplicaEnded) -> list[str]:
     """From the file of what it printed, which has more than its last words; these where there is none."""
-    printed = [line.text for line in last_printed(story.directory, death.replica)]
-    whole = complaint_in(printed)
+    printed = [line.text for line in last_printed(trace.directory, death.replica)]
+    whole = last_error(printed)
     words = death.last_words.splitlines()
-    return whole if words and words[-1].strip() in {line.strip() for line in whole} else complaint_in(words)
+    return whole if words and words[-1].strip() in {line.strip() for line in whole} else last_error(words)
 
 
-def _last_heard(story: Story, death: events.ReplicaEnded, complaint: Sequence[str]) -> Heard | None:
+def _last_received(trace: Trace, death: events.ReplicaEnded, error_lines: Sequence[str]) -> Received | None:
     """The last datagram of a type that the complaint names, or else the last: some may have come that it never read."""
-    heard = [each for each in story.heard() if each.replica == death.replica and each.at <= death.at]
-    named = (each for each in reversed(heard) if complaint and each.type and f"'{each.type}'" in complaint[-1])
-    return next(named, heard[-1] if heard else None)
+    received = [each for each in trace.received() if each.replica == death.replica and each.at <= death.at]
+    named = (each for each in reversed(received) if error_lines and each.type and f"'{each.type}'" in error_lines[-1])
+    return next(named, received[-1] if received else None)
 
 
-def _guess(complaint: Sequence[str], death: events.ReplicaEnded, heard: Heard | None) -> str:
-    last = complaint[-1] if complaint else ""
-    for error, usual in _USUAL:
+def _guess(error_lines: Sequence[str], death: events.ReplicaEnded, received: Received | None) -> str:
+    last = error_lines[-1] if error_lines else ""
+    for error, usual in _COMMON_ERRORS:
         if last.startswith(error) or f".{error}" in last:
-            return usual.format(word=_missing(last, heard))
+            return usual.format(word=_missing(last, received))
     if death.code == 0:
         return "its program came to its end: the loop that waits for messages must go on until the process is ended."
     if death.code < 0:
@@ -83,32 +85,32 @@ def _guess(complaint: Sequence[str], death: events.ReplicaEnded, heard: Heard | 
     return "an error that nobody caught ends the process; the last line says which, those above it where."
 
 
-def _missing(last: str, heard: Heard | None) -> str:
+def _missing(last: str, received: Received | None) -> str:
     """What a dictionary lacks; where that is the type of the last message, that is worth a word."""
     missing = last.partition(":")[2].strip().strip("'\"")
     if not missing:
         return ""
-    is_type = heard is not None and missing == heard.type
-    return f", '{cut(missing)}'" + (", which is the type of a message that it had heard" if is_type else "")
+    is_type = received is not None and missing == received.type
+    return f", '{truncated(missing)}'" + (", which is the type of a message that it had heard" if is_type else "")
 
 
-def forced(story: Story, names: str) -> Told | None:
+def forced(trace: Trace, names: str) -> Diagnosis | None:
     """The first of those in `names` that had to be killed when they were to end."""
     ends = [
         each
-        for each in story.events
+        for each in trace.events
         if isinstance(each, events.ReplicaEnded) and each.code == _KILLED and each.replica in names
     ]
     if not ends:
         return None
     first = ends[0]
-    sent = [each for each in story.events if isinstance(each, events.DatagramSent) and each.src == first.replica]
-    moments = [Moment(each.at, f"{each.src} sends its last message, {each.type} to {each.dst}") for each in sent[-1:]]
-    printed = last_printed(story.directory, first.replica)
-    moments += [Moment(line.at + story.zero, f"{first.replica} prints: {cut(line.text)}") for line in printed[-2:]]
-    moments.append(Moment(first.at, f"{first.replica} is gone: it did not end on SIGTERM, and was killed"))
-    return Told(
-        moments,
+    sent = [each for each in trace.events if isinstance(each, events.DatagramSent) and each.src == first.replica]
+    steps = [Step(each.at, f"{each.src} sends its last message, {each.type} to {each.dst}") for each in sent[-1:]]
+    printed = last_printed(trace.directory, first.replica)
+    steps += [Step(line.at + trace.zero, f"{first.replica} prints: {truncated(line.text)}") for line in printed[-2:]]
+    steps.append(Step(first.at, f"{first.replica} is gone: it did not end on SIGTERM, and was killed"))
+    return Diagnosis(
+        steps,
         "a program ends on SIGTERM by itself. Perhaps it has a handler for that signal which does not exit, or catches "
         "every exception in its loop (a bare `except:`), or waits for a thread that never ends.",
     )

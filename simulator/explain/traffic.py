@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from typing import Final, NamedTuple
 
 from capture import events
-from simulator.explain.story import Heard, Story
-from simulator.explain.telling import Moment, Told, counted, listed
+from simulator.explain.formatting import Diagnosis, Step, counted, listed
+from simulator.explain.trace import Received, Trace
 
 _TYPES_SHOWN: Final = 4
 _AT_ONCE_S: Final = 0.02
@@ -43,20 +43,20 @@ class Stream:
         return kind if count * 2 > self.count else None
 
 
-def streams_in(story: Story) -> Mapping[Kind, Stream]:
+def streams_in(trace: Trace) -> Mapping[Kind, Stream]:
     """By kind; clients count as one sender, without a name."""
     streams: dict[Kind, Stream] = {}
     heard_last: dict[str, tuple[float, Kind]] = {}
     used: dict[Kind, tuple[float, Kind]] = {}
-    heard = story.heard()
-    coming: Heard | None = next(heard, None)
-    for event in story.events:
+    received = trace.received()
+    coming: Received | None = next(received, None)
+    for event in trace.events:
         if not isinstance(event, events.DatagramSent):
             continue
         while coming is not None and coming.at < event.at:
-            src = coming.src if coming.src in story.replicas else ""
+            src = coming.src if coming.src in trace.replicas else ""
             heard_last[coming.replica] = (coming.at, Kind(src, coming.type))
-            coming = next(heard, None)
+            coming = next(received, None)
         kind = Kind(event.src, event.type)
         stream = streams.get(kind)
         if stream is None:
@@ -74,16 +74,16 @@ def streams_in(story: Story) -> Mapping[Kind, Stream]:
     return streams
 
 
-def too_much(story: Story) -> Told | None:
+def too_much(trace: Trace) -> Diagnosis | None:
     """The streams that are largest, and what the first of them answers."""
-    streams = streams_in(story)
+    streams = streams_in(trace)
     if not streams:
         return None
     total = sum(each.count for each in streams.values())
     largest = sorted(streams.values(), key=lambda each: -each.count)
-    moments = [Moment(each.first, _of(each, total)) for each in largest[:_TYPES_SHOWN]]
-    moments.append(Moment(story.end, f"{counted(total, 'message')} by now; {_by_type(streams)}"))
-    return Told(moments, _guess(story, streams, largest[0]))
+    steps = [Step(each.first, _of(each, total)) for each in largest[:_TYPES_SHOWN]]
+    steps.append(Step(trace.end, f"{counted(total, 'message')} by now; {_by_type(streams)}"))
+    return Diagnosis(steps, _guess(trace, streams, largest[0]))
 
 
 def _of(stream: Stream, total: int) -> str:
@@ -105,7 +105,7 @@ def _by_type(streams: Mapping[Kind, Stream]) -> str:
     return listed(f"{count:,} {name}" for name, count in types.most_common(_TYPES_SHOWN))
 
 
-def _guess(story: Story, streams: Mapping[Kind, Stream], largest: Stream) -> str:
+def _guess(trace: Trace, streams: Mapping[Kind, Stream], largest: Stream) -> str:
     cause, name = largest.cause, largest.kind.src
     if cause is None:
         return (
@@ -119,7 +119,7 @@ def _guess(story: Story, streams: Mapping[Kind, Stream], largest: Stream) -> str
             "never stop. An answer needs no answer while there is nothing new to send."
         )
     each_time = largest.followers[cause] / max(largest.causes[cause], 1)
-    if each_time > 2 * len(story.replicas):
+    if each_time > 2 * len(trace.replicas):
         return (
             f"{name} sends {each_time:,.0f} {largest.kind.type} for one {cause.type}: perhaps the whole log, an entry "
             "a message, or in a loop that does not wait. Send what a follower lacks, several entries in one message."
@@ -130,25 +130,25 @@ def _guess(story: Story, streams: Mapping[Kind, Stream], largest: Stream) -> str
     )
 
 
-def too_little(story: Story) -> Told | None:
+def too_little(trace: Trace) -> Diagnosis | None:
     """How many writes there were, and what replicas said to one another."""
-    streams = streams_in(story)
+    streams = streams_in(trace)
     total = sum(each.count for each in streams.values())
-    puts = [each for each in story.attempts.values() if each.type == "put"]
+    puts = [each for each in trace.attempts.values() if each.type == "put"]
     done = [each.done for each in puts if each.done is not None]
     if not done:
         return None
     whose = Counter(each.replica for each in done)
-    moments = [
-        Moment(done[0].at, f"{done[0].replica} answers the first put: ok"),
-        Moment(
-            story.end,
+    steps = [
+        Step(done[0].at, f"{done[0].replica} answers the first put: ok"),
+        Step(
+            trace.end,
             f"{listed(f'{count:,} by {name}' for name, count in whose.items())}: so many puts are answered ok",
         ),
-        Moment(None, f"{counted(total, 'message')} between replicas" + (f": {_by_type(streams)}" if total else "")),
+        Step(None, f"{counted(total, 'message')} between replicas" + (f": {_by_type(streams)}" if total else "")),
     ]
-    return Told(
-        moments,
+    return Diagnosis(
+        steps,
         "whoever takes a write must tell it to the others before it answers, or it is lost with this replica. With "
         "fewer messages than writes, most of them are on one replica only.",
     )

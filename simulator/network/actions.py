@@ -65,7 +65,7 @@ class Disturb:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Spoil:
+class FailDisk:
     """Have a replica's disk fail, in virtual time only; what hangs or is full, until `Disturb` ends all."""
 
     replica: NodeId
@@ -94,7 +94,7 @@ class ChangeMembers:
     replica: NodeId | None
 
 
-Action: TypeAlias = Deliver | Start | Terminate | Pause | Resume | Disturb | Spoil | Wipe | HandOver | ChangeMembers
+Action: TypeAlias = Deliver | Start | Terminate | Pause | Resume | Disturb | FailDisk | Wipe | HandOver | ChangeMembers
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

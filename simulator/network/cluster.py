@@ -84,7 +84,7 @@ class Replica:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Reign:
+class LeaderTerm:
     """A replica began to say of itself that it leads."""
 
     leader: NodeId
@@ -98,7 +98,7 @@ class Cluster:
 
     replicas: dict[NodeId, Replica]
     leader: NodeId | None = None
-    reigns: list[Reign] = field(default_factory=list)
+    leader_terms: list[LeaderTerm] = field(default_factory=list)
 
     @classmethod
     def of(cls, count: int) -> Cluster:
@@ -127,7 +127,7 @@ class Cluster:
         elif self.is_living(claimed):
             self.leader = NodeId(claimed)
 
-    def observe(self, now: float, sender: NodeId, header: Header) -> Reign | None:
+    def observe(self, now: float, sender: NodeId, header: Header) -> LeaderTerm | None:
         """Note what a message between replicas lets show of its sender; return the reign that begins with it."""
         replica = self.replicas[sender]
         term = shown_integer(header.term)
@@ -138,8 +138,8 @@ class Cluster:
             replica.commit_index = max(commit_index, replica.commit_index or 0)
         return self._observe_leader(now, sender, term) if header.leader == sender else None
 
-    def _observe_leader(self, now: float, sender: NodeId, term: int | None) -> Reign | None:
-        last = self.reigns[-1] if self.reigns else None
+    def _observe_leader(self, now: float, sender: NodeId, term: int | None) -> LeaderTerm | None:
+        last = self.leader_terms[-1] if self.leader_terms else None
         if last is None:
             begins = True
         elif term is not None and last.term is not None:
@@ -148,6 +148,6 @@ class Cluster:
             begins = last.leader != sender
         if not begins:
             return None
-        reign = Reign(leader=sender, term=term, at=now)
-        self.reigns.append(reign)
-        return reign
+        leader_term = LeaderTerm(leader=sender, term=term, at=now)
+        self.leader_terms.append(leader_term)
+        return leader_term

@@ -9,7 +9,7 @@ import random
 from dataclasses import dataclass, field
 from typing import Literal, TypeAlias
 
-from simulator.network.damage import damaged
+from simulator.network.corruption import corrupted
 from simulator.network.partition import Partition
 from simulator.scenarios.events import Corrupt, Delay, Drops, Duplicate, Reorder
 from simulator.scenarios.ids import NodeId
@@ -80,7 +80,7 @@ class Network:
     counts: NetworkCounts = field(default_factory=NetworkCounts)
 
     @property
-    def is_faithful(self) -> bool:
+    def is_reliable(self) -> bool:
         """Whether every message that is not cut off arrives, once, unchanged and at once."""
         return not self.faults.drops and self.faults.harmless
 
@@ -134,4 +134,4 @@ class Network:
         if corrupt is None or self.rng.random() >= corrupt.rate:
             return payload
         self.counts.corrupted += 1
-        return damaged(self.rng, self.rng.choice(corrupt.kinds), payload)
+        return corrupted(self.rng, self.rng.choice(corrupt.kinds), payload)

@@ -8,15 +8,15 @@ from dataclasses import dataclass, field
 from typing import TypeAlias
 
 from capture.events import Fate
-from simulator.network.agenda import Agenda
 from simulator.network.cluster import GONE, Cluster, State
 from simulator.network.network import Loss, Network
-from simulator.network.witness import NOBODY_WATCHES, Witness
+from simulator.network.observer import NULL_OBSERVER, RunObserver
+from simulator.network.scheduler import Scheduler
 from simulator.scenarios.ids import BROADCAST, NodeId
 
-Way: TypeAlias = tuple[NodeId, NodeId]
+Link: TypeAlias = tuple[NodeId, NodeId]
 """From a sender to a receiver."""
-Parcel: TypeAlias = tuple[str, bytes, int]
+Packet: TypeAlias = tuple[str, bytes, int]
 """A message between its type and its number, by which a witness knows it."""
 
 _FATES: Mapping[Loss, Fate] = {"dropped": "dropped", "partitioned": "cut off"}
@@ -39,16 +39,16 @@ class Router:
         self,
         cluster: Cluster,
         network: Network,
-        agenda: Agenda,
+        scheduler: Scheduler,
         deliver: Callable[[NodeId, bytes], None],
-        witness: Witness = NOBODY_WATCHES,
+        observer: RunObserver = NULL_OBSERVER,
     ) -> None:
         self._cluster = cluster
         self._network = network
-        self._agenda = agenda
+        self._scheduler = scheduler
         self._deliver = deliver
-        self._witness = witness
-        self._held: dict[Way, Parcel] = {}
+        self._observer = observer
+        self._held: dict[Link, Packet] = {}
         names = tuple(cluster.replicas)
         self._others = {name: tuple(other for other in names if other != name) for name in names}
         self.traffic = Traffic()
@@ -60,21 +60,21 @@ class Router:
         self.traffic.by_type[kind] += len(receivers)
         return tuple(name for name in receivers if not self._send(now, (src, name), kind, payload))
 
-    def _send(self, now: float, way: Way, kind: str, payload: bytes) -> bool:
+    def _send(self, now: float, link: Link, kind: str, payload: bytes) -> bool:
         """Carry one copy; False when its receiver has not said hello."""
-        dst = way[1]
+        dst = link[1]
         state = self._cluster.replicas[dst].state
         if state in GONE:
             self.traffic.to_gone += 1
-            self._witness.sent(*way, kind, payload, "to nobody")
+            self._observer.sent(*link, kind, payload, "to nobody")
         elif state is State.WAITING or state is State.STARTING:
             was_there = self._was_there_before(dst)
-            self._witness.sent(*way, kind, payload, "to nobody" if was_there else "before hello")
+            self._observer.sent(*link, kind, payload, "to nobody" if was_there else "before hello")
             return was_there
-        elif (loss := self._network.lose(*way, kind)) is None:
-            self._pass_on(now, way, kind, payload)
+        elif (loss := self._network.lose(*link, kind)) is None:
+            self._forward(now, link, kind, payload)
         else:
-            self._witness.sent(*way, kind, payload, _FATES[loss])
+            self._observer.sent(*link, kind, payload, _FATES[loss])
         return True
 
     def _was_there_before(self, dst: NodeId) -> bool:
@@ -84,42 +84,42 @@ class Router:
         self.traffic.to_gone += 1
         return True
 
-    def _pass_on(self, now: float, way: Way, kind: str, payload: bytes) -> None:
+    def _forward(self, now: float, link: Link, kind: str, payload: bytes) -> None:
         if self._network.faults.harmless and not self._held:
-            self._witness.sent(*way, kind, payload, "delivered")
-            self._deliver(way[1], payload)
+            self._observer.sent(*link, kind, payload, "delivered")
+            self._deliver(link[1], payload)
             return
-        parcel = (kind, payload, self._witness.sent(*way, kind, payload, "under way"))
-        overtaken = self._held.pop(way, None)
+        packet = (kind, payload, self._observer.sent(*link, kind, payload, "under way"))
+        overtaken = self._held.pop(link, None)
         wait_s = self._network.hold_back_s() if overtaken is None else None
         if wait_s is not None:
-            self._hold_back(now, way, parcel, wait_s)
+            self._hold_back(now, link, packet, wait_s)
             return
-        self._arrive(now, way[1], parcel)
+        self._arrive(now, link[1], packet)
         if overtaken is not None:
-            self._arrive(now, way[1], overtaken)
+            self._arrive(now, link[1], overtaken)
 
-    def _hold_back(self, now: float, way: Way, parcel: Parcel, wait_s: float) -> None:
-        self._held[way] = parcel
+    def _hold_back(self, now: float, link: Link, packet: Packet, wait_s: float) -> None:
+        self._held[link] = packet
 
         def release(then: float) -> None:
-            if self._held.get(way) is parcel:
-                del self._held[way]
-                self._arrive(then, way[1], parcel)
+            if self._held.get(link) is packet:
+                del self._held[link]
+                self._arrive(then, link[1], packet)
 
-        self._agenda.at(now + wait_s, release)
+        self._scheduler.at(now + wait_s, release)
 
-    def _arrive(self, now: float, dst: NodeId, parcel: Parcel) -> None:
-        kind, payload, number = parcel
+    def _arrive(self, now: float, dst: NodeId, packet: Packet) -> None:
+        kind, payload, number = packet
         for delivery in self._network.deliveries(kind, payload):
             if delivery.delay_s == 0:
-                self._hand_over(dst, delivery.payload, number)
+                self._deliver_now(dst, delivery.payload, number)
             else:
-                self._hand_over_at(now + delivery.delay_s, dst, delivery.payload, number)
+                self._deliver_at(now + delivery.delay_s, dst, delivery.payload, number)
 
-    def _hand_over_at(self, time_s: float, dst: NodeId, payload: bytes, number: int) -> None:
-        self._agenda.at(time_s, lambda _: self._hand_over(dst, payload, number))
+    def _deliver_at(self, time_s: float, dst: NodeId, payload: bytes, number: int) -> None:
+        self._scheduler.at(time_s, lambda _: self._deliver_now(dst, payload, number))
 
-    def _hand_over(self, dst: NodeId, payload: bytes, number: int) -> None:
-        self._witness.arrived(number, is_received=self._cluster.is_living(dst))
+    def _deliver_now(self, dst: NodeId, payload: bytes, number: int) -> None:
+        self._observer.arrived(number, is_received=self._cluster.is_living(dst))
         self._deliver(dst, payload)

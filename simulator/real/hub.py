@@ -18,10 +18,10 @@ from simulator.network.actions import (
     Deliver,
     Disturb,
     Exit,
+    FailDisk,
     HandOver,
     Pause,
     Resume,
-    Spoil,
     Start,
     Terminate,
     Wipe,
@@ -30,7 +30,7 @@ from simulator.real.interruption import Interruption
 from simulator.real.pacing import PacedRequests
 from simulator.real.processes import GRACE_S, Output, Process, waited_s
 from simulator.real.sockets import Address, HubSocket
-from simulator.recording.printed import Printed
+from simulator.recording.output_log import OutputLog
 from simulator.run.clock import RunClock
 from simulator.run.run import Run
 from simulator.scenarios.ids import NodeId
@@ -44,7 +44,7 @@ _COLLECTS_EVERY: Final = 8
 _WAIT_MAX_S: Final = 0.05
 _QUIET_S: Final = 0.001
 """When no datagram has come for so long, what nobody waits for is done."""
-_LOOK_EVERY_S: Final = 0.0005
+_BACKLOG_POLL_S: Final = 0.0005
 """So often a replica that has no room for what waits is looked at."""
 _POLL_EVERY_S: Final = 0.1
 _REST_S: Final = 0.005
@@ -53,10 +53,10 @@ _MEASURE_EVERY_S: Final = 1.0
 """At rest; twice that where a run never rests. Before the first request it is done at each poll."""
 
 
-class Watcher(Protocol):
+class Display(Protocol):
     """Somebody who follows a run for people."""
 
-    def look(self, run: Run, now: float, *, idle: bool) -> None:
+    def refresh(self, run: Run, now: float, *, idle: bool) -> None:
         """Show how the run stands; called often, between messages, and best taken up when `idle`."""
 
     def close(self) -> None:
@@ -75,7 +75,7 @@ class Hub:
         run: Run,
         command: Sequence[str],
         environment: Mapping[str, str],
-        watcher: Watcher,
+        display: Display,
         interruption: Interruption,
         grace_s: float = GRACE_S,
         printed: Path | None = None,
@@ -83,7 +83,7 @@ class Hub:
         self._run = run
         self._command = tuple(command)
         self._environment = environment
-        self._watcher = watcher
+        self._display = display
         self._interruption = interruption
         self._grace_s = grace_s
         self._selector = selectors.DefaultSelector()
@@ -96,16 +96,16 @@ class Hub:
         """Those that ended before another of their name was started."""
         self._running: set[NodeId] = set()
         self._started_at: dict[NodeId, float] = {}
-        self._printed: dict[NodeId, Printed] = {}
+        self._printed: dict[NodeId, OutputLog] = {}
         if printed is not None:
-            self._printed = {name: Printed(printed, name, self._since_first) for name in run.cluster.replicas}
+            self._printed = {name: OutputLog(printed, name, self._since_first) for name in run.cluster.replicas}
         self._clock = RunClock(run)
         self._next_poll = 0.0
         self._next_measure = 0.0
         self._waited_before_s = waited_s(os.getpid()) or 0.0
         self._actions = 0
         """How many were carried out since datagrams last stopped coming for a moment."""
-        self._is_crowded = False
+        self._has_backlog = False
         """Whether anything may wait in the sockets, on its way in or out."""
         self._has_more = True
         """Whether there may be something to do that nobody waits for."""
@@ -113,9 +113,9 @@ class Hub:
     def __enter__(self) -> Self:
         for name in self._run.cluster.replicas:
             self._sockets[name] = self._open_socket(name)
-            room_bytes = self._sockets[name].room_for_answers
-            if room_bytes is not None:
-                self._requests[name] = PacedRequests(room_bytes)
+            buffer_bytes = self._sockets[name].reply_buffer_bytes
+            if buffer_bytes is not None:
+                self._requests[name] = PacedRequests(buffer_bytes)
         return self
 
     def __exit__(
@@ -131,13 +131,13 @@ class Hub:
             hub_socket.close()
         self._selector.close()
 
-    def play(self) -> None:
+    def run_to_end(self) -> None:
         """Play the run to its end."""
         self._clock = RunClock(self._run)
         self._run.lateness.processors = os.cpu_count() or 1
         while not self._run.over:
             self._step()
-        self._watcher.look(self._run, self._now(), idle=False)
+        self._display.refresh(self._run, self._now(), idle=False)
         self._explain_losses()
 
     def _step(self) -> None:
@@ -150,41 +150,41 @@ class Hub:
             self._perform(self._run.advance(now))
             due, self._has_more = self._run.next_time, True
         left_s = math.inf if due is None or self._clock.is_held else max(due - now, 0.0)
-        longest_s, was_crowded = self._wait_max_s(), self._is_crowded
+        longest_s, had_backlog = self._wait_max_s(), self._has_backlog
         ready = self._selector.select(min(left_s, longest_s))
         for key, _ in ready:
             take: Callable[[], object] = key.data
             take()
             self._has_more = True
-        if was_crowded:
-            self._go_on()
-        is_idle = not ready and not was_crowded and left_s > longest_s
+        if had_backlog:
+            self._drain_backlog()
+        is_idle = not ready and not had_backlog and left_s > longest_s
         if is_idle or time.monotonic() >= self._next_poll:
-            self._tidy_up(is_idle=is_idle)
+            self._housekeeping(is_idle=is_idle)
 
     def _wait_max_s(self) -> float:
         """How long to wait for a datagram at most."""
-        if self._is_crowded:
-            return 0.0 if any(each.holds_any for each in self._sockets.values()) else _LOOK_EVERY_S
+        if self._has_backlog:
+            return 0.0 if any(each.has_collected for each in self._sockets.values()) else _BACKLOG_POLL_S
         return _QUIET_S if self._has_more else _WAIT_MAX_S
 
-    def _tidy_up(self, *, is_idle: bool) -> None:
+    def _housekeeping(self, *, is_idle: bool) -> None:
         """Do what nobody waits for; `is_idle` when no datagram has come for a moment."""
         self._interruption.check()
         now = self._now()
         is_at_rest = is_idle and self._run.is_at_rest(now, _REST_S)
         if time.monotonic() >= self._next_poll:
             self._poll_processes(is_at_rest=is_at_rest)
-        self._watcher.look(self._run, now, idle=is_idle)
+        self._display.refresh(self._run, now, idle=is_idle)
         if is_idle:
             self._actions = 0
-            self._has_more = is_at_rest and self._rest()
+            self._has_more = is_at_rest and self._do_idle_work()
 
-    def _rest(self) -> bool:
+    def _do_idle_work(self) -> bool:
         """Do ahead what would have to be done while somebody waits; whether there is more of it."""
         for name, address in self._addresses.items():
             self._sockets[name].look_ahead(address)
-        return self._run.witness.rest()
+        return self._run.observer.on_idle()
 
     def _now(self) -> float:
         return self._clock.now()
@@ -221,16 +221,16 @@ class Hub:
         else:
             self._sockets[name].send(action.payload, self._addresses[name])
         if self._sockets[name].is_behind:
-            self._is_crowded = True
+            self._has_backlog = True
 
-    def _go_on(self) -> None:
+    def _drain_backlog(self) -> None:
         """Take what was collected, and send what waits until replicas have read, or answered, what they were sent."""
         for name, hub_socket in self._sockets.items():
             for _ in range(_DATAGRAMS_AT_ONCE):
-                if not (hub_socket.holds_any and self._receive(name)):
+                if not (hub_socket.has_collected and self._receive(name)):
                     break
             self._send_waiting(name)
-        self._is_crowded = any(each.holds_any or self._is_behind(name) for name, each in self._sockets.items())
+        self._has_backlog = any(each.has_collected or self._is_behind(name) for name, each in self._sockets.items())
 
     def _is_behind(self, name: NodeId) -> bool:
         """Whether anything waits until a replica has read or answered what it was sent."""
@@ -246,7 +246,7 @@ class Hub:
     def _explain_losses(self) -> None:
         """Requests without an answer may be nobody's fault."""
         if sum(self._run.clients.waiting_at.values()):
-            for sentence in {hub_socket.lack_of_room for hub_socket in self._sockets.values()} - {""}:
+            for sentence in {hub_socket.small_buffer_warning for hub_socket in self._sockets.values()} - {""}:
                 self._run.journal.add(self._now(), sentence)
 
     def _count_action(self) -> None:
@@ -258,7 +258,7 @@ class Hub:
         """Make room for what replicas send."""
         for hub_socket in self._sockets.values():
             hub_socket.collect()
-        self._is_crowded = True
+        self._has_backlog = True
 
     # Processes.
 
@@ -280,7 +280,7 @@ class Hub:
                     pass
                 case Wipe():
                     shutil.rmtree(Path(self._environment[DATA_VARIABLE]) / action.replica, ignore_errors=True)
-                case Disturb() | Spoil() | HandOver() | ChangeMembers():
+                case Disturb() | FailDisk() | HandOver() | ChangeMembers():
                     raise AssertionError("a configuration that asks for it is refused")
                 case _:
                     assert_never(action)
@@ -316,7 +316,7 @@ class Hub:
             if not self._run.is_ready(name):
                 self._run.note_silence(name, process.silence(self._sockets[name].port))
             how = process.crash() if by_force else process.terminate(process.drain, self._grace_s)
-            self._gone(name, how)
+            self._handle_exit(name, how)
 
     def _poll_processes(self, *, is_at_rest: bool) -> None:
         """Look for replicas that ended by themselves, and at what the machine owes them, which takes a millisecond."""
@@ -329,7 +329,7 @@ class Hub:
         for name in tuple(self._running):
             how = self._processes[name].poll()
             if how is not None:
-                self._gone(name, how)
+                self._handle_exit(name, how)
 
     def _measure(self) -> None:
         """How late the machine is."""
@@ -338,7 +338,7 @@ class Hub:
         own_s = waited_s(os.getpid())
         self._run.lateness.note("the simulator", None if own_s is None else own_s - self._waited_before_s)
 
-    def _gone(self, name: NodeId, how: Exit) -> None:
+    def _handle_exit(self, name: NodeId, how: Exit) -> None:
         """Deliver all that a replica sent before it ended, then tell the run of its end: another may take its name."""
         self._running.discard(name)
         if name in self._requests:

@@ -41,7 +41,7 @@ class Interruption:
             self.check()
 
     @property
-    def has_come(self) -> bool:
+    def is_requested(self) -> bool:
         """Whether a signal to end has come."""
         return self._number is not None
 

@@ -6,17 +6,17 @@ from collections import deque
 from collections.abc import Iterator
 from typing import Final
 
-from simulator.real.sockets import taken_bytes
+from simulator.real.sockets import buffer_cost
 
-_PATIENCE_S: Final = 0.05
+_STALL_TIMEOUT_S: Final = 0.05
 """When none is answered for so long, one more is sent: whoever answers nothing fills no buffer."""
 
 
 class PacedRequests:
-    """First come, first sent; as many at a time as have answers of `room_bytes`."""
+    """First come, first sent; as many at a time as have answers of `buffer_bytes`."""
 
-    def __init__(self, room_bytes: float) -> None:
-        self._room_bytes: Final = room_bytes
+    def __init__(self, buffer_bytes: float) -> None:
+        self._buffer_bytes: Final = buffer_bytes
         self._largest_bytes = 0
         """Of all requests, and so of all answers: what is read was written."""
         self._waiting: Final[deque[bytes]] = deque()
@@ -30,7 +30,7 @@ class PacedRequests:
 
     def add(self, payload: bytes) -> None:
         """A client asks."""
-        self._largest_bytes = max(self._largest_bytes, taken_bytes(payload))
+        self._largest_bytes = max(self._largest_bytes, buffer_cost(payload))
         self._waiting.append(payload)
 
     def clear(self) -> None:
@@ -43,9 +43,9 @@ class PacedRequests:
             open_now = unanswered - len(self._waiting)
             if open_now != self._open:
                 self._open, self._changed_at = open_now, now
-            if self._is_enough(open_now) and now < self._changed_at + _PATIENCE_S:
+            if self._is_enough(open_now) and now < self._changed_at + _STALL_TIMEOUT_S:
                 return
             yield self._waiting.popleft()
 
     def _is_enough(self, unanswered: int) -> bool:
-        return unanswered > 0 and unanswered * self._largest_bytes >= self._room_bytes
+        return unanswered > 0 and unanswered * self._largest_bytes >= self._buffer_bytes

@@ -18,7 +18,7 @@ from typing import IO, Final
 from simulator.network.actions import Exit
 from simulator.real.orphans import BEFORE_EXEC
 from simulator.real.programs import ProgramError, command_of
-from simulator.real.silence import silence_of
+from simulator.real.startup_diagnosis import diagnose_missing_hello
 from simulator.scenarios.ids import NodeId
 
 __all__ = ["GRACE_S", "Output", "Process", "ProgramError", "command_of", "waited_s"]
@@ -117,7 +117,7 @@ class Process:
 
     def silence(self, port: int) -> str:
         """Why nothing was heard of it at `port`; empty where the system does not tell."""
-        return silence_of(self._popen.pid, port)
+        return diagnose_missing_hello(self._popen.pid, port)
 
     def poll(self) -> Exit | None:
         """How the process ended, if it has."""

@@ -25,7 +25,7 @@ _SHARE_TAKEN: Final = 1 / 8
 _SHARE_ANSWERED: Final = 1 / 4
 """Of the buffer at this end; replicas speak to one another, too."""
 _LOOPBACK: Final = "127.0.0.1"
-_NO_ROOM: Final = frozenset({errno.EAGAIN, errno.EWOULDBLOCK, errno.ENOBUFS, errno.EMSGSIZE})
+_BUFFER_FULL: Final = frozenset({errno.EAGAIN, errno.EWOULDBLOCK, errno.ENOBUFS, errno.EMSGSIZE})
 """What systems say of a datagram that their buffers do not hold."""
 
 
@@ -48,14 +48,14 @@ class HubSocket:
 
     def __init__(self) -> None:
         self.socket: Final = open_socket()
-        self._room_bytes: Final = self.socket.getsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF)
+        self._buffer_bytes: Final = self.socket.getsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF)
         self._kept: Final[deque[tuple[bytes, Address]]] = deque()
         self._kept_bytes = 0
         self._unsent: Final[deque[tuple[bytes, Address]]] = deque()
         self._unsent_bytes = 0
         self._unread_bytes = 0.0
-        """What the replica has not read, at most; as it was at `_looked_at`."""
-        self._looked_at = 0.0
+        """What the replica has not read, at most; as it was at `_measured_at`."""
+        self._measured_at = 0.0
 
     @property
     def port(self) -> int:
@@ -64,22 +64,22 @@ class HubSocket:
         return int(port)
 
     @property
-    def lack_of_room(self) -> str:
+    def small_buffer_warning(self) -> str:
         """A sentence, when the system has given less room than was asked for; empty when it has not."""
-        if self._room_bytes >= _BUFFER_BYTES:
+        if self._buffer_bytes >= _BUFFER_BYTES:
             return ""
         return (
-            f"The system has room for {self._room_bytes:,} bytes at a UDP socket, so a burst of requests may be lost; "
+            f"UDP socket buffers are limited to {self._buffer_bytes:,} bytes, so a burst of requests may be lost; "
             f"allow {_BUFFER_BYTES:,} (net.core.rmem_max on Linux, kern.ipc.maxsockbuf on BSD and macOS)."
         )
 
     @property
-    def room_for_answers(self) -> float | None:
+    def reply_buffer_bytes(self) -> float | None:
         """In bytes, where a burst of them might be lost; None where there is room enough."""
-        return self._room_bytes * _SHARE_ANSWERED if self.lack_of_room else None
+        return self._buffer_bytes * _SHARE_ANSWERED if self.small_buffer_warning else None
 
     @property
-    def holds_any(self) -> bool:
+    def has_collected(self) -> bool:
         """Whether anything was collected that nobody has taken."""
         return bool(self._kept)
 
@@ -109,8 +109,8 @@ class HubSocket:
 
     def send(self, payload: bytes, address: Address) -> None:
         """Send a datagram, as soon as the replica has room for it; as on any network, what never finds room is lost."""
-        unread_bytes = self._unread_bytes + taken_bytes(payload)
-        if unread_bytes <= self._room_bytes * _SHARE_TAKEN and not self._unsent:
+        unread_bytes = self._unread_bytes + buffer_cost(payload)
+        if unread_bytes <= self._buffer_bytes * _SHARE_TAKEN and not self._unsent:
             self._transmit(payload, address, unread_bytes)
         elif self._unsent_bytes + len(payload) <= _KEPT_BYTES_MAX:
             self._unsent.append((payload, address))
@@ -119,10 +119,10 @@ class HubSocket:
 
     def send_waiting(self) -> None:
         """Send what the replica has room for by now."""
-        while self._unsent and self._has_room(*self._unsent[0]):
+        while self._unsent and self._fits(*self._unsent[0]):
             payload, address = self._unsent.popleft()
             self._unsent_bytes -= len(payload)
-            self._transmit(payload, address, self._unread_bytes + taken_bytes(payload))
+            self._transmit(payload, address, self._unread_bytes + buffer_cost(payload))
 
     def _transmit(self, payload: bytes, address: Address, unread_bytes: float) -> None:
         """Send a datagram, after which the replica has not read so much."""
@@ -130,35 +130,35 @@ class HubSocket:
         try:
             self.socket.sendto(payload, address)
         except OSError as error:
-            if error.errno not in _NO_ROOM:
+            if error.errno not in _BUFFER_FULL:
                 raise
 
     def look_ahead(self, address: Address) -> None:
         """Find out now, while there is time, what the replica has read, if that would soon have to be known."""
-        if self._unread_bytes > self._room_bytes * _SHARE_TAKEN / 2:
-            self._look(address)
+        if self._unread_bytes > self._buffer_bytes * _SHARE_TAKEN / 2:
+            self._measure_unread(address)
 
     def forget_waiting(self) -> None:
         """The replica is gone, and what waits for it is lost."""
         self._unsent.clear()
         self._unsent_bytes = 0
 
-    def _has_room(self, payload: bytes, address: Address) -> bool:
+    def _fits(self, payload: bytes, address: Address) -> bool:
         """Whether little of the replica's buffer is taken afterwards, or all of it was free.
 
         Little, so that answers come a few at a time, too: this end may have as little room.
         """
-        room = max(self._room_bytes * _SHARE_TAKEN - taken_bytes(payload), 0.0)
+        room = max(self._buffer_bytes * _SHARE_TAKEN - buffer_cost(payload), 0.0)
         if self._unread_bytes > room:
-            self._look(address)
+            self._measure_unread(address)
         return self._unread_bytes <= room
 
-    def _look(self, address: Address) -> None:
+    def _measure_unread(self, address: Address) -> None:
         """Find out what the replica has not read, or guess where the system does not tell."""
-        looked_at, self._looked_at = self._looked_at, time.monotonic()
+        measured_at, self._measured_at = self._measured_at, time.monotonic()
         waiting = waiting_bytes(*address)
         if waiting is None:
-            read = (self._looked_at - looked_at) * _READ_BYTES_PER_S
+            read = (self._measured_at - measured_at) * _READ_BYTES_PER_S
             self._unread_bytes = max(self._unread_bytes - read, 0.0)
         else:
             self._unread_bytes = waiting
@@ -168,7 +168,7 @@ class HubSocket:
         self.socket.close()
 
 
-def taken_bytes(payload: bytes) -> int:
+def buffer_cost(payload: bytes) -> int:
     """What a datagram takes of a buffer, at most."""
     return 2 * len(payload) + _OVERHEAD_BYTES
 

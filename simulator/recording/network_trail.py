@@ -14,20 +14,20 @@ from capture import events
 from capture.events import Event, Fate
 from capture.shown import as_json, unicode
 from simulator.network.actions import Exit
-from simulator.network.cluster import Reign
-from simulator.network.witness import Witness
+from simulator.network.cluster import LeaderTerm
+from simulator.network.observer import RunObserver
 from simulator.recording.run_file import RunFile
 from simulator.scenarios.config import Config
 from simulator.scenarios.ids import NodeId, client_ids, replica_ids
 
-_LOT: Final = 16
+_BATCH: Final = 16
 """So many events are written in one go while a run is at rest: it is away for a fraction of a millisecond."""
 _WAITING_MAX: Final = 5_000
 _WAITING_BYTES_MAX: Final = 32_000_000
 """Beyond these, a lot is written with each event that comes, whoever has to wait for that."""
 
 
-class NetworkTrail(Witness):
+class NetworkTrail(RunObserver):
     """Keeps what it is told until the run is at rest, or there is much of it, and writes it to `network.jsonl`.
 
     `clock` is that of the replicas' trails.
@@ -101,9 +101,9 @@ class NetworkTrail(Witness):
             )
         )
 
-    def leads(self, reign: Reign) -> None:
+    def leader_changed(self, leader_term: LeaderTerm) -> None:
         """A replica begins to say of itself that it leads."""
-        self._note(events.LeaderNamed(at=self._clock(), leader=reign.leader, term=reign.term))
+        self._note(events.LeaderNamed(at=self._clock(), leader=leader_term.leader, term=leader_term.term))
 
     def sent(self, src: NodeId, dst: NodeId, kind: str, payload: bytes, fate: Fate) -> int:
         """A replica has sent another a message."""
@@ -120,18 +120,18 @@ class NetworkTrail(Witness):
         """A message that was under way has come."""
         self._note(events.DatagramArrived(at=self._clock(), number=number, is_received=is_received))
 
-    def asked(self, replica: NodeId, payload: bytes, first: str) -> None:
+    def request_sent(self, replica: NodeId, payload: bytes, first: str) -> None:
         """A client has sent a request."""
         message = self._kept(payload)
         self._note(events.RequestSent(at=self._clock(), replica=replica, first=first, message=message))
 
-    def answered(self, replica: NodeId, payload: bytes) -> None:
+    def reply_sent(self, replica: NodeId, payload: bytes) -> None:
         """A replica has answered a client."""
         message = self._kept(payload)
         self._answer = events.RequestAnswered(at=self._clock(), replica=replica, verdict="", message=message)
         self._note(self._answer)
 
-    def objects(self, verdict: str) -> None:
+    def reply_flagged(self, verdict: str) -> None:
         """Something is wrong with the answer that came last."""
         if self._answer is not None:
             self._answer.verdict = verdict
@@ -146,9 +146,9 @@ class NetworkTrail(Witness):
         message = self._kept(payload)
         self._note(events.DatagramForged(at=self._clock(), dst=replica, message=message))
 
-    def rest(self) -> bool:
+    def on_idle(self) -> bool:
         """Nothing else is to be done for some milliseconds: write a lot, and say whether that was not all."""
-        self._write(_LOT)
+        self._write(_BATCH)
         return bool(self._waiting)
 
     # --- the file ------------------------------------------------------------------------------------------------
@@ -160,7 +160,7 @@ class NetworkTrail(Witness):
 
     def _note(self, event: Event) -> None:
         if len(self._waiting) >= _WAITING_MAX or self._waiting_bytes >= _WAITING_BYTES_MAX:
-            self._write(_LOT)
+            self._write(_BATCH)
         self._waiting.append(event)
 
     def _write(self, count: int) -> None:

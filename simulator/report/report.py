@@ -8,9 +8,9 @@ from dataclasses import dataclass, replace
 from linearizability import Violation, check
 from simulator.network.network import NetworkCounts
 from simulator.report.explanation import Explanation
-from simulator.report.outcome import RequestFigures, request_figures
+from simulator.report.request_stats import RequestStats, count_requests
 from simulator.report.stats import Benchmark, Latency, benchmarks_of, latency_of
-from simulator.report.verdict import Check, judge, slowest_exit_ms
+from simulator.report.verdict import Check, run_checks, slowest_exit_ms
 from simulator.run.journal import Entry
 from simulator.run.run import Run
 from simulator.scenarios.ids import NodeId
@@ -20,7 +20,7 @@ SCHEMA_VERSION = 1
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class TrafficFigures:
+class TrafficStats:
     """Messages between replicas, as counted when they were sent, and what became of them."""
 
     total: int
@@ -32,7 +32,7 @@ class TrafficFigures:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class ReplicaFigures:
+class ReplicaStats:
     """One replica, or of one that was restarted its last process; None where it is not known."""
 
     name: NodeId
@@ -62,7 +62,7 @@ class Leadership:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class FailoverFigures:
+class FailoverStats:
     """A leader was taken away; `took_ms` until clients were served again, None if never."""
 
     leader: NodeId
@@ -85,17 +85,17 @@ class Report:
     """Why nothing follows from the checks that did not hold: the machine was late. Empty where something does."""
     checks: tuple[Check, ...]
     benchmarks: tuple[Benchmark, ...]
-    requests: RequestFigures
+    requests: RequestStats
     failures: int
     """As the contract counts them."""
     answers: Latency
     """Every answer to an attempt, redirects included."""
     served: Latency
     """From when a client first wanted something until it was done."""
-    traffic: TrafficFigures
-    replicas: tuple[ReplicaFigures, ...]
+    traffic: TrafficStats
+    replicas: tuple[ReplicaStats, ...]
     leaders: tuple[Leadership, ...]
-    failovers: tuple[FailoverFigures, ...]
+    failovers: tuple[FailoverStats, ...]
     ready_ms_max: float
     exit_ms_max: float
     duration_s: float
@@ -120,9 +120,9 @@ class ReportFile:
 
 def make_report(run: Run, scenario: str, program: str, ignored: tuple[str, ...] = ()) -> Report:
     """Sum up a run that is over and whose replicas have ended; `ignored` are unknown fields of its configuration."""
-    requests = request_figures(run)
+    requests = count_requests(run)
     violation = check(run.clients.history(), zero_s=run.config.start_wait)
-    checks = judge(run, requests, violation)
+    checks = run_checks(run, requests, violation)
     answers = latency_of(run.clients.answers.latencies_s)
     replicas = _replicas(run)
     return Report(
@@ -185,24 +185,24 @@ def _served_s(run: Run) -> Iterable[float]:
             yield request.answered_at - request.asked_at
 
 
-def _traffic(run: Run) -> TrafficFigures:
+def _traffic(run: Run) -> TrafficStats:
     traffic = run.router.traffic
-    return TrafficFigures(
+    return TrafficStats(
         total=traffic.total,
         by_type=dict(traffic.by_type.most_common()),
         to_gone=traffic.to_gone,
         network=run.network.counts,
-        hostile=run.hostility.sent,
+        hostile=run.hostile_stream.sent,
         answers_to_hostile=run.answers_to_outsiders,
     )
 
 
-def _replicas(run: Run) -> tuple[ReplicaFigures, ...]:
+def _replicas(run: Run) -> tuple[ReplicaStats, ...]:
     figures = []
     for replica in run.cluster.replicas.values():
         how = replica.exit
         figures.append(
-            ReplicaFigures(
+            ReplicaStats(
                 name=replica.name,
                 state=replica.state.value,
                 ready_ms=None if replica.ready_s is None else replica.ready_s * 1000,
@@ -222,12 +222,15 @@ def _replicas(run: Run) -> tuple[ReplicaFigures, ...]:
 
 def _leaders(run: Run) -> tuple[Leadership, ...]:
     zero = run.config.start_wait
-    return tuple(Leadership(leader=reign.leader, term=reign.term, at=reign.at - zero) for reign in run.cluster.reigns)
-
-
-def _failovers(run: Run) -> tuple[FailoverFigures, ...]:
     return tuple(
-        FailoverFigures(
+        Leadership(leader=leader_term.leader, term=leader_term.term, at=leader_term.at - zero)
+        for leader_term in run.cluster.leader_terms
+    )
+
+
+def _failovers(run: Run) -> tuple[FailoverStats, ...]:
+    return tuple(
+        FailoverStats(
             leader=failover.leader,
             cause=failover.cause,
             at=failover.at - run.config.start_wait,

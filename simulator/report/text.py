@@ -7,7 +7,7 @@ from textwrap import wrap
 from typing import Final
 
 from simulator.report.explanation import Explanation
-from simulator.report.report import ReplicaFigures, Report
+from simulator.report.report import ReplicaStats, Report
 from simulator.report.stats import Benchmark, Latency
 from util.program_name import command
 
@@ -38,7 +38,7 @@ def full_text(report: Report) -> str:
     return "\n".join(_full_lines(report)) + "\n"
 
 
-def line_of(report: Report) -> str:
+def summary_line(report: Report) -> str:
     """One run in a line; one that failed in a few, with what broke and where its trail is."""
     verdict = "held  " if report.passed else "BUSY  " if report.too_busy else "FAILED"
     answers = report.answers
@@ -53,7 +53,7 @@ def line_of(report: Report) -> str:
     return "\n        ".join([line, *broken, *trail])
 
 
-def closing_table(reports: Sequence[Report]) -> str:
+def summary_table(reports: Sequence[Report]) -> str:
     """Several runs, summed up by scenario."""
     names = dict.fromkeys(report.scenario for report in reports)
     rows = [_row(name, [report for report in reports if report.scenario == name]) for name in names]
@@ -258,12 +258,12 @@ def _failovers(report: Report) -> Iterator[str]:
 
 def _replicas(report: Report) -> Iterator[str]:
     for each in report.replicas:
-        yield f"{each.name}  {each.state:<8} {', '.join(_figures(each))}"
+        yield f"{each.name}  {each.state:<8} {', '.join(_replica_stats(each))}"
         if each.last_words:
             yield "\n".join(f"      | {line}" for line in each.last_words.splitlines())
 
 
-def _figures(replica: ReplicaFigures) -> Iterator[str]:
+def _replica_stats(replica: ReplicaStats) -> Iterator[str]:
     """What is known of a replica: of its process nothing, where it has none."""
     ready = "never ready" if replica.ready_ms is None else f"ready {replica.ready_ms:.0f} ms"
     yield ready + ("" if replica.ready_cpu_ms is None else f" ({replica.ready_cpu_ms:.0f} ms cpu)")

@@ -8,7 +8,7 @@ from typing import Final
 
 from linearizability import Violation
 from simulator.network.cluster import Replica, State
-from simulator.report.outcome import RequestFigures
+from simulator.report.request_stats import RequestStats
 from simulator.run.run import Run
 from simulator.scenarios.ids import NodeId
 
@@ -26,12 +26,12 @@ class Check:
     """What was seen, and what is allowed."""
 
 
-def judge(run: Run, figures: RequestFigures, violation: Violation | None) -> tuple[Check, ...]:
+def run_checks(run: Run, figures: RequestStats, violation: Violation | None) -> tuple[Check, ...]:
     """Judge a run that is over and whose replicas have ended."""
     return (*_answers(run, figures, violation), *_replicas(run), *_state(run, figures), *_traffic(run))
 
 
-def _answers(run: Run, figures: RequestFigures, violation: Violation | None) -> Iterator[Check]:
+def _answers(run: Run, figures: RequestStats, violation: Violation | None) -> Iterator[Check]:
     incorrect = run.breaches.incorrect
     first = f"; the first: {run.breaches.incorrect_shown[0].text}" if incorrect else ""
     yield Check(name="no incorrect response", held=incorrect == 0, detail=f"{incorrect}{first}")
@@ -88,7 +88,7 @@ def _is_silent(replica: Replica) -> bool:
     return replica.started_at is not None and replica.ready_at is None and not is_refused
 
 
-def _state(run: Run, figures: RequestFigures) -> Iterator[Check]:
+def _state(run: Run, figures: RequestStats) -> Iterator[Check]:
     tests = run.config.tests
     stored = figures.puts_answered > 0 or tests.maximum_put_fail_fraction == 1
     yield Check(name="some state was stored", held=stored, detail=f"{figures.puts_answered} puts")
@@ -112,7 +112,7 @@ def _state(run: Run, figures: RequestFigures) -> Iterator[Check]:
     )
 
 
-def _unasked(figures: RequestFigures) -> str:
+def _unasked(figures: RequestStats) -> str:
     """Those that nobody could be sent: they are missing among the answers, which other checks judge."""
     return f"; for {figures.unasked} more no replica lived to be asked" if figures.unasked else ""
 
@@ -129,9 +129,9 @@ def _why_puts(run: Run) -> str:
     Clients that read what nobody wrote would show little of the replicas, so this is asked of the load, too.
     """
     what = "; the others became puts, for no client had a key of an acknowledged put yet"
-    if not run.cluster.reigns:
+    if not run.cluster.leader_terms:
         return what
-    late_s = run.cluster.reigns[0].at - run.config.start_wait
+    late_s = run.cluster.leader_terms[0].at - run.config.start_wait
     if late_s >= _LATE_S:
         return f"{what}; first leader {late_s:.2f} s after the first request; start_wait was {run.config.start_wait:g}"
     return (

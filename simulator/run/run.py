@@ -13,18 +13,18 @@ from collections import Counter
 from simulator.clients.client import AnswerError
 from simulator.clients.clients import Clients
 from simulator.clients.hostile import HostileSource
-from simulator.clients.hostility import Hostility
+from simulator.clients.hostile_stream import HostileStream
 from simulator.clients.repeats import Repeats
-from simulator.clients.workload import Asking, Workload
+from simulator.clients.workload import RequestSource, Workload
 from simulator.network.actions import Action, Deliver, Exit, Start, Terminate
-from simulator.network.agenda import Agenda
-from simulator.network.choice import Choice
 from simulator.network.cluster import GONE, Cluster, State
 from simulator.network.network import Faults, Network
+from simulator.network.observer import NULL_OBSERVER, RunObserver
 from simulator.network.partition import Partition
 from simulator.network.router import Router
+from simulator.network.scheduler import Scheduler
+from simulator.network.selection import ReplicaSelector
 from simulator.network.wire import HELLO, Header, MalformedError, read_answer, read_header
-from simulator.network.witness import NOBODY_WATCHES, Witness
 from simulator.run.breaches import Breaches
 from simulator.run.failover import Failovers
 from simulator.run.journal import Entry, Journal
@@ -39,22 +39,22 @@ class Run:
     """One run; see the module's description."""
 
     def __init__(
-        self, config: Config, seed: int, asking: Asking | None = None, witness: Witness = NOBODY_WATCHES
+        self, config: Config, seed: int, asking: RequestSource | None = None, observer: RunObserver = NULL_OBSERVER
     ) -> None:
-        """`asking` are other clients than the contract's, who ask in their place; `witness` is told of everything."""
-        self.witness = witness
+        """`asking` are other clients than the contract's, who ask in their place; `observer` is told of everything."""
+        self.observer = observer
         self.config = config
         self.seed = seed
         self.cluster = Cluster.of(config.replicas)
-        self.agenda = Agenda()
+        self.scheduler = Scheduler()
         partition = Partition(names=tuple(self.cluster.replicas))
         self.network = Network(self._rng("network"), Faults(drops=config.drops), partition)
-        self.router = Router(self.cluster, self.network, self.agenda, self._deliver, witness)
-        self.journal = Journal(config.start_wait, witness)
+        self.router = Router(self.cluster, self.network, self.scheduler, self._deliver, observer)
+        self.journal = Journal(config.start_wait, observer)
         self.failovers = Failovers()
         self.breaches = Breaches()
         self.lateness = Lateness()
-        self.repeats = Repeats(config.repeats / 100, self._rng("repeats"), self.agenda)
+        self.repeats = Repeats(config.repeats / 100, self._rng("repeats"), self.scheduler)
         self.clients = Clients(
             client_ids(config.replicas),
             self.cluster,
@@ -64,11 +64,11 @@ class Run:
             self.repeats,
             value_size=config.value_size,
             shared_keys=config.shared_keys,
-            witness=witness,
+            observer=observer,
         )
-        self.workload = Workload(config, asking or self.clients, self.agenda, self._rng("workload"), self._finish)
+        self.workload = Workload(config, asking or self.clients, self.scheduler, self._rng("workload"), self._finish)
         source = HostileSource(self._rng("hostile"), tuple(self.cluster.replicas))
-        self.hostility = Hostility(source, self.cluster, self.agenda, self._forge)
+        self.hostile_stream = HostileStream(source, self.cluster, self.scheduler, self._forge)
         self.over = False
         self.ended_at: float | None = None
         self.answers_to_outsiders = 0
@@ -78,14 +78,14 @@ class Run:
             clients=self.clients,
             journal=self.journal,
             failovers=self.failovers,
-            choice=Choice(self.cluster, self._rng("events")),
+            choice=ReplicaSelector(self.cluster, self._rng("events")),
             act=self._act,
-            set_hostility=self.hostility.set,
+            set_hostility=self.hostile_stream.set,
             flood=self.workload.flood,
             ask=self.workload.one_more,
             restart_at=self._restart_at,
             durable=config.durable,
-            agenda=self.agenda,
+            scheduler=self.scheduler,
             rng=self._rng("unseating"),
         )
         self._outsiders = frozenset[str](outsider_ids())
@@ -98,12 +98,12 @@ class Run:
     @property
     def next_time(self) -> float | None:
         """When to call `advance` at the latest; None when the run is over."""
-        return None if self.over else self.agenda.next_time
+        return None if self.over else self.scheduler.next_time
 
     def advance(self, now: float) -> list[Action]:
         """Do all that is due by `now`."""
         if not self.over:
-            self.agenda.run_due(now)
+            self.scheduler.run_due(now)
         return self._taken()
 
     def receive(self, now: float, sender: NodeId, payload: bytes) -> list[Action]:
@@ -112,10 +112,10 @@ class Run:
             try:
                 self._dispatch(now, sender, read_header(payload), payload)
             except MalformedError as error:
-                self.witness.incorrect(sender, payload, str(error))
+                self.observer.incorrect(sender, payload, str(error))
                 self._incorrect(now, f"{sender}'s datagram {error}: {payload[:80]!r}")
             except AnswerError as error:
-                self.witness.objects(str(error))
+                self.observer.reply_flagged(str(error))
                 self._incorrect(now, f"{sender} {error}")
             self._script.leader_may_be_known(now)
         return self._taken()
@@ -127,7 +127,7 @@ class Run:
         is_expected = replica.state in GONE
         if not is_expected:
             self._end_by_itself(now, name, how)
-        self.witness.ended(name, replica.incarnation, replica.state.value, how)
+        self.observer.ended(name, replica.incarnation, replica.state.value, how)
         if is_expected and replica.restarts_at is not None and replica.restarts_at <= now:
             self._start(now, name)
         return self._taken()
@@ -165,7 +165,7 @@ class Run:
     def is_prepared(self) -> bool:
         """Whether all replicas that were started have said hello, and one leads."""
         is_starting = any(replica.state is State.STARTING for replica in self.cluster.replicas.values())
-        return bool(self.cluster.reigns) and not is_starting
+        return bool(self.cluster.leader_terms) and not is_starting
 
     def is_at_rest(self, now: float, room_s: float) -> bool:
         """Whether nobody waits for an answer, and nothing is due so soon: time to do something else."""
@@ -195,14 +195,14 @@ class Run:
             self._start_at(late.delay if late is not None and late.replica == name else 0.0, name)
         for event in config.all_events:
             self._play_at(config.start_wait + event.time, event)
-        self.agenda.at(config.start_wait, self._first_request)
-        self.agenda.at(config.start_wait + config.lifetime + config.end_wait, self._finish)
+        self.scheduler.at(config.start_wait, self._first_request)
+        self.scheduler.at(config.start_wait + config.lifetime + config.end_wait, self._finish)
 
     def _play_at(self, time_s: float, event: AnyEvent) -> None:
-        self.agenda.at(time_s, lambda now: self._script.happen(now, event))
+        self.scheduler.at(time_s, lambda now: self._script.happen(now, event))
 
     def _start_at(self, time_s: float, name: NodeId) -> None:
-        self.agenda.at(time_s, lambda now: self._start(now, name))
+        self.scheduler.at(time_s, lambda now: self._start(now, name))
 
     def _start(self, now: float, name: NodeId) -> None:
         """Start a process of a replica; while the one before it is not gone, that waits until it has `exited`."""
@@ -214,7 +214,7 @@ class Run:
             self.journal.add(now, f"{name} is started again")
             self.failovers.give_back("killed")
         replica.begin(now)
-        self.witness.started(name, replica.incarnation)
+        self.observer.started(name, replica.incarnation)
         self._act(Start(replica=name))
 
     def _restart_at(self, time_s: float, name: NodeId) -> None:
@@ -223,7 +223,7 @@ class Run:
 
     def _first_request(self, now: float) -> None:
         self.lateness.serve()
-        self.witness.requests_begin()
+        self.observer.requests_begin()
         if not self.cluster.living():
             self._abort(now, "no replica had said hello when the first request was due")
         else:
@@ -243,7 +243,7 @@ class Run:
             self._answer(now, sender, NodeId(header.dst), payload)
         elif header.dst == BROADCAST or header.dst in self.cluster.replicas:
             self._between_replicas(now, sender, header, payload)
-        elif header.dst in self._outsiders and self.hostility.sent:
+        elif header.dst in self._outsiders and self.hostile_stream.sent:
             self.answers_to_outsiders += 1
         else:
             raise MalformedError(f"is for {header.dst!r}, which is neither a replica nor a client")
@@ -259,16 +259,16 @@ class Run:
         if replica.state is State.STARTING:
             replica.state = State.UP
             replica.ready_at = now
-            self.witness.ready(sender, replica.incarnation)
+            self.observer.ready(sender, replica.incarnation)
 
     def _between_replicas(self, now: float, sender: NodeId, header: Header, payload: bytes) -> None:
-        reign = self.cluster.observe(now, sender, header)
-        if reign is not None:
-            self.witness.leads(reign)
-            term = "" if reign.term is None else f" in term {reign.term}"
-            self.journal.add(now, f"{reign.leader} leads{term}")
-            self._script.unseating.leads(now, reign.leader)
-        self.hostility.overhear(payload)
+        leader_term = self.cluster.observe(now, sender, header)
+        if leader_term is not None:
+            self.observer.leader_changed(leader_term)
+            term = "" if leader_term.term is None else f" in term {leader_term.term}"
+            self.journal.add(now, f"{leader_term.leader} leads{term}")
+            self._script.unseating.leads(now, leader_term.leader)
+        self.hostile_stream.capture(payload)
         unready = self.router.route(now, sender, NodeId(header.dst), header.type, payload)
         for name in unready:
             self._lose_unready(now, sender, name)
@@ -293,7 +293,7 @@ class Run:
 
     def _answer(self, now: float, sender: NodeId, to: NodeId, payload: bytes) -> None:
         answer = read_answer(payload)
-        self.witness.answered(sender, payload)
+        self.observer.reply_sent(sender, payload)
         attempt = self.clients.answer(now, sender, to, answer)
         if attempt is not None:
             self.failovers.served(now, sender, attempt.sent_at)
@@ -341,7 +341,7 @@ class Run:
             self._act(Deliver(to=to, payload=payload, is_request=True))
 
     def _forge(self, to: NodeId, payload: bytes) -> None:
-        self.witness.forged(to, payload)
+        self.observer.forged(to, payload)
         self._deliver(to, payload)
 
     def _act(self, action: Action) -> None:

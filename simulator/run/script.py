@@ -8,14 +8,14 @@ from collections.abc import Callable
 from typing import Final, TypeAlias, assert_never
 
 from simulator.clients.clients import Clients
-from simulator.network.actions import Action, Disturb, Pause, Resume, Spoil, Terminate
+from simulator.network.actions import Action, Disturb, FailDisk, Pause, Resume, Terminate
 from simulator.network.actions import ChangeMembers as ChangeMembersNow
 from simulator.network.actions import HandOver as HandOverNow
 from simulator.network.actions import Wipe as WipeDisk
-from simulator.network.agenda import Agenda
-from simulator.network.choice import Choice
 from simulator.network.cluster import Cluster, State
 from simulator.network.network import Fault, Network
+from simulator.network.scheduler import Scheduler
+from simulator.network.selection import ReplicaSelector
 from simulator.run.failover import Failovers
 from simulator.run.journal import Journal
 from simulator.run.script_words import disturbance, spoilt
@@ -82,14 +82,14 @@ class Script:
         clients: Clients,
         journal: Journal,
         failovers: Failovers,
-        choice: Choice,
+        choice: ReplicaSelector,
         act: Callable[[Action], None],
         set_hostility: Callable[[float, float], None],
         flood: Callable[[float, int], None],
         ask: Callable[[float, NodeId | None], None],
         restart_at: Callable[[float, NodeId], None],
         durable: bool,
-        agenda: Agenda,
+        scheduler: Scheduler,
         rng: random.Random,
     ) -> None:
         self._cluster: Final = cluster
@@ -104,7 +104,7 @@ class Script:
         self._restart_at: Final = restart_at
         self._durable: Final = durable
         self._rng: Final = rng
-        self.unseating: Final = Unseating(agenda, rng, happen=self.happen, leader=choice.leader, ask=ask)
+        self.unseating: Final = Unseating(scheduler, rng, happen=self.happen, leader=choice.leader, ask=ask)
         self._ways: Final = Ways(
             cluster=cluster,
             partition=network.partition,
@@ -275,7 +275,7 @@ class Script:
         if isinstance(event, DiskError | DiskFlip | DiskMisdirect):
             self._cluster.replicas[name].may_fail = True
         self._journal.add(now, spoilt(name, event))
-        self._act(Spoil(replica=name, event=event))
+        self._act(FailDisk(replica=name, event=event))
 
     def _pause(self, now: float, name: NodeId | None, *, stops_clock: bool) -> None:
         if name is None or self._cluster.replicas[name].state is not State.UP:

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final, assert_never
 
-from simulator.network.agenda import Agenda
+from simulator.network.scheduler import Scheduler
 from simulator.scenarios.events import (
     AnyEvent,
     PartEnd,
@@ -35,14 +35,14 @@ class Unseating:
 
     def __init__(
         self,
-        agenda: Agenda,
+        scheduler: Scheduler,
         rng: random.Random,
         *,
         happen: Callable[[float, AnyEvent], None],
         leader: Callable[[], NodeId | None],
         ask: Callable[[float, NodeId | None], None],
     ) -> None:
-        self._agenda: Final = agenda
+        self._scheduler: Final = scheduler
         self._rng: Final = rng
         self._happen: Final = happen
         self._leader: Final = leader
@@ -80,14 +80,14 @@ class Unseating:
             self._reigns += 1
             self._later(now, order.after_ms * self._rng.random(), partial(self._strike, order, leader, self._reigns))
 
-    def _strike(self, order: Unseat, leader: NodeId, reign: int, now: float) -> None:
+    def _strike(self, order: Unseat, leader: NodeId, leader_term: int, now: float) -> None:
         """The leader of a reign is away, from now on and for a while; some clients have not heard of that."""
         self._happen(now, self._taken_away(now, order, leader))
         away_ms = order.lasts_ms * self._rng.random()
         for _ in range(order.flood):
             whom = leader if self._rng.random() < _ASK_IT else None
             self._later(now, away_ms * _ASKED_FOR * self._rng.random(), partial(self._ask_of, whom))
-        self._later(now, away_ms, partial(self._give_back, leader, reign))
+        self._later(now, away_ms, partial(self._give_back, leader, leader_term))
 
     def _ask_of(self, whom: NodeId | None, now: float) -> None:
         self._ask(now, whom)
@@ -105,11 +105,11 @@ class Unseating:
             case _:
                 assert_never(order.way)
 
-    def _give_back(self, leader: NodeId, reign: int, now: float) -> None:
+    def _give_back(self, leader: NodeId, leader_term: int, now: float) -> None:
         """All are back; where nobody else has led since, the same leader is the next one."""
         self._happen(now, PartEnd(time=now))
         self._happen(now, Resume(time=now))
-        if reign == self._reigns:
+        if leader_term == self._reigns:
             self.leads(now, leader)
 
     def _later(self, now: float, ms: float, task: Callable[[float], None]) -> None:
@@ -122,4 +122,4 @@ class Unseating:
                 self._pending -= 1
                 task(then)
 
-        self._agenda.at(now + ms / 1000, unless_ended)
+        self._scheduler.at(now + ms / 1000, unless_ended)

@@ -6,9 +6,9 @@ from collections.abc import Callable
 from typing import Final, TypeAlias, assert_never
 
 from simulator.clients.clients import Clients
-from simulator.network.choice import Choice
 from simulator.network.cluster import Cluster
 from simulator.network.partition import Partition
+from simulator.network.selection import ReplicaSelector
 from simulator.run.failover import Failovers
 from simulator.run.journal import Journal
 from simulator.scenarios.events import CutLink, PartEasy, PartEnd, PartHard, PartLeader, PartOneway, PartStar
@@ -29,7 +29,7 @@ class Ways:
         clients: Clients,
         journal: Journal,
         failovers: Failovers,
-        choice: Choice,
+        choice: ReplicaSelector,
     ) -> None:
         self._cluster: Final = cluster
         self._partition: Final = partition

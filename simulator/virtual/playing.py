@@ -15,7 +15,7 @@ import msgspec
 from actors.settings import PREFIX, Settings, SettingsError, settings_from
 from messages.ids import NodeId
 from scripting.engine import cpu_time_limit
-from simulator.network.witness import NOBODY_WATCHES
+from simulator.network.observer import NULL_OBSERVER
 from simulator.recording.network_trail import NetworkTrail
 from simulator.report.report import Report, make_report, with_check
 from simulator.report.verdict import Check
@@ -58,10 +58,10 @@ def play(
     """
     settings = _settings(config.environment)
     redis = None if config.redis is None else RedisClients(config, config.redis, seed)
-    witness = NOBODY_WATCHES
+    observer = NULL_OBSERVER
     if trails is not None:
-        witness = NetworkTrail(trails, clock=lambda: world.now, wall=lambda: world.now)
-    run = Run(_with_time_to_settle(config, settings), seed, redis, witness)
+        observer = NetworkTrail(trails, clock=lambda: world.now, wall=lambda: world.now)
+    run = Run(_with_time_to_settle(config, settings), seed, redis, observer)
     names = tuple(NodeId(name) for name in run.cluster.replicas)
     clocks = _wall_clocks(config, seed)
     serving = (
@@ -80,10 +80,10 @@ def play(
     if redis is not None:
         redis.enter(world)
     judges = Judges(world, redis)
-    witness.begin(config, scenario=scenario, program=PROGRAM, seed=seed)
+    observer.begin(config, scenario=scenario, program=PROGRAM, seed=seed)
     with cpu_time_limit(math.inf):  # the result of a seed must not depend on the speed of the machine
         world.play()
-    witness.close()
+    observer.close()
     factory.close()
     report = make_report(run, scenario, PROGRAM)
     if redis is not None and not world.watch.findings and not world.is_cut_short:
@@ -153,7 +153,7 @@ def _faults(world: World) -> dict[str, int]:
         "delayed": counts.delayed,
         "reordered": counts.reordered,
         "corrupted": counts.corrupted,
-        "hostile": world.run.hostility.sent,
+        "hostile": world.run.hostile_stream.sent,
     }
     machines = world.machines
     torn = {"torn transactions": sum(disk.torn_count for disk in machines.disks.values())}

@@ -15,7 +15,7 @@ import msgspec
 from capture.events import FILE, Judgement, RunJudged
 from simulator.network.actions import Exit
 from simulator.recording.network_trail import NetworkTrail
-from simulator.recording.printed import Printed
+from simulator.recording.output_log import OutputLog
 from simulator.scenarios.config import Config
 from simulator.scenarios.ids import NodeId
 
@@ -36,7 +36,7 @@ class Stage:
         self.now = START_S
         self.network: Final = NetworkTrail(directory, clock=lambda: self.now, wall=lambda: self.now + 1e9)
         self._directory: Final = directory
-        self._printed: Final = [Printed(directory, node, lambda: self.now - START_S - WAIT_S) for node in NODES]
+        self._printed: Final = [OutputLog(directory, node, lambda: self.now - START_S - WAIT_S) for node in NODES]
 
     def at(self, seconds: float) -> None:
         """From now on it is so many seconds after the first request."""

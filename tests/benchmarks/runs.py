@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from benchmarks.support.simulator_runs import FamilyRun
-from simulator.report.report import FailoverFigures, Leadership, Report, make_report
+from simulator.report.report import FailoverStats, Leadership, Report, make_report
 from simulator.report.verdict import Check
 from simulator.run.run import Run
 from simulator.scenarios.config import Config
@@ -37,7 +37,7 @@ def run(
         answers=replace(EMPTY.answers, median_ms=median_ms, p99_ms=p99_ms, max_ms=max_ms),
         traffic=replace(EMPTY.traffic, total=messages),
         leaders=tuple(Leadership(leader="0000", term=at, at=float(at)) for at in range(reigns)),
-        failovers=tuple(FailoverFigures(leader="0000", cause="killed", at=1.0, took_ms=gap) for gap in gaps),
+        failovers=tuple(FailoverStats(leader="0000", cause="killed", at=1.0, took_ms=gap) for gap in gaps),
         checks=(held, *(Check(name=name, held=False, detail="") for name in broken)),
         trail=trail,
     )

@@ -8,8 +8,8 @@ from pathlib import Path
 
 from messages.codec import stamp_of
 from messages.ids import NodeId
-from simulator.console.campaign import side_by_side
-from simulator.console.session import Job
+from simulator.console.batch import run_in_parallel
+from simulator.console.job import Job
 from simulator.real.processes import GRACE_S
 from simulator.scenarios.config import Config, Tests
 from simulator.scenarios.events import RestartAll
@@ -117,7 +117,7 @@ def test_nothing_is_lost_when_the_power_fails_for_all_of_them(tmp_path: Path) ->
         )
         for seed in (1, 2)
     ]
-    reports = list(side_by_side(jobs, len(jobs)))
+    reports = list(run_in_parallel(jobs, len(jobs)))
     assert len(reports) == len(jobs)
     for report in reports:
         assert [f"{check.name}: {check.detail}" for check in report.checks if not check.held] == []

@@ -12,15 +12,15 @@ from simulator.network.actions import (
     Deliver,
     Disturb,
     Exit,
+    FailDisk,
     HandOver,
     Pause,
     Resume,
-    Spoil,
     Start,
     Terminate,
     Wipe,
 )
-from simulator.network.witness import NOBODY_WATCHES, Witness
+from simulator.network.observer import NULL_OBSERVER, RunObserver
 from simulator.report.report import Report, make_report
 from simulator.run.run import Run
 from simulator.scenarios.config import Config
@@ -89,8 +89,10 @@ def requests_in(actions: list[Action]) -> list[Message]:
 class Stage:
     """A run whose replicas have started, and all have said hello; a test is the replicas."""
 
-    def __init__(self, config: Config, seed: int = 1, *, hello: bool = True, witness: Witness = NOBODY_WATCHES) -> None:
-        self.run = Run(config, seed, witness=witness)
+    def __init__(
+        self, config: Config, seed: int = 1, *, hello: bool = True, observer: RunObserver = NULL_OBSERVER
+    ) -> None:
+        self.run = Run(config, seed, observer=observer)
         self.now = 0.0
         self.started = self.run.advance(0.0)
         if hello:
@@ -193,7 +195,7 @@ class World:
                 case Resume():
                     for payload in self._paused.pop(action.replica):
                         self._deliver(now, action.replica, payload)
-                case Disturb() | Spoil() | Wipe() | HandOver():
+                case Disturb() | FailDisk() | Wipe() | HandOver():
                     continue  # models are never slow, have no disks, and are killed without notice
 
     def _deliver(self, now: float, to: NodeId, payload: bytes) -> None:

@@ -11,8 +11,8 @@ import msgspec
 import pytest
 
 from simulator.console.arguments import parse_arguments
-from simulator.report.outcome import RequestFigures
 from simulator.report.report import Report
+from simulator.report.request_stats import RequestStats
 from simulator.report.stats import Latency
 from simulator.scenarios.config import Benchmarks, Config, Tests
 from simulator.scenarios.events import CONTRACT_EVENTS, EVENT_TYPES, AnyEvent
@@ -78,7 +78,7 @@ def test_the_example_of_the_contract_is_a_good_configuration() -> None:
     assert len(parse(example.encode(), "example").config.events) == 3
 
 
-@pytest.mark.parametrize("record", [Report, RequestFigures, Latency])
+@pytest.mark.parametrize("record", [Report, RequestStats, Latency])
 def test_every_field_of_the_json_report_is_in_the_reference(record: type[Report]) -> None:
     report = REFERENCE.split("## The JSON report")[1]
     assert [field.name for field in dataclasses.fields(record) if f"`{field.name}`" not in report] == []

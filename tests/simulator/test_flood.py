@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from simulator.report.outcome import request_figures
 from simulator.report.report import make_report
+from simulator.report.request_stats import count_requests
 from simulator.scenarios.events import AnyEvent, Flood, Restart
 from tests.simulator.stage import Message, Stage, broken, config, play, requests_in
 
@@ -63,7 +63,7 @@ def test_a_flood_that_finds_nobody_alive_is_asked_of_nobody_and_never_answered()
     stage.until(0.5)
     assert requests_in(stage.until(1.0)) == []
     assert [request.attempts for request in stage.run.clients.requests[1:]] == [[]] * 10
-    figures = request_figures(stage.run)
+    figures = count_requests(stage.run)
     assert (figures.sent, figures.unasked, figures.unanswered_other) == (1, 10, 0)
     assert figures.gets + figures.puts == 11
     assert figures.failures == 11

@@ -28,7 +28,7 @@ OVERHEARD = msgspec.json.encode(Append(src="0001", dst="0002", leader="0001", te
 
 def source(seed: int = 1) -> HostileSource:
     made = HostileSource(random.Random(seed), replica_ids(5))
-    made.overhear(OVERHEARD)
+    made.capture(OVERHEARD)
     return made
 
 
@@ -75,5 +75,5 @@ def test_nothing_needs_to_have_been_overheard() -> None:
 
 def test_large_messages_are_not_remembered() -> None:
     hostile = HostileSource(random.Random(1), replica_ids(3))
-    hostile.overhear(b"y" * 10_000)
+    hostile.capture(b"y" * 10_000)
     assert not any(b"yyyy" in hostile.make(TARGET) for _ in range(500))

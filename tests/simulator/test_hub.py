@@ -9,7 +9,7 @@ from typing import ClassVar
 
 import pytest
 
-from simulator.console.session import Unwatched
+from simulator.console.job import NullDisplay
 from simulator.network.actions import Exit
 from simulator.network.cluster import State
 from simulator.real.hub import Hub
@@ -79,8 +79,8 @@ def played(event: AnyEvent, monkeypatch: pytest.MonkeyPatch) -> Run:
     run = Run(config, 1)
     monkeypatch.setattr("simulator.real.hub.Process", Impostor)
     Impostor.started, Impostor.run = [], run
-    with Interruption() as interruption, Hub(run, (), {}, Unwatched(), interruption) as hub:
-        hub.play()
+    with Interruption() as interruption, Hub(run, (), {}, NullDisplay(), interruption) as hub:
+        hub.run_to_end()
     return run
 
 

@@ -7,7 +7,7 @@ import random
 
 import pytest
 
-from simulator.network.damage import damaged
+from simulator.network.corruption import corrupted
 from simulator.network.network import Faults, Network
 from simulator.network.partition import Partition
 from simulator.scenarios.events import CORRUPTIONS, Corrupt, Corruption, Delay, Drops, Duplicate, Reorder
@@ -59,7 +59,7 @@ def test_another_seed_loses_other_messages() -> None:
 def test_messages_of_one_type_only_get_lost_where_the_event_says_so(kind: str, lost: int) -> None:
     made = network(Drops(time=0, rate=1.0, only="vote_reply"))
     assert sum(made.lose(A, B, kind) == "dropped" for _ in range(100)) == lost
-    assert not made.is_faithful
+    assert not made.is_reliable
 
 
 @pytest.mark.parametrize(("kind", "copies"), [("vote_reply", 2), ("append", 1)])
@@ -114,7 +114,7 @@ def test_heal_ends_loss_faults_and_partitions() -> None:
 def test_a_damaged_message_is_never_what_was_sent(kind: Corruption) -> None:
     rng = random.Random(1)
     for payload in (PAYLOAD, b"7", b"0000", b""):
-        assert all(damaged(rng, kind, payload) != payload for _ in range(500))
+        assert all(corrupted(rng, kind, payload) != payload for _ in range(500))
 
 
 def test_damage_sometimes_leaves_json_that_says_something_else() -> None:
@@ -122,7 +122,7 @@ def test_damage_sometimes_leaves_json_that_says_something_else() -> None:
     readable = 0
     for _ in range(2_000):
         try:
-            json.loads(damaged(rng, rng.choice(CORRUPTIONS), PAYLOAD))
+            json.loads(corrupted(rng, rng.choice(CORRUPTIONS), PAYLOAD))
         except ValueError:
             continue
         readable += 1

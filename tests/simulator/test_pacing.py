@@ -1,10 +1,10 @@
 """Requests reach a replica so many at a time that their answers find room; none waits for ever, and none is lost."""
 
 from simulator.real.pacing import PacedRequests
-from simulator.real.sockets import taken_bytes
+from simulator.real.sockets import buffer_cost
 
 PAYLOADS = [b"%04d" % number * 25 for number in range(100)]
-ROOM_FOR_TEN = taken_bytes(PAYLOADS[0]) * 10.0
+ROOM_FOR_TEN = buffer_cost(PAYLOADS[0]) * 10.0
 
 
 def asked(room_bytes: float) -> PacedRequests:

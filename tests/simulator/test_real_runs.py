@@ -9,7 +9,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from simulator.console.session import Job, Unwatched, play
+from simulator.console.job import Job, NullDisplay, run_job
 from simulator.real.processes import command_of
 from simulator.report.report import Report
 from simulator.scenarios.config import Config, Tests
@@ -48,7 +48,7 @@ def run(config: Config, command: tuple[str, ...], *, trails: Path | None = None,
         trails=trails,
         grace_s=grace_s,
     )
-    return play(job, Unwatched())
+    return run_job(job, NullDisplay())
 
 
 def misbehave(fault: str, config: Config | None = None, *, grace_s: float = 2.0) -> Report:

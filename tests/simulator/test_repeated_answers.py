@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import msgspec
 import pytest
 
-from simulator.report.outcome import request_figures
+from simulator.report.request_stats import count_requests
 from simulator.scenarios.ids import NodeId
 from tests.simulator.repeating import LONGEST_S, attempt_of, staged, to_two_replicas, twice
 from tests.simulator.stage import Message, Stage, broken, config, play, requests_in
@@ -26,7 +26,7 @@ def test_both_may_be_answered_and_it_is_no_duplicate() -> None:
     stage = staged()
     first, second = twice(stage)
     answers(stage, (first, "ok"), (second, "ok"))
-    figures = request_figures(stage.run)
+    figures = count_requests(stage.run)
     assert (figures.ok, figures.duplicates, stage.run.breaches.incorrect) == (1, 0, 0)
 
 
@@ -34,20 +34,20 @@ def test_a_third_answer_is_a_duplicate() -> None:
     stage = staged()
     first, second = twice(stage)
     answers(stage, (first, "ok"), (second, "ok"), (second, "ok"))
-    assert (request_figures(stage.run).duplicates, stage.run.breaches.incorrect) == (1, 0)
+    assert (count_requests(stage.run).duplicates, stage.run.breaches.incorrect) == (1, 0)
 
 
 def test_a_second_answer_before_anything_was_repeated_is_a_duplicate() -> None:
     stage = staged()
     first = stage.first_request()
     answers(stage, (first, "ok"), (first, "ok"))
-    assert request_figures(stage.run).duplicates == 1
+    assert count_requests(stage.run).duplicates == 1
 
 
 def test_each_replica_may_answer_what_it_was_asked_once() -> None:
     stage, first, _ = to_two_replicas()
     answers(stage, (first, "ok"), (first, "ok"))
-    assert request_figures(stage.run).duplicates == 1
+    assert count_requests(stage.run).duplicates == 1
 
 
 def test_a_put_that_is_redirected_by_one_replica_may_be_done_by_the_other() -> None:
@@ -121,7 +121,7 @@ def right_and(value: str) -> Stage:
 
 def test_a_get_may_be_answered_twice_alike() -> None:
     stage = right_and("")
-    assert (stage.run.breaches.incorrect, request_figures(stage.run).duplicates) == (0, 0)
+    assert (stage.run.breaches.incorrect, count_requests(stage.run).duplicates) == (0, 0)
 
 
 def test_a_second_answer_to_a_get_that_is_wrong_is_noticed() -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from simulator.report.outcome import request_figures
+from simulator.report.request_stats import count_requests
 from tests.simulator.repeating import LONGEST_S, attempt_of, staged, twice
 from tests.simulator.stage import Message, requests_in
 
@@ -24,7 +24,7 @@ def test_it_is_sent_once_more_only() -> None:
     twice(stage)
     assert requests_in(stage.until(9.0)) == []
     assert stage.run.clients.has_repeats_due is False
-    assert request_figures(stage.run).repeats == 1
+    assert count_requests(stage.run).repeats == 1
 
 
 @pytest.mark.parametrize(("repeats", "least", "most"), [(0, 0, 0), (30, 35, 85), (100, 190, 200)])
@@ -33,8 +33,8 @@ def test_so_much_is_sent_twice(repeats: float, least: int, most: int) -> None:
     for _ in range(120):
         for request in requests_in(stage.until(stage.now + 0.1 - 0.5)):
             stage.answer(request)
-    assert least <= request_figures(stage.run).repeats <= most
-    assert request_figures(stage.run).sent == 200
+    assert least <= count_requests(stage.run).repeats <= most
+    assert count_requests(stage.run).sent == 200
 
 
 def test_it_comes_within_milliseconds_or_seconds() -> None:
@@ -42,7 +42,7 @@ def test_it_comes_within_milliseconds_or_seconds() -> None:
     for seed in range(60):
         stage = staged(seed=seed)
         request = twice(stage)[0]
-        first, second = attempt_of(stage, request).sendings
+        first, second = attempt_of(stage, request).transmissions
         delays.append(second.sent_at - first.sent_at)
     assert 0.0002 <= min(delays) < 0.001
     assert 0.2 < max(delays) <= LONGEST_S

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from simulator.clients.requests import Attempt, Kind, Outcome, Request, Sending, is_permitted
+from simulator.clients.requests import Attempt, Kind, Outcome, Request, Transmission, is_permitted
 from simulator.scenarios.ids import NodeId
 
 
@@ -13,7 +13,7 @@ def attempt(kind: Kind, value: str, sent_at: float, answered_at: float | None, o
     return Attempt(
         mid="m",
         request=request,
-        sendings=[Sending(replica=NodeId("0000"), sent_at=sent_at)],
+        transmissions=[Transmission(replica=NodeId("0000"), sent_at=sent_at)],
         answered_at=answered_at,
         outcome=outcome,
         redirects=int(outcome is Outcome.REDIRECTED),

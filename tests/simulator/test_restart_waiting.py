@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from simulator.clients.requests import Attempt
-from simulator.report.outcome import request_figures
+from simulator.report.request_stats import count_requests
 from simulator.scenarios.events import Restart
 from simulator.scenarios.ids import NodeId
 from tests.simulator.machine import Machine
@@ -79,7 +79,7 @@ def test_only_who_waited_for_the_old_process_counts_as_unanswered_by_a_killed_on
     machine.until(60.0)
     fresh = [each for each in machine.run.clients.attempts() if each.incarnation == 2]
     assert fresh
-    figures = request_figures(machine.run)
+    figures = count_requests(machine.run)
     assert (figures.unanswered_killed, figures.unanswered_other) == (len(waiting), 60 - len(waiting))
 
 
@@ -87,7 +87,7 @@ def test_who_waited_for_a_process_that_never_came_back_counts_as_unanswered_by_a
     machine = Machine(Restart(time=1, replica=FOLLOWER, after_s=600), requests=60)
     machine.until(60.0)
     at_it = [each for each in machine.run.clients.attempts() if each.replica == FOLLOWER]
-    assert request_figures(machine.run).unanswered_killed == len(at_it) > 0
+    assert count_requests(machine.run).unanswered_killed == len(at_it) > 0
 
 
 def test_a_request_that_is_sent_anew_to_a_living_replica_counts_by_its_last_attempt() -> None:
@@ -95,7 +95,7 @@ def test_a_request_that_is_sent_anew_to_a_living_replica_counts_by_its_last_atte
     attempt = waiting[0]
     machine.say(LEADER, attempt.request.client, "redirect", LEADER, MID=attempt.mid)
     machine.until(60.0)
-    assert request_figures(machine.run).unanswered_killed == len(waiting) - 1
+    assert count_requests(machine.run).unanswered_killed == len(waiting) - 1
 
 
 def test_clients_that_believed_the_old_process_to_lead_ask_somebody_else() -> None:

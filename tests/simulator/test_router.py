@@ -7,10 +7,10 @@ import random
 import pytest
 
 from simulator.network.actions import Exit, Start
-from simulator.network.agenda import Agenda
 from simulator.network.cluster import Cluster, State
 from simulator.network.network import Network
 from simulator.network.router import Router
+from simulator.network.scheduler import Scheduler
 from simulator.run.run import Run
 from simulator.scenarios.events import Delay, Duplicate, Reorder, Restart
 from simulator.scenarios.ids import BROADCAST, NodeId
@@ -27,9 +27,9 @@ class Bench:
         for replica in self.cluster.replicas.values():
             replica.state = State.UP
         self.network = Network(random.Random(1))
-        self.agenda = Agenda()
+        self.scheduler = Scheduler()
         self.arrived: list[tuple[NodeId, bytes]] = []
-        self.router = Router(self.cluster, self.network, self.agenda, self.note)
+        self.router = Router(self.cluster, self.network, self.scheduler, self.note)
 
     def note(self, to: NodeId, payload: bytes) -> None:
         self.arrived.append((to, payload))
@@ -83,9 +83,9 @@ def test_a_delayed_message_arrives_later() -> None:
     bench = Bench()
     bench.network.faults.set(Delay(time=0, min_ms=10, max_ms=10))
     bench.router.route(1.0, A, B, "append", b"x")
-    bench.agenda.run_due(1.009)
+    bench.scheduler.run_due(1.009)
     assert bench.arrived == []
-    bench.agenda.run_due(1.0101)
+    bench.scheduler.run_due(1.0101)
     assert bench.arrived == [(B, b"x")]
 
 
@@ -93,7 +93,7 @@ def test_a_duplicated_message_arrives_twice_and_counts_once() -> None:
     bench = Bench()
     bench.network.faults.set(Duplicate(time=0, rate=1.0, max_ms=5))
     bench.router.route(0.0, A, B, "append", b"x")
-    bench.agenda.run_due(0.006)
+    bench.scheduler.run_due(0.006)
     assert bench.arrived == [(B, b"x"), (B, b"x")]
     assert bench.router.traffic.total == 1
 
@@ -118,7 +118,7 @@ def test_a_reordered_message_that_nothing_follows_arrives_after_all() -> None:
     bench = Bench()
     bench.network.faults.set(Reorder(time=0, rate=1.0, max_ms=50))
     bench.router.route(0.0, A, B, "append", b"1")
-    bench.agenda.run_due(0.051)
+    bench.scheduler.run_due(0.051)
     assert bench.arrived == [(B, b"1")]
 
 
@@ -128,7 +128,7 @@ def test_a_message_held_back_is_released_when_the_network_has_healed() -> None:
     bench.router.route(0.0, A, B, "append", b"1")
     bench.network.heal()
     bench.router.route(0.001, A, B, "append", b"2")
-    bench.agenda.run_due(1.0)
+    bench.scheduler.run_due(1.0)
     assert bench.arrived == [(B, b"2"), (B, b"1")]
 
 

@@ -126,14 +126,17 @@ def test_leaders_are_listed_when_they_say_so_themselves_in_a_newer_term() -> Non
     stage.say("0002", "0001", "vote", leader="0001", term=2)
     stage.say("0002", "0001", "append", leader="0002", term=2)
     stage.say("0001", "0002", "append", leader="0001", term=1)
-    assert [(reign.leader, reign.term) for reign in stage.run.cluster.reigns] == [("0001", 1), ("0002", 2)]
+    assert [(leader_term.leader, leader_term.term) for leader_term in stage.run.cluster.leader_terms] == [
+        ("0001", 1),
+        ("0002", 2),
+    ]
 
 
 def test_leaders_without_terms_are_listed_when_they_change() -> None:
     stage = Stage(config())
     for name in ("0001", "0001", "0002", "0001"):
         stage.say(name, "0000", "append", leader=name)
-    assert [reign.leader for reign in stage.run.cluster.reigns] == ["0001", "0002", "0001"]
+    assert [leader_term.leader for leader_term in stage.run.cluster.leader_terms] == ["0001", "0002", "0001"]
 
 
 def test_term_and_commit_index_are_shown_and_never_go_back() -> None:

@@ -268,20 +268,20 @@ def test_heal_ends_the_configured_loss_too() -> None:
 def test_hostile_datagrams_come_at_their_rate_to_every_replica_until_healed() -> None:
     stage = staged(Hostile(time=1, per_second=100), Heal(time=2))
     stage.until(1.5)
-    first = stage.run.hostility.sent
+    first = stage.run.hostile_stream.sent
     assert first == pytest.approx(5 * 50, abs=5)
     stage.until(3.0)
-    assert stage.run.hostility.sent == pytest.approx(5 * 100, abs=5)
+    assert stage.run.hostile_stream.sent == pytest.approx(5 * 100, abs=5)
 
 
 def test_hostile_datagrams_that_are_late_are_made_up_for() -> None:
     stage = staged(Hostile(time=1, per_second=1_000))
     stage.until(1.0)
-    before = stage.run.hostility.sent
+    before = stage.run.hostile_stream.sent
     stage.run.advance(stage.now + 0.040)
-    assert stage.run.hostility.sent - before == pytest.approx(5 * 40, abs=5)
+    assert stage.run.hostile_stream.sent - before == pytest.approx(5 * 40, abs=5)
     stage.run.advance(stage.now + 10.0)
-    assert stage.run.hostility.sent - before < 5 * 150
+    assert stage.run.hostile_stream.sent - before < 5 * 150
 
 
 def test_hostile_datagrams_are_no_messages_between_replicas() -> None:

@@ -11,7 +11,7 @@ from rich.console import Console
 from simulator.console.display import LiveDisplay
 from simulator.console.plain import PlainDisplay
 from simulator.report.report import encode_reports
-from simulator.report.text import closing_table, full_text, line_of
+from simulator.report.text import full_text, summary_line, summary_table
 from simulator.run.journal import Entry
 from simulator.scenarios.events import Caption, KillLeader, PartOneway, Restart
 from tests.simulator.stage import LEADER, Obedient, Stage, config, play
@@ -65,22 +65,22 @@ class Screen:
 
 def test_the_display_waits_until_nothing_is_under_way() -> None:
     stage, screen = staged(), Screen()
-    screen.display.look(stage.run, 2.0, idle=False)
+    screen.display.refresh(stage.run, 2.0, idle=False)
     first = screen.size()
-    screen.display.look(stage.run, 2.5, idle=True)
+    screen.display.refresh(stage.run, 2.5, idle=True)
     assert screen.size() == first
-    screen.display.look(stage.run, 3.1, idle=False)
+    screen.display.refresh(stage.run, 3.1, idle=False)
     assert screen.size() > first
     screen.display.close()
 
 
 def test_the_display_is_drawn_soon_when_idle() -> None:
     stage, screen = Stage(SETTING), Screen()
-    screen.display.look(stage.run, 0.0, idle=False)
+    screen.display.refresh(stage.run, 0.0, idle=False)
     first = screen.size()
-    screen.display.look(stage.run, 0.1, idle=True)
+    screen.display.refresh(stage.run, 0.1, idle=True)
     assert screen.size() == first
-    screen.display.look(stage.run, 0.2, idle=True)
+    screen.display.refresh(stage.run, 0.2, idle=True)
     assert screen.size() > first
     screen.display.close()
 
@@ -91,7 +91,7 @@ def test_plain_lines_tell_every_event_once_and_the_standing_from_time_to_time(
     stage = staged()
     display = PlainDisplay("demo", SETTING)
     for now in (1.0, 1.1, 6.5):
-        display.look(stage.run, now, idle=False)
+        display.refresh(stage.run, now, idle=False)
     lines = capsys.readouterr().out.splitlines()
     assert sum("Look at this." in line for line in lines) == 1
     assert sum("3 replicas up, leader 0000, 3 requests sent" in line for line in lines) == 2
@@ -140,7 +140,7 @@ def test_the_full_text_has_of_a_replica_only_what_is_known() -> None:
 
 
 def test_a_failed_run_is_a_line_with_scenario_and_seed_and_another_with_what_broke() -> None:
-    line, broken = line_of(play(config(), AnswersTwice, seed=9)).splitlines()
+    line, broken = summary_line(play(config(), AnswersTwice, seed=9)).splitlines()
     assert line.startswith("FAILED  virtual")
     assert "seed 9" in line
     assert broken.strip() == "no duplicate answers: 20, allowed 0"
@@ -148,7 +148,7 @@ def test_a_failed_run_is_a_line_with_scenario_and_seed_and_another_with_what_bro
 
 def test_the_closing_table_sums_up_by_scenario() -> None:
     reports = [play(config()), play(config(), AnswersTwice), play(config(), Obedient, seed=2)]
-    table = closing_table(reports).splitlines()
+    table = summary_table(reports).splitlines()
     assert len(table) == 3
     assert table[1].split()[:2] == ["virtual", "2/3"]
     assert table[-1] == "3 runs: 1 did not hold."
@@ -165,5 +165,5 @@ def test_a_latency_of_nothing_is_none_not_zero() -> None:
     assert "every answer        none" in shown
     assert "median_latency  none" in shown
     assert "0.00 ms" not in shown
-    assert "median      none  p99        none" in line_of(report)
-    assert closing_table([report]).splitlines()[1].split().count("none") == 2
+    assert "median      none  p99        none" in summary_line(report)
+    assert summary_table([report]).splitlines()[1].split().count("none") == 2

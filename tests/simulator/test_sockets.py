@@ -65,9 +65,9 @@ def test_what_was_collected_in_time_is_not_lost_and_keeps_its_order(monkeypatch:
         for payload in payloads:
             replica.sendto(payload, ("127.0.0.1", hub.port))
             hub.collect()
-        assert hub.holds_any
+        assert hub.has_collected
         assert [hub.take() for _ in payloads] == [(payload, replica.getsockname()) for payload in payloads]
-        assert (hub.take(), hub.holds_any) == (None, False)
+        assert (hub.take(), hub.has_collected) == (None, False)
 
 
 def test_what_no_system_sends_is_lost_as_on_any_network() -> None:
@@ -96,7 +96,7 @@ def test_a_burst_waits_until_the_replica_has_read_where_there_is_little_room(
         pytest.skip("this system does not tell what waits at a socket")
     payloads = [b"%04d" % number * (size // 4) for number in range(200)]
     with hub_and_replica() as (hub, replica):
-        monkeypatch.setattr(hub, "_room_bytes", 200_000)
+        monkeypatch.setattr(hub, "_buffer_bytes", 200_000)
         replica.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 100_000)
         for payload in payloads:
             hub.send(payload, replica.getsockname())
@@ -115,7 +115,7 @@ def test_what_was_read_is_found_out_ahead_so_that_a_later_datagram_waits_for_no_
 ) -> None:
     looks: list[int] = []
     with hub_and_replica() as (hub, replica):
-        monkeypatch.setattr(hub, "_room_bytes", 200_000)
+        monkeypatch.setattr(hub, "_buffer_bytes", 200_000)
         monkeypatch.setattr(sockets, "waiting_bytes", lambda host, port: looks.append(port) or 0)
         for _ in range(3):
             for _ in range(8):
@@ -152,7 +152,7 @@ def test_what_waits_for_a_replica_that_is_gone_is_lost_with_it(monkeypatch: pyte
     with hub_and_replica() as (hub, replica):
         for _ in range(3):
             hub.send(b"x" * 60_000, replica.getsockname())
-        monkeypatch.setattr(hub, "_room_bytes", 1000)
+        monkeypatch.setattr(hub, "_buffer_bytes", 1000)
         hub.send(b"late", replica.getsockname())
         assert hub.is_behind
         hub.forget_waiting()
@@ -164,7 +164,7 @@ def test_what_waits_for_a_replica_that_is_gone_is_lost_with_it(monkeypatch: pyte
 def test_little_room_is_said_in_a_sentence_and_much_is_not(monkeypatch: pytest.MonkeyPatch) -> None:
     give_small_buffers(monkeypatch, most=LITTLE)
     with hub_and_replica() as (hub, _):
-        assert hub.lack_of_room.startswith("The system has room for ")
+        assert hub.small_buffer_warning.startswith("UDP socket buffers are limited to ")
     monkeypatch.setattr(sockets, "_BUFFER_BYTES", LITTLE)
     with hub_and_replica() as (hub, _):
-        assert hub.lack_of_room == ""
+        assert hub.small_buffer_warning == ""

@@ -11,7 +11,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from simulator.console.session import Job, Unwatched, WorkerError, play
+from simulator.console.job import Job, NullDisplay, WorkerError, run_job
 from simulator.real.processes import command_of
 from simulator.report import trails
 from simulator.report.report import Report
@@ -49,21 +49,21 @@ def trail_check(report: Report) -> Check:
 
 def test_a_run_that_is_verified_and_shown(tmp_path: Path) -> None:
     page = tmp_path / "run.html"
-    report = play(job_of(ROOT / "node.py", verify=True, page=page), Unwatched())
+    report = run_job(job_of(ROOT / "node.py", verify=True, page=page), NullDisplay())
     assert report.passed, broken(report)
     assert "of 3 replicas replayed; all as recorded" in trail_check(report).detail
     assert "<title>test, seed 1" in page.read_text(encoding="utf-8")
 
 
 def test_a_program_that_leaves_no_trail_does_not_verify() -> None:
-    report = play(job_of(FLOOR, verify=True), Unwatched())
+    report = run_job(job_of(FLOOR, verify=True), NullDisplay())
     assert not report.passed
     assert not trail_check(report).held
     assert "there is no trail in this directory" in trail_check(report).detail
 
 
 def test_a_run_that_is_not_verified_has_no_such_check() -> None:
-    report = play(job_of(FLOOR, config=msgspec.structs.replace(SHORT, start_wait=1.0)), Unwatched())
+    report = run_job(job_of(FLOOR, config=msgspec.structs.replace(SHORT, start_wait=1.0)), NullDisplay())
     assert CHECK_NAME not in {each.name for each in report.checks}
 
 
@@ -80,7 +80,7 @@ def test_a_directory_that_is_gone_does_not_verify(tmp_path: Path) -> None:
 @pytest.mark.parametrize("virtual", [False, True])
 def test_a_directory_that_takes_no_trails_is_one_sentence(virtual: bool) -> None:
     with pytest.raises(ConfigError, match=r"^/proc: trails cannot be kept there: [a-z ]+\.$"):
-        play(job_of(FLOOR, trails=Path("/proc"), virtual=virtual), Unwatched())
+        run_job(job_of(FLOOR, trails=Path("/proc"), virtual=virtual), NullDisplay())
 
 
 def end_at_once(*_: object) -> None:
@@ -95,4 +95,4 @@ def test_a_reader_that_is_lost_is_one_sentence(
     monkeypatch.setattr(trails, read, end_at_once)
     job = job_of(FLOOR, virtual=True, trails=tmp_path, **{option: tmp_path / "run.html"})
     with pytest.raises(WorkerError, match=r"^test, seed 1: the process that read its trails ended by itself: .*\.$"):
-        play(job, Unwatched())
+        run_job(job, NullDisplay())

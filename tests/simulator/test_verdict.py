@@ -5,8 +5,8 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from simulator.report.outcome import request_figures
 from simulator.report.report import make_report
+from simulator.report.request_stats import count_requests
 from simulator.report.text import full_text
 from simulator.scenarios.config import Benchmarks, Config, Tests
 from simulator.scenarios.events import KillLeader, RestartAll
@@ -136,7 +136,7 @@ def test_requests_lost_with_a_killed_replica_are_told_apart_from_others() -> Non
     stage = Stage(config(KillLeader(time=2.0), requests=50))
     stage.say(LEADER, "0001", "append", leader=LEADER)
     stage.until(60.0)
-    figures = request_figures(stage.run)
+    figures = count_requests(stage.run)
     lost = [request for request in stage.run.clients.requests if request.attempts[-1].replica == LEADER]
     assert 0 < figures.unanswered_killed == len(lost) < 20
     assert figures.failures == 50 == figures.unanswered_killed + figures.unanswered_other

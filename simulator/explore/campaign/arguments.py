@@ -12,7 +12,7 @@ from typing import Final
 
 from simulator.explore.campaign.campaign import Plan
 from simulator.explore.campaign.lots import LOT_SEEDS
-from simulator.report.outputs import check_directory, check_file
+from simulator.report.output_paths import check_directory, check_file
 from util.durations import seconds_of
 from util.installation import document
 from util.program_name import command

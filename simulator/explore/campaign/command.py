@@ -20,7 +20,7 @@ from simulator.explore.campaign.summary_text import closing_text
 from simulator.explore.campaign.workers import Processes, Workers, WorkersError
 from simulator.explore.campaign.workers_dask import Dask
 from simulator.real.interruption import InterruptedRunError, Interruption
-from simulator.report.outputs import reason_of, write_file
+from simulator.report.output_paths import reason_of, write_file
 from simulator.scenarios.loading import ConfigError
 from util.exit_codes import exit_code_of
 

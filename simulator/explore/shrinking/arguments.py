@@ -12,7 +12,7 @@ from typing import Final
 from simulator.explore.campaign.arguments import duration_s, whole
 from simulator.explore.drawing.drawing import drawn
 from simulator.explore.shrinking.shrinking import SECONDS, TRIES
-from simulator.report.outputs import check_file
+from simulator.report.output_paths import check_file
 from simulator.scenarios.built_in import SCENARIOS
 from simulator.scenarios.config import Config
 from simulator.scenarios.loading import ConfigError, load

@@ -17,7 +17,7 @@ from simulator.explore.shrinking.shrinking import Shrunk, shrunk
 from simulator.explore.shrinking.size import tidied
 from simulator.explore.shrinking.text import text_of
 from simulator.real.interruption import InterruptedRunError, Interruption
-from simulator.report.outputs import reason_of, write_file
+from simulator.report.output_paths import reason_of, write_file
 from simulator.scenarios.config import Config
 from simulator.scenarios.loading import ConfigError
 from simulator.scenarios.scenario import Scenario
@@ -60,7 +60,7 @@ def _shrink(options: Options, player: Play, interruption: Interruption) -> Shrun
 
     def left() -> float:
         """Asked to end, there is no time left: what was reached by then is written."""
-        if interruption.has_come:
+        if interruption.is_requested:
             return 0.0
         return 1 - (time.monotonic() - begun_at) / options.seconds
 

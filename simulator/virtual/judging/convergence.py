@@ -189,7 +189,7 @@ class Convergence:
             each.is_owed and not each.is_answered and (each.replica, each.incarnation) == (name, incarnation)
             for attempt in clients.attempts()
             if attempt.mid not in self._world.watch.logged
-            for each in attempt.sendings
+            for each in attempt.transmissions
         )
 
     def _lack(self, node: Node) -> str | None:

@@ -47,7 +47,7 @@ class Elections:
 
     def _has_fault(self) -> bool:
         run = self._world.run
-        return not run.network.is_faithful or any(kind != _LOAD for kind in run.injected)
+        return not run.network.is_reliable or any(kind != _LOAD for kind in run.injected)
 
     def _agreed_leader(self) -> tuple[NodeId, int] | None:
         """The leader and its term, if no replica is in a later one, and at first none in an earlier one."""

@@ -61,7 +61,7 @@ class Quiescence:
     def _is_disturbed(self) -> bool:
         """Whether network or machines do not do what they should."""
         run, machines = self._run, self._world.machines
-        if not run.network.is_faithful or run.hostility.is_on or run.is_unseating:
+        if not run.network.is_reliable or run.hostile_stream.is_on or run.is_unseating:
             return True
         if machines.have_bad_disks or machines.has_unknown_voters:
             return True

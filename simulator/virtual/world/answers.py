@@ -83,7 +83,7 @@ class Answers:
     def _sent(self, mid: str) -> int:
         """How often clients have sent it."""
         attempt = self._run.clients.attempt(mid)
-        return 1 if attempt is None else len(attempt.sendings)
+        return 1 if attempt is None else len(attempt.transmissions)
 
     def _is_ruled_out(self, mid: str) -> bool:
         """Whether everybody who was asked has said that it will not be."""
@@ -121,7 +121,7 @@ class Answers:
         attempt = self._run.clients.attempt(answer.MID)
         if attempt is None:
             return
-        asked = [each.sent_at for each in attempt.sendings if each.replica == NodeId(answer.src)]
+        asked = [each.sent_at for each in attempt.transmissions if each.replica == NodeId(answer.src)]
         owed = bisect_left(self._times, min(asked, default=attempt.sent_at))
         if applied < owed:
             sentence = f"{answer.src} answers {answer.MID} from the log up to {applied}, and {owed} was committed"

@@ -18,10 +18,10 @@ from simulator.network.actions import (
     Deliver,
     Disturb,
     Exit,
+    FailDisk,
     HandOver,
     Pause,
     Resume,
-    Spoil,
     Start,
     Terminate,
     Wipe,
@@ -262,7 +262,7 @@ class World(Surroundings):
                     self.machines.nodes[NodeId(action.replica)].resume()
                 case Disturb():
                     self._disturb(action.event)
-                case Wipe() | Spoil():
+                case Wipe() | FailDisk():
                     self._strike_disk(action)
                 case HandOver() | ChangeMembers():
                     self._govern(action)
@@ -276,7 +276,7 @@ class World(Surroundings):
         assert self.operator is not None, "the configuration was checked"
         self.operator.wants(action.change, None if action.replica is None else NodeId(action.replica))
 
-    def _strike_disk(self, action: Wipe | Spoil) -> None:
+    def _strike_disk(self, action: Wipe | FailDisk) -> None:
         if isinstance(action, Wipe):
             self.machines.wipe(NodeId(action.replica))
         else:

@@ -20,7 +20,7 @@ from capture.events import (
     RunBegan,
     RunNoted,
 )
-from simulator.explain.story import Story, story_of
+from simulator.explain.trace import Trace, build_trace
 
 REPLICAS = ("0000", "0001", "0002")
 CLIENT = "0013"
@@ -105,5 +105,5 @@ class Scene:
         return self
 
     @property
-    def story(self) -> Story:
-        return story_of(self.events, NOWHERE)
+    def trace(self) -> Trace:
+        return build_trace(self.events, NOWHERE)

@@ -125,7 +125,7 @@ MISTAKES = (
         config=short(PartLeader(time=1), PartEnd(time=3), shared_keys=4, requests=200),
         check="history linearizable",
         event=r"{0} answers (nothing|'\w{{8}}…'), as the leader",
-        guess=r"{0} still takes itself for the leader, although \w{4} leads since",
+        guess=r"{0} still takes itself for the leader, although \w{4} leads",
     ),
     Mistake(
         kind=AnswersAgain,

@@ -10,7 +10,7 @@ from random import Random
 
 import msgspec
 
-from simulator.explain.concluding import concluded
+from simulator.explain.conclusion import conclude
 from simulator.network.actions import Action, Deliver, Disturb, Exit, Start, Terminate
 from simulator.recording.network_trail import NetworkTrail
 from simulator.report.report import Report, make_report
@@ -43,29 +43,29 @@ class Theatre:
     """One run; a datagram takes a millisecond or two, a process up to half a second to start."""
 
     def __init__(self, config: Config, kind: type[Replica], trails: Path, seed: int) -> None:
-        self._witness = NetworkTrail(trails, clock=lambda: self._now, wall=lambda: self._now)
-        self.run = Run(config, seed, witness=self._witness)
+        self._observer = NetworkTrail(trails, clock=lambda: self._now, wall=lambda: self._now)
+        self.run = Run(config, seed, observer=self._observer)
         self._trails = trails
         self._kind = kind
         self._seed = seed
         self._rng = Random(f"{seed}/theatre")
         self._now = 0.0
         self._count = 0
-        self._agenda: list[tuple[float, int, str, NodeId, bytes]] = []
+        self._scheduler: list[tuple[float, int, str, NodeId, bytes]] = []
         self._replicas: dict[NodeId, Replica] = {}
-        self._witness.begin(config, scenario="test", program=kind.__name__, seed=seed)
+        self._observer.begin(config, scenario="test", program=kind.__name__, seed=seed)
 
     def play(self) -> Report:
         """Play to the end, and explain it."""
         while (due := self.run.next_time) is not None:
-            if self._agenda and self._agenda[0][0] <= due:
-                self._now, _, what, name, payload = heapq.heappop(self._agenda)
+            if self._scheduler and self._scheduler[0][0] <= due:
+                self._now, _, what, name, payload = heapq.heappop(self._scheduler)
                 self._step(what, name, payload)
             else:
                 self._now = max(self._now, due)
                 self._perform(self.run.advance(self._now))
-        self._witness.close()
-        return concluded(make_report(self.run, "test", self._kind.__name__), self._trails)
+        self._observer.close()
+        return conclude(make_report(self.run, "test", self._kind.__name__), self._trails)
 
     def _step(self, what: str, name: NodeId, payload: bytes) -> None:
         if what == "to the simulator":
@@ -119,7 +119,7 @@ class Theatre:
 
     def _at(self, time_s: float, what: str, name: NodeId, payload: bytes) -> None:
         self._count += 1
-        heapq.heappush(self._agenda, (time_s, self._count, what, name, payload))
+        heapq.heappush(self._scheduler, (time_s, self._count, what, name, payload))
 
 
 def play(kind: type[Replica], trails: Path, config: Config | None = None, seed: int = 1) -> Report:

@@ -80,15 +80,15 @@ def test_it_tells_of_processes_leaders_and_what_happened(recorded):
 
 def test_it_says_what_is_wrong_with_an_answer(tmp_path):
     """The same answer twice, one to nobody's question, and bytes that are no message."""
-    witness = NetworkTrail(tmp_path)
-    witness.begin(config(), scenario="x", program="y", seed=1)
-    stage = Stage(config(), witness=witness)
+    observer = NetworkTrail(tmp_path)
+    observer.begin(config(), scenario="x", program="y", seed=1)
+    stage = Stage(config(), observer=observer)
     request = stage.first_request()
     stage.answer(request)
     stage.answer(request)
     stage.say("0000", str(request["src"]), "ok", MID="never-asked")
     stage.run.receive(stage.now, "0000", b"\xffgarbage")
-    witness.close()
+    observer.close()
     answers = of(events.RequestAnswered, told(tmp_path))
     assert [answer.verdict for answer in answers[:2]] == ["", "duplicate"]
     assert "never sent" in answers[2].verdict

@@ -8,7 +8,7 @@ from audit.rules.invariants import Rule
 from audit.rules.model.state_model import DEDUPLICATION_WINDOW
 from messages.entry import no_op
 from messages.ids import Term
-from simulator.clients.requests import Attempt, Sending
+from simulator.clients.requests import Attempt, Transmission
 from simulator.scenarios.ids import NodeId
 from simulator.virtual.world.answers import COMMITTED_ONCE, NOTHING_REFUSED, READS_SEE_COMMITS
 from tests.simulator.virtual.test_answers import LEADER, Stage, fail, ok, redirect
@@ -16,7 +16,7 @@ from tests.simulator.virtual.test_answers import LEADER, Stage, fail, ok, redire
 
 def twice(stage: Stage, attempt: Attempt, at: float = 0.0) -> Attempt:
     """The same, sent a second time, to the replica that leads."""
-    attempt.sendings.append(Sending(replica=NodeId(LEADER), sent_at=at))
+    attempt.transmissions.append(Transmission(replica=NodeId(LEADER), sent_at=at))
     return attempt
 
 
@@ -90,7 +90,7 @@ def test_a_read_that_was_asked_again_must_see_what_was_committed_when_it_was_ask
     stage.commits(stage.asks("put"), 1, at=1.0)
     get = twice(stage, stage.asks("get", at=2.0), at=3.0)
     stage.commits(stage.asks("put"), 2, at=2.5)
-    get.sendings[0].replica = NodeId("0001")
+    get.transmissions[0].replica = NodeId("0001")
     stage.reads(get, 1)
     assert stage.found == [READS_SEE_COMMITS], "it was asked there at 3.0"
 

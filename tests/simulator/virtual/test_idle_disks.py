@@ -37,5 +37,5 @@ def idle(seed: int) -> Config:
 def test_a_leader_whose_snapshot_waits_for_room_leads_on(seed: int) -> None:
     played = play(idle(seed), seed)
     assert broken(played.report) == set()
-    leaders = [reign.leader for reign in played.report.leaders]
+    leaders = [leader_term.leader for leader_term in played.report.leaders]
     assert len(leaders) == 1, "it leads on"

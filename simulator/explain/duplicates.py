@@ -6,54 +6,56 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Final
 
-from simulator.explain.story import Answer, Attempt, Heard, Story
-from simulator.explain.telling import Moment, Told, counted, in_order, listed, quoted, shortened
+from simulator.explain.formatting import Diagnosis, Step, counted, in_order, listed, quoted, shortened
+from simulator.explain.trace import Answer, Attempt, Received, Trace
 
 DUPLICATE: Final = "duplicate"
 _BETWEEN_SHOWN: Final = 4
 _NOTES_SHOWN: Final = 3
 
 
-def duplicates(story: Story) -> Told | None:
+def duplicates(trace: Trace) -> Diagnosis | None:
     """The first of them, and how many there are of whom."""
     found = [
         (attempt, answer)
-        for attempt in story.attempts.values()
+        for attempt in trace.attempts.values()
         for answer in attempt.answers
         if answer.verdict == DUPLICATE
     ]
     if not found:
         return None
     first = min(found, key=lambda each: each[1].at)
-    told = answered_again(story, *first)
+    diagnosis = answered_again(trace, *first)
     if len(found) == 1:
-        return told
+        return diagnosis
     by_replica = Counter(answer.replica for _, answer in found)
     whose = listed(f"{count:,} by {name}" for name, count in sorted(by_replica.items()))
-    return Told([*told.moments, Moment(None, f"{counted(len(found), 'answer')} too many in all: {whose}")], told.guess)
+    return Diagnosis(
+        [*diagnosis.steps, Step(None, f"{counted(len(found), 'answer')} too many in all: {whose}")], diagnosis.guess
+    )
 
 
-def answered_again(story: Story, attempt: Attempt, again: Answer) -> Told:
+def answered_again(trace: Trace, attempt: Attempt, again: Answer) -> Diagnosis:
     """Both answers to one MID."""
     before = [each for each in attempt.answers if each.at <= again.at and each is not again]
     if not before:
-        return Told([Moment(again.at, _said(attempt, again))])
+        return Diagnosis([Step(again.at, _said(attempt, again))])
     last = next((each for each in reversed(before) if each.verdict != DUPLICATE), before[0])
-    asked = attempt.askings[0]
-    heard = [each for each in story.heard() if each.replica == again.replica and asked.at <= each.at <= again.at]
-    heard = [each for each in heard if each.src in story.replicas]
+    asked = attempt.transmissions[0]
+    received = [each for each in trace.received() if each.replica == again.replica and asked.at <= each.at <= again.at]
+    received = [each for each in received if each.src in trace.replicas]
     what = f"write {quoted(attempt.value)} to" if attempt.type == "put" else "read"
-    moments = [
-        Moment(
+    steps = [
+        Step(
             asked.at,
             f"client {attempt.client} asks {asked.replica} to {what} key {quoted(attempt.key)} (MID {attempt.mid})",
         ),
-        Moment(last.at, _said(attempt, last)),
-        *shortened([Moment(each.at, each.words) for each in heard], _BETWEEN_SHOWN, "messages that it heard"),
-        *shortened([Moment(each.at, each.text) for each in story.notes(last.at, again.at)], _NOTES_SHOWN),
-        Moment(again.at, f"{_said(attempt, again)}, again"),
+        Step(last.at, _said(attempt, last)),
+        *shortened([Step(each.at, each.words) for each in received], _BETWEEN_SHOWN, "messages that it heard"),
+        *shortened([Step(each.at, each.text) for each in trace.notes(last.at, again.at)], _NOTES_SHOWN),
+        Step(again.at, f"{_said(attempt, again)}, again"),
     ]
-    return Told(in_order(moments), _guess(last, again, heard))
+    return Diagnosis(in_order(steps), _guess(last, again, received))
 
 
 def _said(attempt: Attempt, answer: Answer) -> str:
@@ -61,14 +63,14 @@ def _said(attempt: Attempt, answer: Answer) -> str:
     return f"{answer.replica} answers MID {attempt.mid}: {answer.type}{whom}"
 
 
-def _guess(last: Answer, again: Answer, heard: Sequence[Heard]) -> str:
+def _guess(last: Answer, again: Answer, received: Sequence[Received]) -> str:
     if again.replica != last.replica:
         return (
             f"{last.replica} and {again.replica} both answer: perhaps every replica answers the client when it "
             "applies the entry. Only the one that the client asked, as the leader, does."
         )
     if last.type != "ok":
-        if not any(last.at <= each.at for each in heard):
+        if not any(last.at <= each.at for each in received):
             return (
                 f"after its {last.type} {again.replica} goes on and answers once more: perhaps a `return` or an "
                 "`else` is missing behind the first answer."
@@ -77,10 +79,10 @@ def _guess(last: Answer, again: Answer, heard: Sequence[Heard]) -> str:
             f"{again.replica} kept the request after its {last.type}, and answers it later: what was turned away must "
             "be forgotten, for the client has asked somebody else since."
         )
-    if heard:
+    if received:
         return (
             f"{again.replica} answers whenever an acknowledgement comes and a majority is there, so also for each that "
-            f"comes after that ({heard[-1].type} of {heard[-1].src}). It must remember that the entry is committed."
+            f"comes after that ({received[-1].type} of {received[-1].src}). Track the commit index."
         )
     return (
         f"{again.replica} does not remember that it has answered: perhaps the request stays in a list that it works "

@@ -11,8 +11,8 @@ from multiprocessing.connection import Connection, wait
 from multiprocessing.context import SpawnContext, SpawnProcess
 from typing import Final
 
-from simulator.console.session import Job, Unwatched, WorkerError, play
-from simulator.real.hub import Watcher
+from simulator.console.job import Job, NullDisplay, WorkerError, run_job
+from simulator.real.hub import Display
 from simulator.real.interruption import InterruptedRunError, Interruption
 from simulator.real.orphans import work_for_parent
 from simulator.real.processes import ProgramError
@@ -22,15 +22,15 @@ from simulator.scenarios.loading import ConfigError
 _CHECK_EVERY_S: Final = 0.2
 
 
-def one_after_another(jobs: Sequence[Job], watcher_of: Callable[[Job], Watcher]) -> Iterator[Report]:
+def run_sequentially(jobs: Sequence[Job], display_for: Callable[[Job], Display]) -> Iterator[Report]:
     """Play runs in turn, and give each one's report as soon as it is there."""
     for job in jobs:
-        with closing(watcher_of(job)) as watcher:
-            report = play(job, watcher)
+        with closing(display_for(job)) as display:
+            report = run_job(job, display)
         yield report
 
 
-def side_by_side(jobs: Sequence[Job], at_once: int) -> Iterator[Report]:
+def run_in_parallel(jobs: Sequence[Job], at_once: int) -> Iterator[Report]:
     """Play up to `at_once` runs at the same time, and give reports as they come in."""
     context = multiprocessing.get_context("spawn")
     waiting = list(reversed(jobs))
@@ -95,6 +95,6 @@ def _work(job: Job, results: Connection) -> None:
     work_for_parent(signal.SIGTERM)
     with suppress(InterruptedRunError, KeyboardInterrupt):
         try:
-            results.send(play(job, Unwatched()))
+            results.send(run_job(job, NullDisplay()))
         except (ProgramError, ConfigError, WorkerError) as error:
             results.send(error)

@@ -35,7 +35,7 @@ WRONG_VALUE: Final = "not what its client last wrote"
 """What the simulator says of an answer that it counts all the same."""
 _VALUE_KEPT: Final = 64
 """Of a value; they are random, and the trail keeps the beginning of long ones only."""
-_OF_ANSWERS: Final = ("incorrect: ", "duplicate: ")
+_REPLY_NOTE_PREFIXES: Final = ("incorrect: ", "duplicate: ")
 
 
 class _Request(msgspec.Struct):
@@ -61,7 +61,7 @@ _request: Final = msgspec.json.Decoder(_Request).decode
 _answer_in: Final = msgspec.json.Decoder(_Answer).decode
 
 
-class Heard(NamedTuple):
+class Received(NamedTuple):
     """A datagram reached a replica: of another one, of a client, or a forged one, whose `src` is empty."""
 
     at: float
@@ -91,7 +91,7 @@ class Answer(NamedTuple):
     verdict: str
 
 
-class Asking(NamedTuple):
+class Transmission(NamedTuple):
     """A client sent its request to a replica."""
 
     at: float
@@ -109,7 +109,7 @@ class Attempt:
     type: str
     key: str
     value: str
-    askings: list[Asking] = field(default_factory=list)
+    transmissions: list[Transmission] = field(default_factory=list)
     answers: list[Answer] = field(default_factory=list)
 
     @property
@@ -120,7 +120,7 @@ class Attempt:
 
 
 @dataclass(slots=True, kw_only=True)
-class Story:
+class Trace:
     """Times are the trail's; `zero` is that of the first request."""
 
     directory: Path
@@ -148,20 +148,20 @@ class Story:
         """So many replicas decide."""
         return len(self.replicas) // 2 + 1
 
-    def heard(self) -> Iterator[Heard]:
+    def received(self) -> Iterator[Received]:
         """All that reached replicas, in order."""
         for event in self.events:
             match event:
                 case DatagramSent(fate="delivered"):
-                    yield Heard(event.at, event.dst, event.src, event.type, event.message)
+                    yield Received(event.at, event.dst, event.src, event.type, event.message)
                 case DatagramArrived(is_received=True) if event.number in self.datagrams:
                     sent = self.datagrams[event.number]
-                    yield Heard(event.at, sent.dst, sent.src, sent.type, sent.message)
+                    yield Received(event.at, sent.dst, sent.src, sent.type, sent.message)
                 case RequestSent():
                     request = _request(event.message)
-                    yield Heard(event.at, event.replica, request.src, request.type, event.message)
+                    yield Received(event.at, event.replica, request.src, request.type, event.message)
                 case DatagramForged():
-                    yield Heard(event.at, event.dst, "", "", event.message)
+                    yield Received(event.at, event.dst, "", "", event.message)
                 case _:
                     continue
 
@@ -170,9 +170,9 @@ class Story:
         return [each for each in self.all_notes if since <= each.at <= until]
 
 
-def read_story(directory: Path) -> Story:
+def read_trace(directory: Path) -> Trace:
     """The story of the run whose trails are in `directory`, as far as it can be read."""
-    return story_of(_events_in(directory), directory)
+    return build_trace(_events_in(directory), directory)
 
 
 def _events_in(directory: Path) -> Iterator[Event]:
@@ -182,56 +182,56 @@ def _events_in(directory: Path) -> Iterator[Event]:
             yield line.event
 
 
-def story_of(told: Iterable[Event], directory: Path) -> Story:
+def build_trace(diagnosis: Iterable[Event], directory: Path) -> Trace:
     """The story that these events tell; the first says what is played."""
-    story = Story(directory=directory)
+    trace = Trace(directory=directory)
     size = 0
-    for event in told:
+    for event in diagnosis:
         if isinstance(event, RunJudged):
             break
-        if len(story.events) >= EVENTS_MAX or size >= BYTES_MAX:
-            story.read_until = event.at
+        if len(trace.events) >= EVENTS_MAX or size >= BYTES_MAX:
+            trace.read_until = event.at
             break
-        story.events.append(event)
-        story.end = event.at
-        size += _take(story, event)
-    return story
+        trace.events.append(event)
+        trace.end = event.at
+        size += _index(trace, event)
+    return trace
 
 
-def _take(story: Story, event: Event) -> int:
+def _index(trace: Trace, event: Event) -> int:
     """Note what an event tells; return how long its message is."""
     match event:
         case RunBegan():
-            story.replicas = event.replicas
-            story.began, story.zero = event.at, event.at + event.start_wait
+            trace.replicas = event.replicas
+            trace.began, trace.zero = event.at, event.at + event.start_wait
         case RequestsBegan():
-            story.zero = event.at
+            trace.zero = event.at
         case DatagramSent():
-            story.datagrams[event.number] = event
+            trace.datagrams[event.number] = event
             return memoryview(event.message).nbytes
         case ReplicaStarted():
-            story.ends.pop(event.replica, None)
+            trace.ends.pop(event.replica, None)
         case ReplicaEnded() if event.how != "ended":
-            story.ends[event.replica] = event
-            story.all_ends.append(event)
-        case RunNoted() if not event.text.startswith(_OF_ANSWERS):
-            story.all_notes.append(event)
+            trace.ends[event.replica] = event
+            trace.all_ends.append(event)
+        case RunNoted() if not event.text.startswith(_REPLY_NOTE_PREFIXES):
+            trace.all_notes.append(event)
         case RequestSent():
-            _ask(story, event)
+            _add_request(trace, event)
             return memoryview(event.message).nbytes
         case RequestAnswered():
-            _answer(story, event)
+            _add_reply(trace, event)
             return memoryview(event.message).nbytes
         case _:
             pass
     return 0
 
 
-def _ask(story: Story, event: RequestSent) -> None:
+def _add_request(trace: Trace, event: RequestSent) -> None:
     request = _request(event.message)
-    attempt = story.attempts.get(request.mid)
+    attempt = trace.attempts.get(request.mid)
     if attempt is None:
-        attempt = story.attempts[request.mid] = Attempt(
+        attempt = trace.attempts[request.mid] = Attempt(
             mid=request.mid,
             first=event.first,
             client=request.src,
@@ -239,12 +239,12 @@ def _ask(story: Story, event: RequestSent) -> None:
             key=request.key,
             value=request.value[:_VALUE_KEPT],
         )
-    attempt.askings.append(Asking(event.at, event.replica))
+    attempt.transmissions.append(Transmission(event.at, event.replica))
 
 
-def _answer(story: Story, event: RequestAnswered) -> None:
+def _add_reply(trace: Trace, event: RequestAnswered) -> None:
     said = _answer_in(event.message)
-    attempt = story.attempts.get(said.mid)
+    attempt = trace.attempts.get(said.mid)
     if attempt is not None:
         attempt.answers.append(
             Answer(event.at, event.replica, said.type, said.leader, (said.value or "")[:_VALUE_KEPT], event.verdict)

@@ -10,20 +10,20 @@ import msgspec
 
 from capture.events import FILE, Judgement, RunJudged
 from capture.shown import unicode
-from simulator.explain.explaining import explain
+from simulator.explain.checks import explain
 from simulator.recording.run_file import RunFile
 from simulator.report.explanation import Explanation
 from simulator.report.report import Report
 
 
-def concluded(report: Report, directory: Path) -> Report:
+def conclude(report: Report, directory: Path) -> Report:
     """The report with what explains its broken checks; the run's trails are in `directory`, and say so, too."""
     explanations = () if report.passed else explain(directory, report.checks)
-    _conclude(report, explanations, directory)
+    _append_verdict(report, explanations, directory)
     return replace(report, explanations=explanations)
 
 
-def _conclude(report: Report, explanations: Sequence[Explanation], directory: Path) -> None:
+def _append_verdict(report: Report, explanations: Sequence[Explanation], directory: Path) -> None:
     lines = {each.check: tuple(map(unicode, each.lines)) for each in explanations}
     judged = RunJudged(
         passed=report.passed,

@@ -9,7 +9,7 @@ from simulator.network.cluster import Cluster
 from simulator.scenarios.ids import NodeId
 
 
-class Choice:
+class ReplicaSelector:
     """Chooses among the living; `rng` decides where an event leaves it open."""
 
     def __init__(self, cluster: Cluster, rng: random.Random) -> None:

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from capture.events import Fate
 from simulator.network.actions import Exit
-from simulator.network.cluster import Reign
+from simulator.network.cluster import LeaderTerm
 from simulator.scenarios.config import Config
 from simulator.scenarios.ids import NodeId
 
 
-class Witness:
+class RunObserver:
     """Keeps nothing of it: most runs leave no record."""
 
     def begin(self, config: Config, *, scenario: str, program: str, seed: int) -> None:
@@ -33,7 +33,7 @@ class Witness:
     def ended(self, replica: NodeId, process: int, state: str, how: Exit) -> None:
         """It is gone."""
 
-    def leads(self, reign: Reign) -> None:
+    def leader_changed(self, leader_term: LeaderTerm) -> None:
         """A replica begins to say of itself that it leads."""
 
     def sent(self, src: NodeId, dst: NodeId, kind: str, payload: bytes, fate: Fate) -> int:  # noqa: ARG002
@@ -43,13 +43,13 @@ class Witness:
     def arrived(self, number: int, *, is_received: bool) -> None:
         """A message that was under way has come."""
 
-    def asked(self, replica: NodeId, payload: bytes, first: str) -> None:
+    def request_sent(self, replica: NodeId, payload: bytes, first: str) -> None:
         """A client has sent a request; `first` is the MID under which it asked for the same thing first."""
 
-    def answered(self, replica: NodeId, payload: bytes) -> None:
+    def reply_sent(self, replica: NodeId, payload: bytes) -> None:
         """A replica has answered a client."""
 
-    def objects(self, verdict: str) -> None:
+    def reply_flagged(self, verdict: str) -> None:
         """Something is wrong with the answer that came last."""
 
     def incorrect(self, replica: NodeId, payload: bytes, why: str) -> None:
@@ -58,7 +58,7 @@ class Witness:
     def forged(self, replica: NodeId, payload: bytes) -> None:
         """A replica is sent a hostile datagram."""
 
-    def rest(self) -> bool:
+    def on_idle(self) -> bool:
         """Nothing else is to be done for some milliseconds; whether there is work left for another such moment."""
         return False
 
@@ -66,4 +66,4 @@ class Witness:
         """Nothing more will happen."""
 
 
-NOBODY_WATCHES = Witness()
+NULL_OBSERVER = RunObserver()

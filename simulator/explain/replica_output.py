@@ -42,21 +42,21 @@ def _line(text: str) -> Line | None:
         return None
 
 
-def complaint_in(lines: Sequence[str]) -> list[str]:
+def last_error(lines: Sequence[str]) -> list[str]:
     """From where the last error begins to its end; the last lines where there is none."""
     begins = max((index for index, line in enumerate(lines) if line.startswith(_FRAMES)), default=None)
     return list(lines[-3:] if begins is None else lines[begins:])
 
 
-def shown_of(complaint: Sequence[str]) -> list[str]:
+def summarize_error(error_lines: Sequence[str]) -> list[str]:
     """The lines of it that tell most: of a traceback of Python, where the replica's own code was, and the error."""
-    left_out = len(complaint) - _LINES_SHOWN
+    left_out = len(error_lines) - _LINES_SHOWN
     if left_out <= 1:
-        return list(complaint)
-    if not complaint[0].startswith(_TRACEBACK):
-        return [*complaint[:_LINES_SHOWN], f"… {left_out:,} more lines …"]
-    frames = [index for index, line in enumerate(complaint) if line.startswith('  File "')]
-    own = [index for index in frames if not any(part in complaint[index] for part in _LIBRARIES)]
+        return list(error_lines)
+    if not error_lines[0].startswith(_TRACEBACK):
+        return [*error_lines[:_LINES_SHOWN], f"… {left_out:,} more lines …"]
+    frames = [index for index, line in enumerate(error_lines) if line.startswith('  File "')]
+    own = [index for index in frames if not any(part in error_lines[index] for part in _LIBRARIES)]
     here = (own or frames or [1])[-1]
-    between = [line for line in complaint[here + 2 : -1] if line.strip(" ~^")]
-    return [complaint[0], "  …", *complaint[here : here + 2], *(["  …"] if between else []), complaint[-1]]
+    between = [line for line in error_lines[here + 2 : -1] if line.strip(" ~^")]
+    return [error_lines[0], "  …", *error_lines[here : here + 2], *(["  …"] if between else []), error_lines[-1]]

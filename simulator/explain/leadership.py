@@ -11,7 +11,7 @@ import msgspec
 
 from capture import events
 from simulator.explain.fields import ballot_in, fields_of, term_in
-from simulator.explain.story import Story
+from simulator.explain.trace import Trace
 
 NOBODY: Final = "FFFF"
 
@@ -37,7 +37,7 @@ class Term(NamedTuple):
     term: int
 
 
-class Reign(NamedTuple):
+class LeaderTerm(NamedTuple):
     """A replica said for the first time that it leads in this term; None where its messages name none."""
 
     at: float
@@ -46,12 +46,12 @@ class Reign(NamedTuple):
 
 
 @dataclass(slots=True)
-class Views:
+class LeaderHistory:
     """What all of them believed, and when."""
 
     beliefs: dict[str, list[Belief]] = field(default_factory=lambda: defaultdict(list))
     terms: dict[str, list[Term]] = field(default_factory=lambda: defaultdict(list))
-    reigns: list[Reign] = field(default_factory=list)
+    leader_terms: list[LeaderTerm] = field(default_factory=list)
     last_sent: dict[str, float] = field(default_factory=dict)
     """When each replica sent anything for the last time."""
 
@@ -69,55 +69,66 @@ class Views:
         """Whether a replica said last that it leads itself."""
         return self.leader_of(replica, at) == replica
 
-    def reign_at(self, at: float) -> Reign | None:
+    def leader_term_at(self, at: float) -> LeaderTerm | None:
         """The newest by then: of the highest term, or the last where there are none."""
-        begun = [reign for reign in self.reigns if reign.at <= at]
-        return max(begun, key=lambda reign: (reign.term or 0, reign.at), default=None)
+        begun = [leader_term for leader_term in self.leader_terms if leader_term.at <= at]
+        return max(begun, key=lambda leader_term: (leader_term.term or 0, leader_term.at), default=None)
 
     def began_to_lead(self, replica: str, at: float) -> float:
         """When the last reign of a replica had begun by then; `at` where it had none."""
-        return max((reign.at for reign in self.reigns if reign.leader == replica and reign.at <= at), default=at)
+        return max(
+            (
+                leader_term.at
+                for leader_term in self.leader_terms
+                if leader_term.leader == replica and leader_term.at <= at
+            ),
+            default=at,
+        )
 
     def term_of(self, replica: str, at: float) -> int | None:
         """The last term in which a replica led by then."""
-        terms = [reign.term for reign in self.reigns if reign.leader == replica and reign.at <= at]
+        terms = [
+            leader_term.term
+            for leader_term in self.leader_terms
+            if leader_term.leader == replica and leader_term.at <= at
+        ]
         return terms[-1] if terms else None
 
 
-def views_of(story: Story) -> Views:
+def build_leader_history(trace: Trace) -> LeaderHistory:
     """Read them off all that was sent."""
-    views = Views()
+    leaders = LeaderHistory()
     known: set[tuple[str, int | None]] = set()
-    for event in story.events:
+    for event in trace.events:
         match event:
             case events.DatagramSent():
-                _note_leader(views, event.at, event.src, event.message)
-                _note_term(views, known, event)
+                _note_leader(leaders, event.at, event.src, event.message)
+                _note_term(leaders, known, event)
             case events.RequestAnswered():
-                _note_leader(views, event.at, event.replica, event.message)
+                _note_leader(leaders, event.at, event.replica, event.message)
             case events.DatagramIncorrect():
-                views.last_sent[event.src] = event.at
+                leaders.last_sent[event.src] = event.at
             case _:
                 continue
-    return views
+    return leaders
 
 
-def _note_leader(views: Views, at: float, replica: str, message: msgspec.Raw) -> None:
+def _note_leader(leaders: LeaderHistory, at: float, replica: str, message: msgspec.Raw) -> None:
     leader = _sent(message).leader
-    views.last_sent[replica] = at
-    beliefs = views.beliefs[replica]
+    leaders.last_sent[replica] = at
+    beliefs = leaders.beliefs[replica]
     if not beliefs or beliefs[-1].leader != leader:
         beliefs.append(Belief(at, leader))
 
 
-def _note_term(views: Views, known: set[tuple[str, int | None]], event: events.DatagramSent) -> None:
+def _note_term(leaders: LeaderHistory, known: set[tuple[str, int | None]], event: events.DatagramSent) -> None:
     """Of who leads, a reign may begin with it; a candidate may name itself, and does not lead yet."""
     fields = fields_of(event.message)
     term = term_in(fields)
-    terms = views.terms[event.src]
+    terms = leaders.terms[event.src]
     if term is not None and (not terms or terms[-1].term < term):
         terms.append(Term(event.at, term))
-    is_leader = views.beliefs[event.src][-1].leader == event.src
+    is_leader = leaders.beliefs[event.src][-1].leader == event.src
     if is_leader and (event.src, term) not in known and not ballot_in(event.type, fields):
         known.add((event.src, term))
-        views.reigns.append(Reign(event.at, event.src, term))
+        leaders.leader_terms.append(LeaderTerm(event.at, event.src, term))

@@ -5,14 +5,14 @@ import io
 import pytest
 
 from capture.events import PRINTED
-from simulator.recording.printed import Printed
+from simulator.recording.output_log import OutputLog
 from simulator.recording.run_file import RunFile
 
 
 class Stage:
     def __init__(self, directory):
         self.now = -1.5
-        self.printed = Printed(directory, "0001", lambda: self.now)
+        self.printed = OutputLog(directory, "0001", lambda: self.now)
         self.path = directory / f"0001{PRINTED}"
 
     def hears(self, content, stream="out", at=None):

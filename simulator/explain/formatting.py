@@ -14,29 +14,29 @@ _TEXT_SHOWN: Final = 12
 _LINE_SHOWN: Final = 220
 
 
-class Moment(NamedTuple):
+class Step(NamedTuple):
     """Something that happened, in words; one without a time goes with the line before it."""
 
     at: float | None
     text: str
 
 
-class Told(NamedTuple):
+class Diagnosis(NamedTuple):
     """What explains a check: moments in order, and what is usually wrong then."""
 
-    moments: Sequence[Moment]
+    steps: Sequence[Step]
     guess: str = ""
 
 
-def explanation(check: str, told: Told, zero: float) -> Explanation:
+def explanation(check: str, diagnosis: Diagnosis, zero: float) -> Explanation:
     """For people; `zero` is when the first request was due. What several have told is said once."""
-    moments = shortened(tuple(dict.fromkeys(told.moments)), LINES_MAX, "more lines")
-    return Explanation(check=check, events=tuple(_line(each, zero) for each in moments), guess=_one_line(told.guess))
+    steps = shortened(tuple(dict.fromkeys(diagnosis.steps)), LINES_MAX, "more lines")
+    return Explanation(check=check, events=tuple(_line(each, zero) for each in steps), guess=_one_line(diagnosis.guess))
 
 
-def _line(moment: Moment, zero: float) -> str:
-    time = " " * 8 if moment.at is None else f"{moment.at - zero:8.3f}"
-    return f"{time}  {_one_line(moment.text)}"
+def _line(step: Step, zero: float) -> str:
+    time = " " * 8 if step.at is None else f"{step.at - zero:8.3f}"
+    return f"{time}  {_one_line(step.text)}"
 
 
 def _one_line(text: str) -> str:
@@ -45,23 +45,23 @@ def _one_line(text: str) -> str:
     return line if len(line) <= _LINE_SHOWN * 4 else f"{line[: _LINE_SHOWN * 4]}…"
 
 
-def in_order(moments: Iterable[Moment]) -> list[Moment]:
+def in_order(steps: Iterable[Step]) -> list[Step]:
     """By time; those that happened at once stay as they are, and those without a time behind the one before them."""
-    timed: list[tuple[float, Moment]] = []
-    for moment in moments:
+    timed: list[tuple[float, Step]] = []
+    for step in steps:
         before = timed[-1][0] if timed else float("-inf")
-        timed.append((before if moment.at is None else moment.at, moment))
-    return [moment for _, moment in sorted(timed, key=lambda each: each[0])]
+        timed.append((before if step.at is None else step.at, step))
+    return [step for _, step in sorted(timed, key=lambda each: each[0])]
 
 
-def shortened(moments: Sequence[Moment], most: int, what: str = "more like these") -> list[Moment]:
+def shortened(steps: Sequence[Step], most: int, what: str = "more like these") -> list[Step]:
     """The first and the last of them, and how many lie between."""
-    if len(moments) <= most:
-        return list(moments)
+    if len(steps) <= most:
+        return list(steps)
     first = most // 2
     last = most - first - 1
-    left_out = len(moments) - first - last
-    return [*moments[:first], Moment(None, f"… {left_out:,} {what} …"), *moments[len(moments) - last :]]
+    left_out = len(steps) - first - last
+    return [*steps[:first], Step(None, f"… {left_out:,} {what} …"), *steps[len(steps) - last :]]
 
 
 def quoted(text: str) -> str:
@@ -71,7 +71,7 @@ def quoted(text: str) -> str:
     return f"'{text}'" if len(text) <= _TEXT_SHOWN else f"'{text[:8]}…'"
 
 
-def cut(text: str, most: int = _LINE_SHOWN) -> str:
+def truncated(text: str, most: int = _LINE_SHOWN) -> str:
     """A text that a stranger wrote, not at any length."""
     return text if len(text) <= most else f"{text[:most]}…"
 

@@ -11,33 +11,33 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from capture.events import FILE, DatagramSent
-from simulator.explain import explaining, story
+from simulator.explain import checks, trace
+from simulator.explain.checks import explain
+from simulator.explain.duplicates import duplicates
 from simulator.explain.elections import no_leader
-from simulator.explain.explaining import explain
+from simulator.explain.formatting import LINES_MAX, Diagnosis, Step, explanation, shortened
 from simulator.explain.incorrect import incorrect
+from simulator.explain.leadership import build_leader_history
 from simulator.explain.processes import deaths
-from simulator.explain.starting import never_heard_of, too_early
-from simulator.explain.telling import LINES_MAX, Moment, Told, explanation, shortened
+from simulator.explain.startup import missing_hello, too_early
 from simulator.explain.traffic import too_little, too_much
-from simulator.explain.twice import duplicates
 from simulator.explain.unanswered import unanswered
-from simulator.explain.views import views_of
 from simulator.report.verdict import Check
 from tests.simulator.explain.scenes import Scene
 from tests.simulator.stage import config, play
 
-ALL = tuple(explaining._EXPLAINED)
+ALL = tuple(checks._EXPLAINERS)
 WRONG = "0001 answers the get g1 with 'old', not what its client last wrote to k"
 
 
-def guess_of(told: Told | None) -> str:
+def guess_of(told: Diagnosis | None) -> str:
     assert told is not None
     return told.guess
 
 
-def texts_of(told: Told | None) -> list[str]:
+def texts_of(told: Diagnosis | None) -> list[str]:
     assert told is not None
-    return [moment.text for moment in told.moments]
+    return [moment.text for moment in told.steps]
 
 
 def written(scene: Scene, directory: Path) -> Path:
@@ -65,8 +65,8 @@ def read(scene: Scene, at: float, leader: str, value: str = "old") -> Scene:
     return scene.answers(at + 0.01, "0001", "g1", leader=leader, value=value, verdict=WRONG)
 
 
-def wrong_value_of(scene: Scene) -> Told:
-    told = incorrect(scene.story, views_of(scene.story))
+def wrong_value_of(scene: Scene) -> Diagnosis:
+    told = incorrect(scene.trace, build_leader_history(scene.trace))
     assert told is not None
     return told
 
@@ -128,7 +128,7 @@ def test_a_value_that_is_older_than_one_that_was_read_before_is_said_to_be_that(
 def test_two_replicas_that_answer_one_request_are_both_named() -> None:
     scene = Scene().begin().asks(0, "0000", "p1", "k", "v").answers(0.1, "0000", "p1")
     scene.answers(0.2, "0002", "p1", verdict="duplicate").answers(0.3, "0001", "p1", verdict="duplicate")
-    told = duplicates(scene.story)
+    told = duplicates(scene.trace)
     assert "0000 and 0002 both answer" in guess_of(told)
     assert texts_of(told)[-1] == "2 answers too many in all: 1 by 0001 and 1 by 0002"
 
@@ -137,7 +137,9 @@ def test_a_request_that_was_kept_after_its_redirect_is_told_by_what_came_meanwhi
     scene = Scene().begin().asks(0, "0001", "p1", "k", "v").answers(0.1, "0001", "p1", "redirect")
     scene.sends(0.5, "0000", "0001", "append", "0000")
     scene.answers(0.6, "0001", "p1", verdict="0001 answers MID p1 again, after a redirected answer")
-    assert "0001 kept the request after its redirect" in guess_of(incorrect(scene.story, views_of(scene.story)))
+    assert "0001 kept the request after its redirect" in guess_of(
+        incorrect(scene.trace, build_leader_history(scene.trace))
+    )
 
 
 def test_the_first_incorrect_answer_is_shown_and_the_others_are_counted() -> None:
@@ -145,7 +147,7 @@ def test_the_first_incorrect_answer_is_shown_and_the_others_are_counted() -> Non
     for number in range(3):
         verdict = f"answers MID 'x{number}', which client 0013 never sent"
         scene.answers(1 + number, "0000", f"x{number}", verdict=verdict)
-    told = incorrect(scene.story, views_of(scene.story))
+    told = incorrect(scene.trace, build_leader_history(scene.trace))
     assert "an answer repeats the request's `MID`" in guess_of(told)
     assert texts_of(told)[:2] == ["0000 gets 'put' from 0013", "0000 answers MID 'x0', which client 0013 never sent"]
     assert texts_of(told)[-1] == "3 incorrect responses in all: 3 answers to unknown MIDs"
@@ -155,7 +157,7 @@ def test_the_first_incorrect_answer_is_shown_and_the_others_are_counted() -> Non
 
 
 def why_unanswered(scene: Scene) -> str:
-    return guess_of(unanswered(scene.notes(9, "the end").story, views_of(scene.story), ("get", "put")))
+    return guess_of(unanswered(scene.notes(9, "the end").trace, build_leader_history(scene.trace), ("get", "put")))
 
 
 def leading(scene: Scene, until: float = 9) -> Scene:
@@ -223,8 +225,8 @@ def test_what_was_lost_with_a_killed_replica_is_passed_over_where_another_could_
 # --- no leader ---------------------------------------------------------------------------------------------------
 
 
-def why_no_leader(scene: Scene) -> Told:
-    return no_leader(scene.story, views_of(scene.story), scene.story.began)
+def why_no_leader(scene: Scene) -> Diagnosis:
+    return no_leader(scene.trace, build_leader_history(scene.trace), scene.trace.began)
 
 
 def test_where_nobody_asks_for_votes_that_is_said() -> None:
@@ -247,7 +249,7 @@ def test_voters_that_do_not_vote_are_told_that_a_vote_is_for_one_term() -> None:
     told = why_no_leader(scene)
     assert "A vote is for one term" in told.guess
     assert texts_of(told)[1] == "0000 asks 0001 and 0002 for votes in term 1: 0001 refuses"
-    assert len(told.moments) == 6
+    assert len(told.steps) == 6
     assert "15 more elections" in texts_of(told)[3]
 
 
@@ -285,15 +287,15 @@ def test_a_first_leader_that_comes_late_is_told_by_when_its_election_began(tmp_p
 def test_who_takes_much_longer_than_all_others_to_say_hello_perhaps_never_does() -> None:
     scene = Scene().starts(-5, "0000").starts(-5, "0001").starts(-5, "0002").hello(-4.9, "0000").hello(-4.8, "0001")
     early = scene.sends(-4.7, "0000", "0002", "request_vote", fate="before hello")
-    assert "0000 sends request_vote 0.20 s after its own hello" in guess_of(too_early(early.story))
+    assert "0000 sends request_vote 0.20 s after its own hello" in guess_of(too_early(early.trace))
     late = Scene().starts(-5, "0000").starts(-5, "0002").hello(-4.9, "0000")
     late.sends(0, "0000", "0002", "append", fate="before hello")
-    assert "perhaps it never would have" in guess_of(too_early(late.story))
+    assert "perhaps it never would have" in guess_of(too_early(late.trace))
 
 
 def test_a_replica_that_ends_before_its_hello_is_told_by_its_last_words() -> None:
     scene = Scene().starts(-5, "0000").hello(-4, "0000").starts(-5, "0001").starts(-5, "0002").hello(-4, "0002")
-    told = never_heard_of(scene.ends(-4, "0001", "died", "usage: replica PORT").story)
+    told = missing_hello(scene.ends(-4, "0001", "died", "usage: replica PORT").trace)
     assert "| usage: replica PORT" in texts_of(told)
     assert "it ends before it has said hello" in guess_of(told)
 
@@ -309,7 +311,7 @@ def test_a_replica_that_ends_before_its_hello_is_told_by_its_last_words() -> Non
 )
 def test_a_death_is_told_by_what_was_printed_or_how_it_ended(last_words: str, code: int, guess: str) -> None:
     scene = Scene().begin().sends(1, "0000", "0001", "append").ends(2, "0001", "died", last_words, code)
-    told = deaths(scene.story)
+    told = deaths(scene.trace)
     assert guess in guess_of(told)
     assert texts_of(told)[0].startswith("0001 gets 'append' from 0000: {")
 
@@ -318,7 +320,7 @@ def test_of_a_long_traceback_the_replicas_own_line_is_shown() -> None:
     frames = [f'  File "/usr/lib/python3.11/json/{number}.py", line 1, in f\n    call()' for number in range(5)]
     own = '  File "/home/me/replica.py", line 7, in run\n    json.loads(data)'
     words = "\n".join(["Traceback (most recent call last):", own, *frames, "json.decoder.JSONDecodeError: Extra data"])
-    told = deaths(Scene().begin().ends(2, "0001", "died", words).story)
+    told = deaths(Scene().begin().ends(2, "0001", "died", words).trace)
     assert texts_of(told)[1:] == [
         "| Traceback (most recent call last):",
         "|   …",
@@ -338,13 +340,13 @@ def test_a_flood_by_itself_is_told_from_one_that_answers_clients() -> None:
         asked.asks(number, "0000", f"p{number}", "k", "v")
         for _ in range(50):
             asked.sends(number + 0.01, "0000", "0001", "entry")
-    assert "0000 sends heartbeat by itself" in guess_of(too_much(alone.story))
-    assert "0000 sends 50 entry for one put" in guess_of(too_much(asked.story))
+    assert "0000 sends heartbeat by itself" in guess_of(too_much(alone.trace))
+    assert "0000 sends 50 entry for one put" in guess_of(too_much(asked.trace))
 
 
 def test_writes_that_nobody_else_hears_of_are_counted_by_who_took_them() -> None:
     scene = Scene().begin().asks(0, "0001", "p1", "k", "v").answers(0.1, "0001", "p1")
-    assert "1 by 0001: so many puts are answered ok" in texts_of(too_little(scene.story))
+    assert "1 by 0001: so many puts are answered ok" in texts_of(too_little(scene.trace))
 
 
 # --- the whole ---------------------------------------------------------------------------------------------------
@@ -371,19 +373,19 @@ def test_nothing_is_said_of_checks_that_hold_or_of_a_run_without_trail(tmp_path:
 def test_of_a_trail_that_is_too_long_the_rest_is_not_read_and_that_is_said(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(story, "EVENTS_MAX", 20)
+    monkeypatch.setattr(trace, "EVENTS_MAX", 20)
     scene = leading(Scene().begin().asks(0, "0000", "p1", "k", "value"))
     (told,) = explain(written(scene, tmp_path), broken("puts answered"))
     assert "what came later is not looked at: the trail is too long" in told.events[-1]
 
 
 def test_what_strangers_write_stays_a_text_in_one_line() -> None:
-    told = explanation("check", Told([Moment(1.5, "0000 says \x1b[2J\nand\r more")], "no\nguess"), 1.0)
+    told = explanation("check", Diagnosis([Step(1.5, "0000 says \x1b[2J\nand\r more")], "no\nguess"), 1.0)
     assert told.lines == (r"   0.500  0000 says \x1b[2J\nand\r more", r"A guess: no\nguess")
 
 
 def test_many_moments_are_cut_in_the_middle_and_counted() -> None:
-    shown = shortened([Moment(float(number), str(number)) for number in range(100)], 5)
+    shown = shortened([Step(float(number), str(number)) for number in range(100)], 5)
     assert [moment.text for moment in shown] == ["0", "1", "… 96 more like these …", "98", "99"]
 
 

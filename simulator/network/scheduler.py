@@ -10,7 +10,7 @@ Task: TypeAlias = Callable[[float], None]
 """Called with the time (seconds since the run began) at which it is carried out."""
 
 
-class Agenda:
+class Scheduler:
     """Tasks by the time when they are due; those of one time in the order in which they were entered."""
 
     def __init__(self) -> None:

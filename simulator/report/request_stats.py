@@ -11,7 +11,7 @@ from simulator.run.run import Run
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class RequestFigures:
+class RequestStats:
     """Requests of one run, each counted once whatever its attempts."""
 
     sent: int
@@ -42,13 +42,13 @@ class RequestFigures:
         return self.fails + self.unanswered_killed + self.unanswered_other + self.unasked
 
 
-def request_figures(run: Run) -> RequestFigures:
+def count_requests(run: Run) -> RequestStats:
     """Count a run's requests."""
     requests = run.clients.requests
     answers = run.clients.answers
     unanswered = [request for request in requests if request.attempts and request.answered_at is None]
     lost_with_killed = sum(1 for request in unanswered if _was_at_killed(run, request))
-    return RequestFigures(
+    return RequestStats(
         sent=run.clients.sent,
         gets=_count(requests, "get"),
         gets_answered=_count_answered(requests, "get"),

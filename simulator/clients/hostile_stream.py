@@ -6,23 +6,23 @@ from collections.abc import Callable
 from typing import Final
 
 from simulator.clients.hostile import HostileSource
-from simulator.network.agenda import Agenda
 from simulator.network.cluster import Cluster
+from simulator.network.scheduler import Scheduler
 from simulator.scenarios.ids import NodeId
 
 _CATCH_UP_S: Final = 0.05
 """How far the stream may be behind and still catch up; what is older than that is left out."""
 
 
-class Hostility:
+class HostileStream:
     """A steady stream of hostile datagrams, while it is switched on."""
 
     def __init__(
-        self, source: HostileSource, cluster: Cluster, agenda: Agenda, deliver: Callable[[NodeId, bytes], None]
+        self, source: HostileSource, cluster: Cluster, scheduler: Scheduler, deliver: Callable[[NodeId, bytes], None]
     ) -> None:
         self._source = source
         self._cluster = cluster
-        self._agenda = agenda
+        self._scheduler = scheduler
         self._deliver = deliver
         self._per_s = 0.0
         self._epoch = 0
@@ -39,10 +39,10 @@ class Hostility:
         self._epoch += 1
         self._send(now, now, self._epoch)
 
-    def overhear(self, payload: bytes) -> None:
+    def capture(self, payload: bytes) -> None:
         """Let the stream contain broken copies of a message between replicas."""
         if self._per_s:
-            self._source.overhear(payload)
+            self._source.capture(payload)
 
     def _send(self, now: float, due: float, epoch: int) -> None:
         """Send one to each replica, which was due at `due`, and go on until the rate is set anew."""
@@ -52,4 +52,4 @@ class Hostility:
             self.sent += 1
             self._deliver(name, self._source.make(name))
         following = max(due + 1 / self._per_s, now - _CATCH_UP_S)
-        self._agenda.at(following, lambda then: self._send(then, following, epoch))
+        self._scheduler.at(following, lambda then: self._send(then, following, epoch))

@@ -15,13 +15,13 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
-from simulator.explain.concluding import concluded
-from simulator.real.hub import DATA_VARIABLE, Hub, Watcher
+from simulator.explain.conclusion import conclude
+from simulator.real.hub import DATA_VARIABLE, Display, Hub
 from simulator.real.interruption import Interruption
 from simulator.real.processes import GRACE_S
 from simulator.recording.network_trail import NetworkTrail
 from simulator.report import trails
-from simulator.report.outputs import reason_of
+from simulator.report.output_paths import reason_of
 from simulator.report.report import Report, make_report, with_check
 from simulator.run.run import Run
 from simulator.scenarios.config import Config
@@ -57,41 +57,41 @@ class Job:
     """Fields of the configuration that are unknown, for the report."""
 
 
-class Unwatched:
+class NullDisplay:
     """Nobody follows the run."""
 
-    def look(self, run: Run, now: float, *, idle: bool) -> None:
+    def refresh(self, run: Run, now: float, *, idle: bool) -> None:
         """Show nothing."""
 
     def close(self) -> None:
         """Have nothing to stop."""
 
 
-def play(job: Job, watcher: Watcher) -> Report:
+def run_job(job: Job, display: Display) -> Report:
     """Play a run to its end; whatever happens, none of its processes outlives the call.
 
     Raises `InterruptedRunError` when the simulator is asked to end, `ProgramError` when the replica cannot be started,
     `ConfigError` when a page that was asked for cannot be written, `WorkerError` when who makes it is lost.
     """
     if job.virtual:
-        return _play_virtually(job)
+        return _run_in_virtual_time(job)
     is_elsewhere = TRAIL_VARIABLE in os.environ
     if is_elsewhere:
         job = replace(job, trails=None)
     trail = _trail_directory(job)
     environment = {TRAIL_VARIABLE: str(trail), **os.environ, **job.config.environment}
     environment.pop(DATA_VARIABLE, None)  # a run starts from nothing
-    witness = NetworkTrail(trail)
-    run = Run(job.config, job.seed, witness=witness)
+    observer = NetworkTrail(trail)
+    run = Run(job.config, job.seed, observer=observer)
     try:
-        witness.begin(job.config, scenario=job.scenario, program=job.program, seed=job.seed)
+        observer.begin(job.config, scenario=job.scenario, program=job.program, seed=job.seed)
         with (
             _data_directory(job, environment),
             Interruption() as interruption,
-            Hub(run, job.command, environment, watcher, interruption, job.grace_s, printed=trail) as hub,
+            Hub(run, job.command, environment, display, interruption, job.grace_s, printed=trail) as hub,
         ):
-            hub.play()
-        witness.close()
+            hub.run_to_end()
+        observer.close()
         report = _with_trail(make_report(run, job.scenario, job.program, job.ignored), job, trail)
     except BaseException:
         _discard(job, trail)
@@ -113,7 +113,7 @@ def _data_directory(job: Job, environment: dict[str, str]) -> Iterator[None]:
         yield
 
 
-def _play_virtually(job: Job) -> Report:
+def _run_in_virtual_time(job: Job) -> Report:
     """The same in virtual time; what is asked of trails is asked of those of this run."""
     from simulator.virtual.session import play_with_trails  # noqa: PLC0415 (only this knows the replica)
 
@@ -147,12 +147,12 @@ def _with_trail(report: Report, job: Job, trail: Path | None) -> Report:
     if trail is None:
         return report
     if report.passed and not (job.verify or job.page):
-        return concluded(report, trail)
+        return conclude(report, trail)
     with ProcessPoolExecutor(max_workers=1, mp_context=multiprocessing.get_context("spawn")) as reader:
         try:
             if job.verify:
                 report = with_check(report, reader.submit(trails.check, trail).result())
-            report = reader.submit(concluded, report, trail).result()
+            report = reader.submit(conclude, report, trail).result()
             if job.page is not None:
                 reader.submit(trails.show, trail, job.page, f"{report.scenario}, seed {report.seed}").result()
         except BrokenProcessPool:

@@ -33,7 +33,7 @@ class _Chunk(NamedTuple):
         return len(self.content) + _CHUNK_BYTES
 
 
-class Printed:
+class OutputLog:
     """One replica's file: a line for each that it printed, behind seconds from the first request and the stream.
 
     There is none while it prints nothing.

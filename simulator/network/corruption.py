@@ -12,7 +12,7 @@ from typing import assert_never
 from simulator.scenarios.events import Corruption
 
 
-def damaged(rng: random.Random, kind: Corruption, payload: bytes) -> bytes:
+def corrupted(rng: random.Random, kind: Corruption, payload: bytes) -> bytes:
     """Return `payload` with a bit flipped, its end cut off, or a stretch of it overwritten; never unchanged."""
     match kind:
         case "flip":

@@ -6,9 +6,9 @@ import sys
 import pytest
 
 from simulator.real.processes import Process
-from simulator.real.silence import silence_of
-from simulator.report.outcome import request_figures
-from simulator.report.verdict import judge
+from simulator.real.startup_diagnosis import diagnose_missing_hello
+from simulator.report.request_stats import count_requests
+from simulator.report.verdict import run_checks
 from simulator.scenarios.ids import NodeId
 from tests.simulator.stage import Stage, config
 
@@ -47,7 +47,7 @@ def test_the_socket_of_a_program_that_a_script_has_started_counts(silence):
 
 
 def test_of_a_process_that_is_gone_nothing_is_known_but_that_it_has_no_socket():
-    assert silence_of(2**22 + 1, 1234) == "it has opened no UDP socket"
+    assert diagnose_missing_hello(2**22 + 1, 1234) == "it has opened no UDP socket"
 
 
 def test_the_report_says_why_nothing_was_heard_of_whom():
@@ -55,6 +55,6 @@ def test_the_report_says_why_nothing_was_heard_of_whom():
     run.note_silence(NodeId("0000"), "it has opened no UDP socket")
     run.note_silence(NodeId("0002"), "it has opened no UDP socket")
     run.end(1.0)
-    check = next(each for each in judge(run, request_figures(run), None) if each.name == "every replica said hello")
+    check = next(each for each in run_checks(run, count_requests(run), None) if each.name == "every replica said hello")
     assert not check.held
     assert check.detail == "not heard of: 0000, 0002 (it has opened no UDP socket); 0001"

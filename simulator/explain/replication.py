@@ -11,9 +11,9 @@ from typing import Final
 from capture import events
 from capture.events import Fate
 from simulator.explain.fields import fields_of, term_in
-from simulator.explain.story import Heard, Story
-from simulator.explain.telling import listed
-from simulator.explain.views import Views
+from simulator.explain.formatting import listed
+from simulator.explain.leadership import LeaderHistory
+from simulator.explain.trace import Received, Trace
 
 LOST: Final[Mapping[Fate, str]] = {
     "dropped": "lost on the way",
@@ -25,7 +25,7 @@ LOST: Final[Mapping[Fate, str]] = {
 
 
 _VALUES_TRIED: Final = 20
-UNSEEN: Final = (
+VALUES_NOT_VISIBLE: Final = (
     "no message between replicas has a value in it as its client wrote it. Where yours are not encoded, writes never "
     "leave the replica that takes them: a leader sends each to the others, and answers when a majority has it."
 )
@@ -42,7 +42,7 @@ def unreached(fates: Iterable[tuple[str, Fate]]) -> str:
 
 
 @dataclass(slots=True, kw_only=True)
-class Spread:
+class Replication:
     """Who got a value of which `origin` was told by a client, and who may have said so; times are the trail's."""
 
     origin: str
@@ -64,40 +64,40 @@ class Spread:
         return {self.origin} | {name for name, at in self.confirmed.items() if at <= until}
 
 
-def values_are_seen(story: Story) -> bool:
+def values_are_visible(trace: Trace) -> bool:
     """Whether values stand in messages as clients wrote them, so that they can be followed; also where none is sent."""
-    puts = (each.value.encode() for each in story.attempts.values() if each.type == "put")
+    puts = (each.value.encode() for each in trace.attempts.values() if each.type == "put")
     some = list(islice(puts, _VALUES_TRIED))
-    sent = story.datagrams.values()
+    sent = trace.datagrams.values()
     return not sent or any(value in message for each in sent for message in [bytes(each.message)] for value in some)
 
 
-def spread_of(story: Story, views: Views, value: str, origin: str, since: float) -> Spread:
+def trace_replication(trace: Trace, leaders: LeaderHistory, value: str, origin: str, since: float) -> Replication:
     """Follow a value from when its client had asked `origin` to store it."""
-    spread = Spread(origin=origin)
+    replication = Replication(origin=origin)
     text = value.encode()
-    for event in story.events:
+    for event in trace.events:
         if isinstance(event, events.DatagramSent) and event.at >= since and text in bytes(event.message):
             if event.src == origin:
-                spread.sent_to[event.dst] += 1
+                replication.sent_to[event.dst] += 1
             if event.fate in LOST:
-                spread.lost.setdefault(event.dst, event.fate)
-    for heard in story.heard():
-        if heard.at >= since and heard.src in story.replicas:
-            _hear(spread, views, heard, text)
-    for name in spread.got:
-        spread.lost.pop(name, None)
-    return spread
+                replication.lost.setdefault(event.dst, event.fate)
+    for received in trace.received():
+        if received.at >= since and received.src in trace.replicas:
+            _record_delivery(replication, leaders, received, text)
+    for name in replication.got:
+        replication.lost.pop(name, None)
+    return replication
 
 
-def _hear(spread: Spread, views: Views, heard: Heard, text: bytes) -> None:
+def _record_delivery(replication: Replication, leaders: LeaderHistory, received: Received, text: bytes) -> None:
     """A replica got it, and did not refuse it as too old; or the origin heard of one that had."""
-    if heard.replica == spread.origin:
-        if heard.src in spread.got:
-            spread.confirmed.setdefault(heard.src, heard.at)
+    if received.replica == replication.origin:
+        if received.src in replication.got:
+            replication.confirmed.setdefault(received.src, received.at)
     elif (
-        heard.replica not in spread.got
-        and text in bytes(heard.message)
-        and not views.is_past(term_in(fields_of(heard.message)), heard.replica, heard.at)
+        received.replica not in replication.got
+        and text in bytes(received.message)
+        and not leaders.is_past(term_in(fields_of(received.message)), received.replica, received.at)
     ):
-        spread.got[heard.replica] = heard.at
+        replication.got[received.replica] = received.at

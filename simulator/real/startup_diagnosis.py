@@ -16,7 +16,7 @@ _INODE: Final = 9
 _SOCKET: Final = re.compile(r"socket:\[(\d+)\]")
 
 
-def silence_of(group: int, port: int) -> str:
+def diagnose_missing_hello(group: int, port: int) -> str:
     """What the processes of a group lack that were to say hello to `port`; empty where nobody knows."""
     ports = _udp_ports()
     if ports is None:

@@ -1,0 +1,108 @@
+"""Who spoke too early, and who never said hello."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final
+
+from capture import events
+from simulator.explain.formatting import Diagnosis, Step, in_order, listed, shortened, truncated
+from simulator.explain.replica_output import last_error, summarize_error
+from simulator.explain.trace import Trace
+
+_HELLOS_SHOWN: Final = 6
+_SLOWNESS_FACTOR: Final = 3
+"""Who needs so many times longer than all others is not just slow."""
+_HELLO: Final = (
+    "The first thing that a replica sends is a message of type `hello`, from its own ID to 'FFFF', as one datagram to "
+    "the port on localhost that is its first argument."
+)
+
+
+def too_early(trace: Trace) -> Diagnosis | None:
+    """The first message to a replica that had not said hello, and when each said it."""
+    early = [each for each in trace.events if isinstance(each, events.DatagramSent) and each.fate == "before hello"]
+    if not early:
+        return None
+    first = early[0]
+    hellos = _hellos(trace)
+    said = hellos.get(first.src, first.at)
+    waited_s = first.at - _started(trace, first.dst)
+    slowest_s = max((at - _started(trace, name) for name, at in hellos.items()), default=waited_s)
+    steps = shortened(
+        [
+            Step(at, f"{name} says hello, {at - _started(trace, name):.2f} s after its start")
+            for name, at in hellos.items()
+        ],
+        _HELLOS_SHOWN,
+    )
+    steps += [Step(first.at, f"{first.src} sends {first.type} to {first.dst}, which has not said hello")]
+    lost = [each for each in trace.events if isinstance(each, events.ReplicaEnded) and each.how == "lost"]
+    if lost:
+        steps.append(
+            Step(lost[-1].at, f"for such messages, the simulator has ended {listed(each.replica for each in lost)}")
+        )
+    if waited_s > _SLOWNESS_FACTOR * slowest_s:
+        return Diagnosis(
+            in_order(steps),
+            f"{first.dst} had had {waited_s:.1f} s to say hello, and the others took {slowest_s:.1f} s at most: "
+            f"perhaps it never would have. {_HELLO}",
+        )
+    return Diagnosis(
+        in_order(steps),
+        f"{first.src} sends {first.type} {first.at - said:.2f} s after its own hello, and does not wait for the "
+        "others, which may need seconds to start. Wait with the first election until 2 or 3 s have passed, or until "
+        "the first message comes.",
+    )
+
+
+def _hellos(trace: Trace) -> dict[str, float]:
+    """When each replica said it for the first time."""
+    first: dict[str, float] = {}
+    for each in trace.events:
+        if isinstance(each, events.ReplicaReady):
+            first.setdefault(each.replica, each.at)
+    return first
+
+
+def _started(trace: Trace, replica: str) -> float:
+    begun = (each.at for each in trace.events if isinstance(each, events.ReplicaStarted) and each.replica == replica)
+    return next(begun, 0.0)
+
+
+def missing_hello(trace: Trace) -> Diagnosis | None:
+    """What became of those that never said hello."""
+    hellos = _hellos(trace)
+    silent = [name for name in trace.replicas if name not in hellos]
+    if not silent:
+        return None
+    early = too_early(trace)
+    ends = [each for each in trace.events if isinstance(each, events.ReplicaEnded) and each.replica in silent]
+    if early is not None and any(each.how == "lost" for each in ends):
+        return early
+    steps = [step for name in silent[:2] for step in _life(trace, name)]
+    if len(silent) > 2:
+        steps.append(Step(None, f"and {len(silent) - 2} more that never said hello"))
+    if any(each.how == "died" for each in ends):
+        return Diagnosis(
+            steps, "it ends before it has said hello: what it printed says why, and whether it can start at all."
+        )
+    return Diagnosis(steps, f"perhaps it waits for a message before, or sends to another port. {_HELLO}")
+
+
+def _life(trace: Trace, replica: str) -> Iterator[Step]:
+    yield Step(_started(trace, replica), f"{replica} is started")
+    for event in trace.events:
+        match event:
+            case events.DatagramIncorrect() if event.src == replica:
+                shown = truncated(bytes(event.message).decode(errors="replace"))
+                yield Step(event.at, f"{replica}'s datagram {event.why}: {shown}")
+                return
+            case events.ReplicaEnded() if event.replica == replica:
+                how = "ends by itself" if event.how == "died" else "is ended, and has said no hello"
+                yield Step(event.at, f"{replica} {how} (exit code {event.code})")
+                printed = last_error(event.last_words.splitlines())
+                yield from (Step(None, f"| {truncated(line)}") for line in summarize_error(printed))
+                return
+            case _:
+                continue
