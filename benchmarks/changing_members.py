@@ -30,9 +30,9 @@ from benchmarks.support.growing_cluster import GrowingCluster
 from benchmarks.support.isolation import RandomIsolation
 from benchmarks.support.namespaces import Machines, machines, run_in_namespaces
 from benchmarks.support.nodes import Node, until
-from cluster.address import Address
-from cluster.asking import Access
-from cluster.members import changed
+from server.net.address import Address
+from typed_raft.cli.client import Access
+from typed_raft.cli.members import changed
 
 NAMES: Final = ("db1", "db2", "db3", "db4", "db5")
 MOVED: Final = 7002

@@ -9,11 +9,11 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from commands.batch import Batch
-from commands.keyspace import Keyspace
+from kvstore.executor import Batch
+from kvstore.keyspace.keyspace import Keyspace
+from kvstore.session.node_port import QuietNode
+from kvstore.session.session import Session
 from messages.call import Call
-from sessions.node import QuietNode
-from sessions.session import Session
 
 REQUESTS = 50_000
 KEYS = 1_000_000

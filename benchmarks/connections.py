@@ -18,14 +18,14 @@ from typing import Final
 
 from actors.clock import now
 from actors.logical_clock import LogicalClock
-from cluster.address import Address
-from cluster.identity import Identity
-from cluster.limits import Limits
-from cluster.network import Network
+from kvstore.session.node_port import QuietNode
+from kvstore.session.session import Session
 from messages.gateway import Connected, Received, Traffic
 from messages.ids import NodeId
-from sessions.node import QuietNode
-from sessions.session import Session
+from server.net.address import Address
+from server.net.x_cluster_limits import Limits
+from server.peers.identity import Identity
+from server.peers.transport import Network
 from trail import audit_log
 
 REQUEST: Final = b"*3\r\n$3\r\nSET\r\n$3\r\nkey\r\n$5\r\nvalue\r\n"

@@ -19,10 +19,10 @@ from typing import Final, NamedTuple
 
 from benchmarks.support.nodes import Endpoint, Node, Nodes, free_ports
 from benchmarks.support.prometheus import Prometheus, is_installed
-from cluster.address import Address
-from cluster.asking import Access, Asking
-from cluster.errors import ClusterError
-from storage.reading import read_only, state_of
+from server.net.address import Address
+from server.net.errors import ClusterError
+from storage.connection import read_only, state_of
+from typed_raft.cli.client import Access, Asking
 
 EVERY_S: Final = 10.0
 AWAY_S: Final = 3.0

@@ -33,11 +33,11 @@ from benchmarks.support.checked_clients import PAUSE_S, CheckedClients
 from benchmarks.support.namespaces import BRIDGE, NAMES, PORT, address_of, machines, run_in_namespaces
 from benchmarks.support.nodes import READY_TIMEOUT_S, ROOT, Endpoint, Node, until
 from benchmarks.support.packet_capture import PacketCapture
-from cluster.address import Address
-from cluster.asking import Access
-from cluster.credentials import Credentials
-from cluster.members import changed
-from cluster.tls import CREDENTIALS
+from server.net.address import Address
+from server.net.tls import CREDENTIALS
+from server.security.credentials import Credentials
+from typed_raft.cli.client import Access
+from typed_raft.cli.members import changed
 
 REPLIES: Final = 200
 """So many between two steps."""

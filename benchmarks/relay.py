@@ -24,9 +24,9 @@ from functools import partial
 from random import Random
 from typing import Final, Literal, TypeAlias, get_args
 
-from cluster.address import Address
-from cluster.errors import ClusterError
-from cluster.greeting import Backup, FirstFrame, Link, greeting_from
+from server.net.address import Address
+from server.net.errors import ClusterError
+from server.net.hello import Backup, FirstFrame, Link, greeting_from
 
 LinkState: TypeAlias = Literal["open", "closed", "stalled"]
 LINK_STATES: Final[tuple[LinkState, ...]] = get_args(LinkState)

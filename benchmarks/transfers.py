@@ -29,9 +29,9 @@ from benchmarks.support.background import Background
 from benchmarks.support.checked_clients import outcome_of
 from benchmarks.support.growing_cluster import GrowingCluster
 from benchmarks.support.nodes import Node
-from cluster.address import Address
-from cluster.asking import Access
-from cluster.members import changed, members_of
+from server.net.address import Address
+from typed_raft.cli.client import Access
+from typed_raft.cli.members import changed, members_of
 
 TIMES: Final = 10
 GAP_MAX_MS: Final = 100.0

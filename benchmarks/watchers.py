@@ -24,10 +24,10 @@ from typing import Final
 import redis
 
 from benchmarks.support.nodes import Nodes
-from cluster.address import Address
-from cluster.asking import Access
-from cluster.errors import ClusterError
-from cluster.watching import Change, Watcher
+from server.net.address import Address
+from server.net.errors import ClusterError
+from typed_raft.cli.client import Access
+from typed_raft.cli.watch import Change, Watcher
 
 KILLS: Final = 200
 CLIENTS: Final = 10

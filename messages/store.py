@@ -12,7 +12,7 @@ from messages.wire import Forward
 
 
 class TimeOfDay(Message, frozen=True, kw_only=True):
-    """Cluster time at the monotonic time `at`, in milliseconds since 1970 (`serving.cluster_clock`)."""
+    """Cluster time at the monotonic time `at`, in milliseconds since 1970 (`kvstore.cluster_clock`)."""
 
     at: Instant
     unix_ms: int

@@ -6,8 +6,8 @@ import zlib
 from pathlib import Path
 from typing import Final
 
-from storage.layout import sync
 from storage.permissions import PRIVATE_FILE
+from storage.schema import sync
 
 CLOCK: Final = "CLOCK"
 """The file, beside the database."""

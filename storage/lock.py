@@ -8,8 +8,8 @@ from typing import Final
 
 from messages.ids import NodeId
 from storage.errors import StorageError
-from storage.layout import LOCK
 from storage.permissions import PRIVATE_FILE
+from storage.schema import LOCK
 
 _CONTENT_BYTES_MAX: Final = 100
 

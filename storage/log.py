@@ -6,10 +6,10 @@ from typing import Final
 
 from messages.entry import Entry
 from messages.ids import LogIndex, Term
-from storage.layout import PAGE_BYTES
+from storage.row_reader import PART_BYTES_MAX, Stored
 from storage.rows import State, entry_row
-from storage.stored import PART_BYTES_MAX, Stored
-from storage.terms import Terms
+from storage.schema import PAGE_BYTES
+from storage.term_index import Terms
 from storage.vacuum import pages_in_use
 
 DROPPED_BYTES: Final = 1_000_000

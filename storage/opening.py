@@ -9,17 +9,17 @@ from pathlib import Path
 from typing import Final, TypeAlias
 
 from messages.ids import DiskId, NodeId
-from storage import layout
-from storage.checking import faults, of_another_replica
+from storage import schema
+from storage.connection import check_library, connected, identity_of, read_only, state_of, term_runs, version_of
+from storage.disk_space import WAL_BYTES_MAX, Room
 from storage.errors import DamageError, StorageError, is_damage, is_locked
+from storage.integrity import faults, of_another_replica
 from storage.lock import Lock
+from storage.migrate_v1 import VERSION_1, insert_state, migrate
 from storage.permissions import PRIVATE_FILE, make_private
 from storage.read_ahead import read_ahead
-from storage.reading import check_library, connected, identity_of, read_only, state_of, term_runs, version_of
-from storage.room import WAL_BYTES_MAX, Room
 from storage.rows import NOTHING, Identity, State
-from storage.sharing import may_share
-from storage.version_1 import VERSION_1, insert_state, migrate
+from storage.wal_index import may_share
 from storage.watermark import Watermark, acknowledged, begin
 
 Connect: TypeAlias = Callable[[Path], sqlite3.Connection]
@@ -57,7 +57,7 @@ def for_writing(path: Path, factory: type[sqlite3.Connection] = sqlite3.Connecti
     is_shared = may_share(path.parent)
     if not is_shared:
         with suppress(OSError):  # there may be no room for an empty file when the next process looks for it
-            (path.parent / layout.SHARED).touch(PRIVATE_FILE)
+            (path.parent / schema.SHARED).touch(PRIVATE_FILE)
     try:
         for pragma in (
             # Before the write-ahead log is looked at, or its index is shared all the same.
@@ -94,7 +94,7 @@ def checkpoint(connection: sqlite3.Connection, room: Room) -> bool:
 
 
 def opened(
-    directory: Path, me: NodeId, members: tuple[NodeId, ...] | None, connect: Connect, version: int = layout.VERSION
+    directory: Path, me: NodeId, members: tuple[NodeId, ...] | None, connect: Connect, version: int = schema.VERSION
 ) -> Opened:
     """Open the directory of one replica; raises StorageError, having changed nothing that was there.
 
@@ -107,12 +107,12 @@ def opened(
         raise
     except (sqlite3.Error, UnicodeDecodeError) as error:
         if is_damage(error):
-            raise DamageError.of(directory, f"{layout.DATABASE} cannot be read: {error}") from None
+            raise DamageError.of(directory, f"{schema.DATABASE} cannot be read: {error}") from None
         if is_locked(error):
             raise StorageError(
-                f"{directory / layout.DATABASE} is in use by another program, such as a sqlite3 shell; end that first."
+                f"{directory / schema.DATABASE} is in use by another program, such as a sqlite3 shell; end that first."
             ) from None
-        raise StorageError(f"{directory / layout.DATABASE} cannot be opened: {error}.") from None
+        raise StorageError(f"{directory / schema.DATABASE} cannot be opened: {error}.") from None
     except (FileExistsError, NotADirectoryError) as error:
         where = error.filename or directory
         raise StorageError(
@@ -126,7 +126,7 @@ def opened(
 
 def _opened(directory: Path, me: NodeId, members: tuple[NodeId, ...] | None, connect: Connect, version: int) -> Opened:
     check_library()
-    layout.make_directory(directory)
+    schema.make_directory(directory)
     with ExitStack() as undo:
         lock = Lock(directory, me)
         undo.callback(lock.release)
@@ -136,18 +136,18 @@ def _opened(directory: Path, me: NodeId, members: tuple[NodeId, ...] | None, con
             identity = Identity(replica=me, members=members, disk=DiskId(secrets.token_hex(_DISK_BYTES)))
             _create(directory, identity, version)
         # Looked at by a connection that only reads: another would throw the write-ahead log away when it is closed.
-        with read_ahead(directory / layout.DATABASE):
+        with read_ahead(directory / schema.DATABASE):
             fault = next(faults(directory), None)
         if fault is not None:
             raise DamageError.of(directory, fault)
-        if layout.WAL in layout.data_files(directory):
+        if schema.WAL in schema.data_files(directory):
             # A process that was killed may have written and not synced; what is found will be acted upon.
-            layout.sync(directory / layout.WAL)
+            schema.sync(directory / schema.WAL)
         # A cluster's log says itself who belongs, and changes that.
-        identity = _identity(directory, me, None if version in layout.VERSIONS_OF_CLUSTERS else members)
+        identity = _identity(directory, me, None if version in schema.VERSIONS_OF_CLUSTERS else members)
         _check_kind(directory, version)
         make_private(directory)  # earlier releases left the modes to the umask
-        connection = connect(directory / layout.DATABASE)
+        connection = connect(directory / schema.DATABASE)
         undo.callback(connection.close)
         watermark = Watermark(directory)
         undo.callback(watermark.close)
@@ -156,7 +156,7 @@ def _opened(directory: Path, me: NodeId, members: tuple[NodeId, ...] | None, con
         state = state_of(connection)
         assert state is not None, "it was looked at a moment ago, under the lock"
         watermark.write(state.transactions)
-        layout.sync(directory)
+        schema.sync(directory)
         room = Room(directory)
         place = Opened(
             directory=directory,
@@ -175,32 +175,32 @@ def _opened(directory: Path, me: NodeId, members: tuple[NodeId, ...] | None, con
 
 def _was_never_begun(directory: Path) -> bool:
     """Whether nothing was ever kept there: nothing is there, or a process came no further than noting that."""
-    names = layout.data_files(directory)
-    return not names or (names == (layout.ACKNOWLEDGED,) and not acknowledged(directory))
+    names = schema.data_files(directory)
+    return not names or (names == (schema.ACKNOWLEDGED,) and not acknowledged(directory))
 
 
 def _create(directory: Path, identity: Identity, version: int) -> None:
     """Make a database of another name, and give it its own when it is complete and durable."""
-    unfinished = directory / (layout.DATABASE + _UNFINISHED)
+    unfinished = directory / (schema.DATABASE + _UNFINISHED)
     for path in directory.glob(f"{unfinished.name}*"):
         path.unlink()  # of a process that came no further
     unfinished.touch(PRIVATE_FILE)  # SQLite gives its journal, WAL and index the mode of the database
     with closing(sqlite3.connect(unfinished, isolation_level=None)) as connection:
         connection.execute("PRAGMA synchronous = FULL")
-        connection.execute(f"PRAGMA page_size = {layout.PAGE_BYTES}")
+        connection.execute(f"PRAGMA page_size = {schema.PAGE_BYTES}")
         connection.execute("PRAGMA auto_vacuum = INCREMENTAL")
         connection.execute("BEGIN")
-        connection.execute(f"PRAGMA application_id = {layout.APPLICATION_ID}")
+        connection.execute(f"PRAGMA application_id = {schema.APPLICATION_ID}")
         connection.execute(f"PRAGMA user_version = {version}")
-        for table in layout.TABLES:
+        for table in schema.TABLES:
             connection.execute(table)
         connection.execute("INSERT INTO identity VALUES (1, ?, ?, ?, ?)", identity.row())
         insert_state(connection, NOTHING)
         connection.execute("COMMIT")
         connection.execute("PRAGMA journal_mode = WAL")
     begin(directory)
-    unfinished.rename(directory / layout.DATABASE)
-    layout.sync(directory)
+    unfinished.rename(directory / schema.DATABASE)
+    schema.sync(directory)
 
 
 def _identity(directory: Path, me: NodeId, members: tuple[NodeId, ...] | None) -> Identity:
@@ -222,10 +222,10 @@ def _check_kind(directory: Path, version: int) -> None:
     """Raise StorageError where a replica of the contract finds a cluster's log, or the other way round."""
     with closing(read_only(directory)) as connection:
         found = version_of(connection)
-    if (found in layout.VERSIONS_OF_CLUSTERS) != (version in layout.VERSIONS_OF_CLUSTERS):
+    if (found in schema.VERSIONS_OF_CLUSTERS) != (version in schema.VERSIONS_OF_CLUSTERS):
         whose, cure = (
             ("a node that serves Redis clients", "start it with 'typed-raft start'")
-            if found in layout.VERSIONS_OF_CLUSTERS
+            if found in schema.VERSIONS_OF_CLUSTERS
             else ("a replica under a simulator", "start it with node.py")
         )
         raise StorageError(f"{directory} belongs to {whose}: {cure}, or name another directory.")

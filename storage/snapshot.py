@@ -10,11 +10,11 @@ from typing import Final
 
 from messages.ids import LogIndex, Term
 from messages.snapshot import Change, Record
-from storage.layout import PAGE_BYTES, WRITE_RECORD
+from storage.checksum import Total
+from storage.row_reader import PART_BYTES_MAX, Stored
 from storage.rows import RecordRow, State, record_row
-from storage.staging import Staging
-from storage.stored import PART_BYTES_MAX, Stored
-from storage.total import Total
+from storage.schema import PAGE_BYTES, WRITE_RECORD
+from storage.snapshot_staging import Staging
 
 _AT_ONCE: Final = 100
 """So many records are looked up, or removed, together: that takes a third of the time."""

@@ -12,18 +12,18 @@ from messages.entry import Entry, version_in
 from messages.ids import DiskId, LogIndex, NodeId, Term
 from messages.members import version_of
 from messages.snapshot import Change, Record
+from storage.checksum import Total
+from storage.disk_space import has_room, is_used_up
 from storage.errors import StorageError
-from storage.layout import VERSION
+from storage.load import restored
 from storage.log import Log
+from storage.migrate_records import give_names_a_tree
 from storage.opening import Connect, Opened, for_writing, opened
-from storage.renewing import give_names_a_tree
-from storage.restoring import restored
-from storage.room import has_room, is_used_up
+from storage.row_reader import Stored
 from storage.rows import State
+from storage.schema import VERSION
 from storage.snapshot import Snapshot
-from storage.staging import Staging
-from storage.stored import Stored
-from storage.total import Total
+from storage.snapshot_staging import Staging
 from storage.transactions import Transactions
 
 _IDENTIFY: Final = "UPDATE identity SET replica = ?, members = ?, disk = ?, checksum = ?"

@@ -7,11 +7,11 @@ from pathlib import Path
 from typing import Final, NoReturn, TypeAlias
 
 from actors.ports import DiskFullError
+from storage.connection import version_of
 from storage.errors import DamageError, StorageError
-from storage.layout import DATABASE, PAGE_BYTES, VERSION_OF_CLUSTERS, VERSIONS_OF_CLUSTERS, WAL
 from storage.opening import Opened, checkpoint
-from storage.reading import version_of
 from storage.rows import State
+from storage.schema import DATABASE, PAGE_BYTES, VERSION_OF_CLUSTERS, VERSIONS_OF_CLUSTERS, WAL
 from storage.vacuum import free_pages, give_back
 from storage.wal import bytes_in
 

@@ -7,8 +7,8 @@ import zlib
 from pathlib import Path
 from typing import Final
 
-from storage.layout import ACKNOWLEDGED
 from storage.permissions import PRIVATE_FILE
+from storage.schema import ACKNOWLEDGED
 
 _LINE: Final = re.compile(rb"(?P<count>[0-9]{20}) (?P<checksum>[0-9a-f]{8})\n")
 _LOOKS: Final = 10

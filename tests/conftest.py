@@ -10,12 +10,12 @@ from typing import Final
 import pytest
 from hypothesis import HealthCheck, settings
 
-from scripting.engine import cpu_time_limit
+from kvstore.lua.engine import cpu_time_limit
 from tests.standstill import Pulse, Standstill
 
 LONGEST: Final = (
     "tests/simulator/explore/test_seeds.py",
-    "tests/cluster/test_machines.py",
+    "tests/server/test_machines.py",
     "tests/installed/test_upgrade.py",
 )
 """Files that take so long that a worker which began one late would keep the others waiting."""

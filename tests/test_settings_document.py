@@ -7,9 +7,9 @@ from typing import Final
 import pytest
 
 from actors.settings import CLUSTER, OTHERS, PROFILE, SEED, SIMULATOR, Settings, described, known_variables, variable
-from cluster.process import SETTINGS
-from cluster.start import main
+from server.process import SETTINGS
 from tests.documents import DOCS
+from typed_raft.cli.start import main
 
 PAGE: Final = (DOCS / "settings.md").read_text(encoding="utf-8")
 ROWS: Final = {

@@ -24,20 +24,25 @@ class Subcommand(NamedTuple):
 
 
 SUBCOMMANDS = (
-    Subcommand("start", "cluster.start", "main", "start or restart a node"),
-    Subcommand("demo", "cluster.demo", "main", "run a local three-node cluster and show a failover"),
-    Subcommand("status", "cluster.status", "main", "show the leader, each node's progress and cluster health"),
-    Subcommand("watch", "cluster.watching", "main", "stream key changes in log order"),
-    Subcommand("backup", "cluster.backup", "main", "write a backup of a running cluster to a file"),
-    Subcommand("restore", "cluster.restore", "main", "create a new cluster from a backup"),
-    Subcommand("members", "cluster.members", "members", "list voters and learners with their replication lag"),
-    Subcommand("invite", "cluster.inviting", "main", "print the command that lets a new machine join"),
-    Subcommand("remove", "cluster.members", "remove", "remove a node from the cluster"),
-    Subcommand("promote", "cluster.members", "promote", "promote a learner to a voter"),
-    Subcommand("transfer", "cluster.members", "transfer", "transfer leadership to another node"),
-    Subcommand("upgrade", "cluster.members", "upgrade", "enable new features once all nodes run the new release"),
+    Subcommand("start", "typed_raft.cli.start", "main", "start or restart a node"),
+    Subcommand("demo", "typed_raft.cli.demo", "main", "run a local three-node cluster and show a failover"),
+    Subcommand("status", "typed_raft.cli.status", "main", "show the leader, each node's progress and cluster health"),
+    Subcommand("watch", "typed_raft.cli.watch", "main", "stream key changes in log order"),
+    Subcommand("backup", "typed_raft.cli.backup", "main", "write a backup of a running cluster to a file"),
+    Subcommand("restore", "typed_raft.cli.restore", "main", "create a new cluster from a backup"),
+    Subcommand("members", "typed_raft.cli.members", "members", "list voters and learners with their replication lag"),
+    Subcommand("invite", "typed_raft.cli.invite", "main", "print the command that lets a new machine join"),
+    Subcommand("remove", "typed_raft.cli.members", "remove", "remove a node from the cluster"),
+    Subcommand("promote", "typed_raft.cli.members", "promote", "promote a learner to a voter"),
+    Subcommand("transfer", "typed_raft.cli.members", "transfer", "transfer leadership to another node"),
     Subcommand(
-        "recover", "cluster.recovering", "main", "create a new cluster from a surviving node after losing the majority"
+        "upgrade", "typed_raft.cli.members", "upgrade", "enable new features once all nodes run the new release"
+    ),
+    Subcommand(
+        "recover",
+        "typed_raft.cli.recover",
+        "main",
+        "create a new cluster from a surviving node after losing the majority",
     ),
     Subcommand(
         "simulate", "simulator.console.program", "main", "run replicas through a fault scenario and check the results"

@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import Final, TypeAlias
 
 from audit.reading.files import ReadError, listing, reason_of
-from storage.layout import replicas_in
 from storage.rows import EntryRow, Identity, RecordRow, State
+from storage.schema import replicas_in
 
 UNREADABLE: Final = 2
 """Exit code for a replica's directory that cannot be read."""

@@ -20,11 +20,11 @@ from audit.data.directory import (
 from audit.data.json_output import json_of
 from audit.data.table import table_of
 from audit.reading.files import ReadError
-from storage.checking import faults_of_end, faults_of_files
+from storage.connection import check_version, entry_rows, identity_of, read_only, record_rows, state_of
 from storage.errors import StorageError
-from storage.layout import DATABASE
-from storage.reading import check_version, entry_rows, identity_of, read_only, record_rows, state_of
+from storage.integrity import faults_of_end, faults_of_files
 from storage.rows import entry_from, record_from
+from storage.schema import DATABASE
 from storage.watermark import acknowledged
 from util.installation import document
 

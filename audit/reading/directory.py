@@ -19,8 +19,8 @@ from audit.reading.network.replicas import replicas_of
 from audit.reading.network.trail import network_in
 from audit.reading.problems import Problem, Severity, note
 from audit.reading.trails import NodeTrail, Trails
-from capture.events import FILE
-from storage.layout import replicas_in
+from storage.schema import replicas_in
+from trail.network.events import FILE
 
 __all__ = ["NodeTrail", "Problem", "ReadError", "Severity", "Trails", "read"]
 

@@ -3,8 +3,8 @@
 from dataclasses import dataclass
 from pathlib import Path
 
-from capture.events import FILE, PRINTED
 from trail.format import TrailFile, trail_file
+from trail.network.events import FILE, PRINTED
 
 __all__ = ["Listing", "ReadError", "TrailFile", "holds_a_trail", "listing", "reason_of", "trail_file"]
 

@@ -9,7 +9,7 @@ from audit.reading.directory import read
 from audit.reading.files import ReadError, holds_a_trail, listing, reason_of, trail_file
 from audit.reading.problems import Severity
 from audit.reading.trails import Trails
-from capture.events import FILE
+from trail.network.events import FILE
 
 RUNS: Final = Path("runs")
 """Default parent directory of the trail directories that replicas write."""

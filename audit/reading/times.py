@@ -9,7 +9,7 @@ from audit.reading.network.carried import NETWORK
 from audit.reading.network.trail import NetworkTrail
 from audit.reading.records import Located, Opened, Record
 from audit.reading.trails import NodeTrail, Trails
-from capture.events import FILE
+from trail.network.events import FILE
 
 ONE_MACHINE_MAX_S: Final = 0.05
 """Maximum difference in seconds between the wall clock offsets of processes that are taken to share one machine."""

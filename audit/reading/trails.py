@@ -9,7 +9,7 @@ from audit.reading.network.replica_records import ReplicaRecords
 from audit.reading.network.trail import NetworkTrail
 from audit.reading.problems import Problem, Severity
 from audit.reading.records import Located, Opened
-from capture.events import FILE
+from trail.network.events import FILE
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

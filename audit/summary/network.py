@@ -13,8 +13,8 @@ from audit.reading.network.losses import LOST
 from audit.reading.network.trail import NetworkTrail
 from audit.summary.requests import Latency, latency_of
 from audit.summary.tracebacks import Traceback, tracebacks_in
-from capture import events
-from capture.events import Event, Judgement
+from trail.network import events
+from trail.network.events import Event, Judgement
 
 WRONG_KEPT: Final = 100
 

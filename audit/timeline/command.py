@@ -26,7 +26,7 @@ from audit.timeline.filter import Filter
 from audit.timeline.kinds import check_patterns
 from audit.timeline.request_trace import RequestTrace
 from audit.timeline.text import Painter, json_of, line_of, painter_for, place_of
-from capture.events import FILE
+from trail.network.events import FILE
 
 POLL_S: Final = 0.2
 

@@ -5,10 +5,10 @@ from pathlib import Path
 from typing import Any, Final
 
 from benchmarks.support.nodes import Endpoint, Node, NodeGroup, free_ports, until
-from cluster.address import Address
-from cluster.asking import Access
-from cluster.errors import ClusterError
-from cluster.members import members_of
+from server.net.address import Address
+from server.net.errors import ClusterError
+from typed_raft.cli.client import Access
+from typed_raft.cli.members import members_of
 
 
 class GrowingCluster(NodeGroup):

@@ -8,12 +8,12 @@ from pathlib import Path
 
 import msgspec
 
-from capture.events import FILE, Judgement, RunJudged
-from capture.shown import unicode
 from simulator.explain.checks import explain
 from simulator.recording.run_file import RunFile
 from simulator.report.explanation import Explanation
 from simulator.report.report import Report
+from trail.network.display import unicode
+from trail.network.events import FILE, Judgement, RunJudged
 
 
 def conclude(report: Report, directory: Path) -> Report:

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from capture import events
 from simulator.explain.formatting import Diagnosis, Step, counted, truncated
 from simulator.explain.replica_output import last_error, last_printed, summarize_error
 from simulator.explain.trace import Received, Trace
+from trail.network import events
 
 _KILLED: Final = -9
 

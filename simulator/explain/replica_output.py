@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from capture.events import PRINTED
+from trail.network.events import PRINTED
 
 _BYTES_READ: Final = 200_000
 _TEXT_AT: Final = 14

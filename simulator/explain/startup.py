@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from capture import events
 from simulator.explain.formatting import Diagnosis, Step, in_order, listed, shortened, truncated
 from simulator.explain.replica_output import last_error, summarize_error
 from simulator.explain.trace import Trace
+from trail.network import events
 
 _HELLOS_SHOWN: Final = 6
 _SLOWNESS_FACTOR: Final = 3

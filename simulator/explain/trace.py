@@ -10,7 +10,7 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from capture.events import (
+from trail.network.events import (
     DatagramArrived,
     DatagramForged,
     DatagramSent,
@@ -24,7 +24,7 @@ from capture.events import (
     RunJudged,
     RunNoted,
 )
-from capture.reading import CaptureError, lines_of
+from trail.network.reader import CaptureError, lines_of
 
 EVENTS_MAX: Final = 250_000
 BYTES_MAX: Final = 100_000_000

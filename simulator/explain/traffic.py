@@ -7,9 +7,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
-from capture import events
 from simulator.explain.formatting import Diagnosis, Step, counted, listed
 from simulator.explain.trace import Received, Trace
+from trail.network import events
 
 _TYPES_SHOWN: Final = 4
 _AT_ONCE_S: Final = 0.02

@@ -6,7 +6,6 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from typing import Final, Literal, NamedTuple, TypeAlias
 
-from capture import events
 from simulator.explain.elections import no_leader
 from simulator.explain.fields import fields_of, term_in
 from simulator.explain.formatting import Diagnosis, Step, counted, in_order, listed, quoted, shortened, truncated
@@ -20,6 +19,7 @@ from simulator.explain.replication import (
     values_are_visible,
 )
 from simulator.explain.trace import Answer, Attempt, Trace, Transmission
+from trail.network import events
 
 _STORM: Final = 20
 """So many answers that send a client elsewhere are more than an election explains."""

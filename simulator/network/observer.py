@@ -5,11 +5,11 @@ A witness decides nothing and draws nothing, so a run is the same whoever watche
 
 from __future__ import annotations
 
-from capture.events import Fate
 from simulator.network.actions import Exit
 from simulator.network.cluster import LeaderTerm
 from simulator.scenarios.config import Config
 from simulator.scenarios.ids import NodeId
+from trail.network.events import Fate
 
 
 class RunObserver:

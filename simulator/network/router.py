@@ -7,12 +7,12 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import TypeAlias
 
-from capture.events import Fate
 from simulator.network.cluster import GONE, Cluster, State
 from simulator.network.network import Loss, Network
 from simulator.network.observer import NULL_OBSERVER, RunObserver
 from simulator.network.scheduler import Scheduler
 from simulator.scenarios.ids import BROADCAST, NodeId
+from trail.network.events import Fate
 
 Link: TypeAlias = tuple[NodeId, NodeId]
 """From a sender to a receiver."""

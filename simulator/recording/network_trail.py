@@ -1,4 +1,4 @@
-"""Writing the network's own trail (`capture.events`) while a run goes on, when there is nothing better to do."""
+"""Writing the network's own trail (`trail.network.events`) while a run goes on, when there is nothing better to do."""
 
 from __future__ import annotations
 
@@ -10,15 +10,15 @@ from typing import Final
 
 import msgspec
 
-from capture import events
-from capture.events import Event, Fate
-from capture.shown import as_json, unicode
 from simulator.network.actions import Exit
 from simulator.network.cluster import LeaderTerm
 from simulator.network.observer import RunObserver
 from simulator.recording.run_file import RunFile
 from simulator.scenarios.config import Config
 from simulator.scenarios.ids import NodeId, client_ids, replica_ids
+from trail.network import events
+from trail.network.display import as_json, unicode
+from trail.network.events import Event, Fate
 
 _BATCH: Final = 16
 """So many events are written in one go while a run is at rest: it is away for a fraction of a millisecond."""

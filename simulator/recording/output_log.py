@@ -7,9 +7,9 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final, Literal, NamedTuple, TypeAlias
 
-from capture.events import PRINTED
 from simulator.recording.run_file import RunFile
 from simulator.scenarios.ids import NodeId
+from trail.network.events import PRINTED
 from util.terminal import as_text
 
 Stream: TypeAlias = Literal["out", "err"]

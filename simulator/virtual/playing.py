@@ -13,8 +13,8 @@ from typing import Final
 import msgspec
 
 from actors.settings import PREFIX, Settings, SettingsError, settings_from
+from kvstore.lua.engine import cpu_time_limit
 from messages.ids import NodeId
-from scripting.engine import cpu_time_limit
 from simulator.network.observer import NULL_OBSERVER
 from simulator.recording.network_trail import NetworkTrail
 from simulator.report.report import Report, make_report, with_check

@@ -12,7 +12,7 @@ import pytest
 from audit.__main__ import main
 from messages.ids import Term
 from storage import SqliteStorage
-from storage.layout import ACKNOWLEDGED, DATABASE, PAGE_BYTES, WAL
+from storage.schema import ACKNOWLEDGED, DATABASE, PAGE_BYTES, WAL
 from tests.actors.samples import ME, PEER, PEERS, index, put
 from tests.end_to_end.disks import unwritable
 from tests.storage.places import altered, copied, flipped, kept, opened

@@ -11,10 +11,10 @@ import pytest
 from audit.reading.directory import read
 from audit.rules.invariants import Rule
 from audit.rules.verify import BROKEN, HELD, Verdict, verify
-from capture.events import FILE
 from simulator.scenarios.config import Config, Virtual
 from simulator.scenarios.events import Buffers, Corrupt, Delay, Duplicate, KillLeader, Restart, Slow
 from simulator.virtual import play
+from trail.network.events import FILE
 
 TROUBLED = Config(
     lifetime=5,

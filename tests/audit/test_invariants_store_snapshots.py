@@ -8,11 +8,11 @@ import pytest
 
 from audit.rules.invariants.violations import Rule
 from audit.rules.model.facts import LoggedBatch, LoggedEntry
+from kvstore.store.state import Records
 from messages.batch import Batch
 from messages.entry import Entry
 from messages.ids import Term
 from messages.snapshot import Change, Record
-from serving.records import Records
 from tests.audit.snapshot_facts import Snapshotting, instead, without
 
 

@@ -8,11 +8,11 @@ import pytest
 from audit.__main__ import main
 from audit.reading.directory import read
 from audit.reading.whole_run import whole_run
-from capture.events import FILE, RequestSent
-from capture.reading import lines_of
 from simulator.scenarios.config import Config, Virtual
 from simulator.scenarios.events import KillLeader, PartEnd, PartHard
 from simulator.virtual import play
+from trail.network.events import FILE, RequestSent
+from trail.network.reader import lines_of
 
 LOSSY = Config(
     lifetime=6,

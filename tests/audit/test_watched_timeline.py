@@ -13,8 +13,8 @@ from audit.reading.directory import read
 from audit.reading.network.follower import NetworkFollower
 from audit.reading.records import Located
 from audit.reading.whole_run import whole_run
-from capture.events import FILE
 from tests.audit.watched_run import FIRST, SECOND, staged, watched_run
+from trail.network.events import FILE
 
 COPY: Final = "t3 note <script>ale… entry {MID 0013-000002 value v}"
 

@@ -12,12 +12,12 @@ from typing import Final
 
 import msgspec
 
-from capture.events import FILE, Judgement, RunJudged
 from simulator.network.actions import Exit
 from simulator.recording.network_trail import NetworkTrail
 from simulator.recording.output_log import OutputLog
 from simulator.scenarios.config import Config
 from simulator.scenarios.ids import NodeId
+from trail.network.events import FILE, Judgement, RunJudged
 
 CLIENT: Final = "0013"
 FIRST: Final = "0013-000001"

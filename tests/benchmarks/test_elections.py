@@ -8,9 +8,9 @@ import pytest
 from benchmarks.support import elections
 from benchmarks.support.elections import STALL_S, ElectionCheck, Stalls, UnexpectedElectionError
 from benchmarks.support.nodes import Endpoint, Nodes, free_ports, until
-from cluster.address import Address
-from cluster.asking import Access
-from cluster.members import changed, members_of
+from server.net.address import Address
+from typed_raft.cli.client import Access
+from typed_raft.cli.members import changed, members_of
 
 
 def begun(*terms: int | None, stall_s: float = 0.0) -> ElectionCheck:

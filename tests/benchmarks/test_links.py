@@ -5,10 +5,10 @@ import socket
 import pytest
 
 from benchmarks.support.links import Links, relayed
-from cluster.address import Address
-from cluster.dialling import connected
-from cluster.greeting import Founder, written
-from cluster.streams import frame
+from server.net.address import Address
+from server.net.hello import Founder, written
+from server.net.streams import frame
+from server.peers.dialer import connected
 
 FRAME = frame(b"x" * 1000)
 

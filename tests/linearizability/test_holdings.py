@@ -11,7 +11,7 @@ from linearizability import ERROR, Lifetimes, Request, Unexplained, judge, with_
 from simulator.virtual.redis.random_holdings import HOLDING, RandomHoldings
 from simulator.virtual.redis.random_ranked import RANKED, RandomRanked
 from simulator.virtual.redis.transcript import plain
-from tests.commands.reference import Ours, request
+from tests.kvstore.commands.reference import Ours, request
 from tests.linearizability.test_judge import History, asked
 
 

@@ -226,7 +226,7 @@ core = self._core
     ),
     _mutant(
         name="snapshot-written-without-members",
-        file="serving/records.py",
+        file="kvstore/store/state.py",
         right="*self._changed_terms, *self._changed_members, ",
         wrong="*self._changed_terms, ",
         bug="A change of members is not part of the snapshot.",
@@ -242,7 +242,7 @@ core = self._core
     ),
     _mutant(
         name="change-swallows-a-batch",
-        file="serving/store.py",
+        file="kvstore/store/actor.py",
         right="                self._led.overtaken(records.last_applied)\n",
         wrong="                pass\n",
         bug="A store takes the entry of a change of members for the batch that it had proposed for that place.",
@@ -250,7 +250,7 @@ core = self._core
     ),
     _mutant(
         name="overtaken-batch-in-reverse",
-        file="serving/term.py",
+        file="kvstore/store/leader.py",
         right="self._waiting.extendleft(reversed(self._taken_back(self._under_way[1])))",
         wrong="self._waiting.extendleft(self._taken_back(self._under_way[1]))",
         bug="What a change of members has overtaken is worked out anew from the last request to the first.",
@@ -258,7 +258,7 @@ core = self._core
     ),
     _mutant(
         name="overtaken-batch-is-lost",
-        file="serving/term.py",
+        file="kvstore/store/leader.py",
         right="""\
             self._waiting.extendleft(reversed(self._taken_back(self._under_way[1])))
 """,

@@ -4,8 +4,8 @@ from typing import Final
 
 from tests.mutants.mutant import Mutant
 
-_SESSION: Final = "sessions/session.py"
-_REQUESTS: Final = "resp/requests.py"
+_SESSION: Final = "kvstore/session/session.py"
+_REQUESTS: Final = "kvstore/resp/parser.py"
 
 CONVERSATIONS: Final = (
     Mutant(
@@ -26,7 +26,7 @@ CONVERSATIONS: Final = (
     ),
     Mutant(
         name="pipeline-is-refused-once",
-        file="sessions/pipelines.py",
+        file="kvstore/session/pipeline.py",
         right="        return answer * count\n",
         wrong="        return answer\n",
         bug="When a leader is lost, what becomes of a pipeline is said of its first command only.",
@@ -58,7 +58,7 @@ CONVERSATIONS: Final = (
     ),
     Mutant(
         name="gone-client-takes-its-requests-along",
-        file="serving/open_requests.py",
+        file="kvstore/gateway/pending.py",
         right="""\
         for request in chain(self.sent.values(), self.unsent):
             if request.connection == connection:

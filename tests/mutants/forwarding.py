@@ -4,9 +4,9 @@ from typing import Final
 
 from tests.mutants.mutant import Mutant
 
-_GATEWAY: Final = "serving/gateway.py"
-_ASKERS: Final = "serving/askers.py"
-_OPEN: Final = "serving/open_requests.py"
+_GATEWAY: Final = "kvstore/gateway/actor.py"
+_ASKERS: Final = "kvstore/store/deduplication.py"
+_OPEN: Final = "kvstore/gateway/pending.py"
 
 FORWARDING: Final = (
     Mutant(

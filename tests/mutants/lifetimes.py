@@ -4,11 +4,11 @@ from typing import Final
 
 from tests.mutants.mutant import Mutant
 
-_CLOCK: Final = "serving/cluster_clock.py"
-_LIFETIMES: Final = "commands/lifetimes.py"
-_OPTIONS: Final = "commands/deadline_options.py"
-_SETTING: Final = "commands/setting.py"
-_STORE: Final = "serving/store.py"
+_CLOCK: Final = "kvstore/cluster_clock.py"
+_LIFETIMES: Final = "kvstore/commands/expire.py"
+_OPTIONS: Final = "kvstore/commands/x_commands_deadline_options.py"
+_SETTING: Final = "kvstore/commands/x_commands_setting.py"
+_STORE: Final = "kvstore/store/actor.py"
 
 LIFETIMES: Final = (
     Mutant(
@@ -44,7 +44,7 @@ LIFETIMES: Final = (
     ),
     Mutant(
         name="append-forgets-the-deadline",
-        file="commands/parts.py",
+        file="kvstore/commands/x_commands_parts.py",
         right="(state.put(key, whole_text, deadline_ms=value and value.deadline_ms),)",
         wrong="(state.put(key, whole_text),)",
         bug="Whoever adds to a text takes away its deadline.",
@@ -76,7 +76,7 @@ LIFETIMES: Final = (
     ),
     Mutant(
         name="overdue-keys-are-read",
-        file="commands/state.py",
+        file="kvstore/execution/context.py",
         right="        if parts[1] and int(parts[1]) <= self.now_ms:\n",
         wrong="        if False:\n",
         bug="A key is read until somebody has cleaned up, though its time is over.",
@@ -84,7 +84,7 @@ LIFETIMES: Final = (
     ),
     Mutant(
         name="removed-before-its-time",
-        file="commands/deadlines.py",
+        file="kvstore/keyspace/expiry_index.py",
         right="self._seconds[0] < now_ms // 1000 and",
         wrong="self._seconds[0] <= now_ms // 1000 and",
         bug="Keys are removed at the beginning of the second in which they end.",
@@ -92,7 +92,7 @@ LIFETIMES: Final = (
     ),
     Mutant(
         name="cleaning-up-forgets-who-waits",
-        file="serving/term.py",
+        file="kvstore/store/leader.py",
         right="        if self._under_way is None and (overdue := self._overdue()):\n",
         wrong="        if overdue := self._overdue():\n",
         bug="A leader that removes keys forgets the batch that is being committed.",
@@ -108,7 +108,7 @@ LIFETIMES: Final = (
     ),
     Mutant(
         name="deadline-of-another-key",
-        file="serving/term.py",
+        file="kvstore/store/leader.py",
         right="        return tuple((name, None) for name in names[:fitting] if name not in changed)\n",
         wrong="""\
         if names:
@@ -120,7 +120,7 @@ LIFETIMES: Final = (
     ),
     Mutant(
         name="cleaning-up-takes-what-is-new",
-        file="serving/term.py",
+        file="kvstore/store/leader.py",
         right="""\
 self._overdue(batch) if batch.bytes < BATCH_BYTES else ()
         made = entries.Batch(changes=overdue + batch.changes + self._said_of(overdue), answers=answers)

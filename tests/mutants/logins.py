@@ -7,7 +7,7 @@ from tests.mutants.mutant import Mutant
 LOGINS: Final = (
     Mutant(
         name="login-without-confirmed-users",
-        file="serving/gateway.py",
+        file="kvstore/gateway/actor.py",
         right="            confirms_login=self._confirms_logins,\n",
         wrong="",
         bug="A node checks a password against the users that it has applied so far.",
@@ -15,7 +15,7 @@ LOGINS: Final = (
     ),
     Mutant(
         name="leaders-reply-confirms-any-users",
-        file="serving/logins.py",
+        file="kvstore/gateway/logins.py",
         right="        if not self._is_applied and reply.digest != digest_reply(users.records):\n",
         wrong="        if False:\n",
         bug="A node takes its users for current as soon as the leader replies, before it has caught up.",
@@ -23,7 +23,7 @@ LOGINS: Final = (
     ),
     Mutant(
         name="provisional-login-not-checked-again",
-        file="sessions/connection.py",
+        file="kvstore/session/connection.py",
         right="            self.is_confirmed = is_final\n",
         wrong="            self.is_confirmed, self.is_known = is_final, self.is_known or given is not None\n",
         bug="A login that was accepted for diagnostics, without a leader, is not checked again when there is one.",

@@ -4,14 +4,14 @@ from typing import Final
 
 from tests.mutants.mutant import Mutant
 
-_CHANCE: Final = "commands/chance.py"
-_COLLECTION: Final = "commands/collection.py"
-_COMBINING: Final = "commands/combining.py"
-_FILLING: Final = "commands/filling.py"
-_HASHES: Final = "commands/hashes.py"
-_NAMES: Final = "commands/names.py"
-_OWNERS: Final = "commands/owners.py"
-_SETS: Final = "commands/sets.py"
+_CHANCE: Final = "kvstore/commands/random_members.py"
+_COLLECTION: Final = "kvstore/keyspace/collection_view.py"
+_COMBINING: Final = "kvstore/commands/x_commands_combining.py"
+_FILLING: Final = "kvstore/execution/collections.py"
+_HASHES: Final = "kvstore/commands/hashes.py"
+_NAMES: Final = "kvstore/commands/x_commands_names.py"
+_OWNERS: Final = "kvstore/keyspace/collection_table.py"
+_SETS: Final = "kvstore/commands/sets.py"
 
 MEMBERS: Final = (
     Mutant(
@@ -108,8 +108,8 @@ MEMBERS: Final = (
     Mutant(
         name="stored-set-is-added",
         file=_COMBINING,
-        right="filling.replace(state, destination, SET, members)",
-        wrong="filling.look(state, destination, SET).change(members)",
+        right="collections.replace(state, destination, SET, members)",
+        wrong="collections.look(state, destination, SET).change(members)",
         bug="What sets are combined to is added to what is under the key, and does not take its place.",
         shows="Members are in the result that were in none of the sets.",
     ),

@@ -4,13 +4,13 @@ from typing import Final
 
 from tests.mutants.mutant import Mutant
 
-_LISTS: Final = "commands/lists.py"
-_ORDER: Final = "commands/order.py"
-_RANKS: Final = "commands/ranks.py"
-_SPANS: Final = "commands/spans.py"
-_SORTED_SETS: Final = "commands/sorted_sets.py"
-_SORTED_COMBINING: Final = "commands/sorted_combining.py"
-_SORTED_POPPING: Final = "commands/sorted_popping.py"
+_LISTS: Final = "kvstore/commands/lists.py"
+_ORDER: Final = "kvstore/keyspace/sorted_index.py"
+_RANKS: Final = "kvstore/keyspace/x_commands_ranks.py"
+_SPANS: Final = "kvstore/execution/ranges.py"
+_SORTED_SETS: Final = "kvstore/commands/sorted_sets.py"
+_SORTED_COMBINING: Final = "kvstore/commands/x_commands_sorted_combining.py"
+_SORTED_POPPING: Final = "kvstore/commands/x_commands_sorted_popping.py"
 
 RANKED: Final = (
     Mutant(
@@ -40,9 +40,9 @@ RANKED: Final = (
     Mutant(
         name="score-of-before-the-batch",
         file=_SORTED_SETS,
-        right="    there = filling.look(state, key, SORTED_SET)\n    new: dict[str, str] = {}\n",
+        right="    there = collections.look(state, key, SORTED_SET)\n    new: dict[str, str] = {}\n",
         wrong="""\
-    there = filling.look(state, key, SORTED_SET)
+    there = collections.look(state, key, SORTED_SET)
     there.members._changes.clear()
     new: dict[str, str] = {}
 """,
@@ -76,16 +76,16 @@ RANKED: Final = (
     Mutant(
         name="pushed-elements-are-turned-round",
         file=_LISTS,
-        right="    return {positions.step(start, by * number): word for number, word in enumerate(words)}\n",
-        wrong="    return {positions.step(start, by * number): word for number, word in enumerate(words[::-1])}\n",
+        right="    return {x_commands_positions.step(start, by * number): word for number, word in enumerate(words)}\n",
+        wrong="    return {x_commands_positions.step(start, by * number): word for number, word in enumerate(words[::-1])}\n",
         bug="Several elements that are pushed at once stand in the wrong order.",
         shows="LPOP gives the last of them first.",
     ),
     Mutant(
         name="moved-element-stays",
         file=_LISTS,
-        right="    return answers.bulk(word), [*there.change({name: None}), *other.change(new)]\n",
-        wrong="    return answers.bulk(word), other.change(new)\n",
+        right="    return replies.bulk(word), [*there.change({name: None}), *other.change(new)]\n",
+        wrong="    return replies.bulk(word), other.change(new)\n",
         bug="LMOVE puts the element into the other list, and leaves it in the first.",
         shows="Two clients get the same element to work on.",
     ),

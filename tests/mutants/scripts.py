@@ -4,9 +4,9 @@ from typing import Final
 
 from tests.mutants.mutant import Mutant
 
-_SCRIPTS: Final = "commands/scripts.py"
-_KNOWN: Final = "commands/known_scripts.py"
-_STATE: Final = "commands/state.py"
+_SCRIPTS: Final = "kvstore/commands/scripts.py"
+_KNOWN: Final = "kvstore/commands/script_cache.py"
+_STATE: Final = "kvstore/execution/context.py"
 
 SCRIPTS: Final = (
     Mutant(
@@ -27,7 +27,7 @@ SCRIPTS: Final = (
     ),
     Mutant(
         name="script-is-many-requests",
-        file="commands/batch.py",
+        file="kvstore/executor.py",
         right="""\
         if call.db != state.db or call.protocol != state.protocol:
             state.use(call.db, call.protocol)
@@ -73,7 +73,7 @@ SCRIPTS: Final = (
     ),
     Mutant(
         name="snapshot-without-scripts",
-        file="commands/keyspace.py",
+        file="kvstore/keyspace/keyspace.py",
         right="            return self.scripts.get(name) or self.settings.get(name)\n",
         wrong="            return self.settings.get(name)\n",
         bug="Scripts are left out of snapshots.",
@@ -81,7 +81,7 @@ SCRIPTS: Final = (
     ),
     Mutant(
         name="script-known-by-its-beginning",
-        file="scripting/engine.py",
+        file="kvstore/lua/engine.py",
         right='hashlib.sha1(text.encode("latin-1"), usedforsecurity=False)',
         wrong='hashlib.sha1(text[:40].encode("latin-1"), usedforsecurity=False)',
         bug="A script's digest depends on its first characters alone.",
@@ -89,7 +89,7 @@ SCRIPTS: Final = (
     ),
     Mutant(
         name="lost-script-passes-for-a-read",
-        file="commands/table.py",
+        file="kvstore/commands/table.py",
         right='    return command.is_for_log or "write" in command.flags\n',
         wrong='    return "write" in command.flags\n',
         bug="A script has no flag `write`, and so it is taken for a read.",
@@ -97,7 +97,7 @@ SCRIPTS: Final = (
     ),
     Mutant(
         name="nothing-ends-a-list",
-        file="scripting/replies.lua",
+        file="kvstore/lua/replies.lua",
         right="    return false, after\n",
         wrong="    return nil, after\n",
         bug="A key that is not there is nil for a script, as in Lua, and not false, as in Redis.",
@@ -105,7 +105,7 @@ SCRIPTS: Final = (
     ),
     Mutant(
         name="keys-of-the-first-script",
-        file="scripting/sandbox.lua",
+        file="kvstore/lua/sandbox.lua",
         right="  globals.KEYS, globals.ARGV = keys, arguments\n",
         wrong="  house.first = house.first or keys\n  globals.KEYS, globals.ARGV = house.first, arguments\n",
         bug="KEYS are those of the first script that was run.",

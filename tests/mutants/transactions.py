@@ -4,9 +4,9 @@ from typing import Final
 
 from tests.mutants.mutant import Mutant
 
-_WORKED_OUT: Final = "commands/transactions.py"
-_ASKED: Final = "sessions/transaction.py"
-_SETTING: Final = "commands/setting.py"
+_WORKED_OUT: Final = "kvstore/commands/transactions.py"
+_ASKED: Final = "kvstore/session/multi.py"
+_SETTING: Final = "kvstore/commands/x_commands_setting.py"
 
 TRANSACTIONS: Final = (
     Mutant(
@@ -43,7 +43,7 @@ TRANSACTIONS: Final = (
     ),
     Mutant(
         name="watch-outlives-its-transaction",
-        file="sessions/connection.py",
+        file="kvstore/session/connection.py",
         right="        self.queue, self.transaction_bytes, self.is_broken, self.watched = None, 0, False, {}\n",
         wrong="        self.queue, self.transaction_bytes, self.is_broken = None, 0, False\n",
         bug="A key stays watched when the transaction is over.",
@@ -51,7 +51,7 @@ TRANSACTIONS: Final = (
     ),
     Mutant(
         name="half-a-transaction",
-        file="serving/term.py",
+        file="kvstore/store/leader.py",
         right="changes=overdue + batch.changes + self._said_of(overdue), answers=answers)\n",
         wrong="changes=batch.changes[: 2 * len(batch.changes) // 3], answers=answers)\n",
         bug="An entry holds only the first of the changes that were worked out together.",
@@ -79,7 +79,7 @@ TRANSACTIONS: Final = (
     ),
     Mutant(
         name="discarded-commands-stay",
-        file="sessions/connection.py",
+        file="kvstore/session/connection.py",
         right='        raise Refusal("ERR DISCARD without MULTI")\n    connection.forget_transaction()\n',
         wrong='        raise Refusal("ERR DISCARD without MULTI")\n    connection.watched = {}\n',
         bug="DISCARD forgets what is watched, and not what was asked for.",
@@ -87,8 +87,8 @@ TRANSACTIONS: Final = (
     ),
     Mutant(
         name="multi-does-it-at-once",
-        file="sessions/session.py",
-        right="        if connection.queue is not None and command.name not in transaction.AT_ONCE:\n",
+        file="kvstore/session/session.py",
+        right="        if connection.queue is not None and command.name not in multi.AT_ONCE:\n",
         wrong='        if command.run is None and connection.queue is not None and command.name != "exec":\n',
         bug="Between MULTI and EXEC, commands on data are done as they come.",
         shows="A client is answered a number where it must hear that its command waits.",
@@ -112,8 +112,8 @@ TRANSACTIONS: Final = (
     Mutant(
         name="set-get-answers-what-it-writes",
         file=_SETTING,
-        right="        answer = answers.bulk_or_null(old and old.data, state.protocol)\n",
-        wrong="        answer = answers.bulk_or_null(old and text, state.protocol)\n",
+        right="        answer = replies.bulk_or_null(old and old.data, state.protocol)\n",
+        wrong="        answer = replies.bulk_or_null(old and text, state.protocol)\n",
         bug="SET GET answers the new text in the place of the old one.",
         shows="A client gets what it has just written, and what was there before is lost.",
     ),

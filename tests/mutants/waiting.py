@@ -4,11 +4,11 @@ from typing import Final
 
 from tests.mutants.mutant import Mutant
 
-_HISTORY: Final = "serving/history.py"
-_STORE: Final = "serving/store.py"
-_OPEN: Final = "serving/open_requests.py"
-_TERM: Final = "serving/term.py"
-_WAITERS: Final = "serving/waiters.py"
+_HISTORY: Final = "kvstore/store/change_buffer.py"
+_STORE: Final = "kvstore/store/actor.py"
+_OPEN: Final = "kvstore/gateway/pending.py"
+_TERM: Final = "kvstore/store/leader.py"
+_WAITERS: Final = "kvstore/store/blocked_clients.py"
 
 WAITING: Final = (
     Mutant(
@@ -37,7 +37,7 @@ WAITING: Final = (
     ),
     Mutant(
         name="next-change-is-missed",
-        file="serving/feed.py",
+        file="kvstore/store/change_feed.py",
         right="            return replace(follow, since=last)\n",
         wrong="            return replace(follow, since=LogIndex(last + 1))\n",
         bug="Who waits for a change is told of the one behind it.",

@@ -4,8 +4,8 @@ from typing import Final
 
 from tests.mutants.mutant import Mutant
 
-_TERM: Final = "serving/term.py"
-_STORE: Final = "serving/store.py"
+_TERM: Final = "kvstore/store/leader.py"
+_STORE: Final = "kvstore/store/actor.py"
 
 WORKING_OUT: Final = (
     Mutant(
@@ -104,7 +104,7 @@ WORKING_OUT: Final = (
     ),
     Mutant(
         name="entry-tells-half-of-what-was-done",
-        file="serving/taken.py",
+        file="kvstore/store/x_serving_taken.py",
         right="        for request, answer in done\n",
         wrong="        for request, answer in done[::2]\n",
         bug="An entry does not tell of all requests that were done in it.",
@@ -120,7 +120,7 @@ WORKING_OUT: Final = (
     ),
     Mutant(
         name="snapshot-without-the-last-change",
-        file="serving/records.py",
+        file="kvstore/store/state.py",
         right="            for name, is_there in self._changed.items()\n",
         wrong="            for name, is_there in list(self._changed.items())[:-1]\n",
         bug="What was changed last is missing in a snapshot.",

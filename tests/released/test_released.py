@@ -15,21 +15,21 @@ from msgspec import UNSET
 from actors.key_values import KeyValues
 from actors.snapshot import Image
 from audit.__main__ import main
-from backup.making import begin_with
-from cluster.address import Address
-from cluster.authority import owner_of
-from cluster.credentials import Credentials
-from cluster.identity import Papers
-from cluster.recovering import main as recover
-from cluster.restore import main as restore
-from cluster.tls import CREDENTIALS, tls_from
-from commands.batch import Batch
+from kvstore.executor import Batch
+from kvstore.store.state import Records
 from messages.call import Call
 from messages.consensus import RestoredChunk
 from messages.ids import NodeId
 from messages.members import version_of
-from serving.records import Records
+from server.backup.restore import begin_with
+from server.net.address import Address
+from server.net.tls import CREDENTIALS, tls_from
+from server.peers.identity import Papers
+from server.security.ca import owner_of
+from server.security.credentials import Credentials
 from storage import SqliteStorage
+from typed_raft.cli.recover import main as recover
+from typed_raft.cli.restore import main as restore
 
 CLUSTERS = sorted(Path(__file__).parent.glob("cluster_*.tar.xz"))
 REPLICAS = sorted(Path(__file__).parent.glob("replica_*.tar.xz"))

@@ -11,8 +11,8 @@ from typing import Final
 
 from messages.ids import LogIndex, Term
 from storage import DamageError, SqliteStorage
-from storage.layout import DATABASE
 from storage.opening import Connect, for_writing
+from storage.schema import DATABASE
 from tests.actors.samples import ME, PEER, PEERS, index, puts
 from tests.storage.contract import Kept, joined
 

@@ -380,7 +380,7 @@ def done(operation: str, size: int, number: int, model: Model, storage: Storage,
 
 
 def test_a_snapshot_comes_back_in_the_order_of_its_names(factory: Factory, storage: Storage) -> None:
-    """Whoever takes it relies on that: keys come before what they have (`commands.records`)."""
+    """Whoever takes it relies on that: keys come before what they have (`kvstore.keyspace.records`)."""
     records = tuple((name, "x") for name in ("m/2", "k/3", "v/é", "k/1", "g/1"))
     storage.save_snapshot(index(4), records, index(3))
     storage.sync()

@@ -15,11 +15,11 @@ import pytest
 
 from messages.ids import LogIndex, Term
 from storage import DamageError, StorageError
-from storage.checking import faults
-from storage.layout import ACKNOWLEDGED, DATABASE, PAGE_BYTES, WAL
-from storage.reading import state_of
+from storage.connection import state_of
+from storage.integrity import faults
+from storage.migrate_v1 import insert_state
 from storage.rows import State, record_row
-from storage.version_1 import insert_state
+from storage.schema import ACKNOWLEDGED, DATABASE, PAGE_BYTES, WAL
 from tests.actors.samples import ME, index, puts
 from tests.storage.places import COMPACTED, KEPT, altered, compacted, flipped, found_in, kept, opened
 

@@ -6,8 +6,8 @@ from contextlib import closing
 
 import pytest
 
-from storage.layout import DATABASE, WAL
 from storage.read_ahead import ask_for_all
+from storage.schema import DATABASE, WAL
 from storage.sqlite import SqliteStorage
 
 needs_advice = pytest.mark.skipif(not hasattr(os, "posix_fadvise"), reason="this system takes no such advice")

@@ -19,10 +19,10 @@ from actors.ports import DiskFullError
 from messages.ids import DiskId, LogIndex, Term
 from messages.snapshot import Change
 from storage import SqliteStorage
-from storage.layout import DATABASE, PAGE_BYTES, WAL
+from storage.disk_space import WAL_BYTES_MAX
 from storage.log import DROPPED_BYTES
 from storage.opening import for_writing
-from storage.room import WAL_BYTES_MAX
+from storage.schema import DATABASE, PAGE_BYTES, WAL
 from storage.sqlite import PUT_OFF
 from storage.vacuum import PAGES_AT_ONCE, PAGES_FREE
 from tests.actors.samples import ME, OTHER, PEER, index, put, puts

@@ -15,10 +15,10 @@ from messages.consensus import Restored, RestoredChunk
 from messages.ids import DiskId, NodeId, Term
 from messages.versions import NEWEST
 from storage import SqliteStorage, StorageError
-from storage.layout import DATABASE, WAL
+from storage.disk_space import WAL_BYTES_MAX
 from storage.opening import for_writing
-from storage.room import WAL_BYTES_MAX
-from storage.stored import PART_BYTES_MAX
+from storage.row_reader import PART_BYTES_MAX
+from storage.schema import DATABASE, WAL
 from storage.transactions import CHECKPOINT_BYTES
 from storage.wal import bytes_in
 from tests.actors.samples import ME, OTHER, PEER, PEERS, index, put, puts

@@ -16,10 +16,10 @@ import pytest
 
 from actors.ports import Storage
 from messages.ids import Term
-from storage.layout import ACKNOWLEDGED, WAL
-from storage.reading import read_only
+from storage.connection import read_only
+from storage.schema import ACKNOWLEDGED, WAL
 from storage.wal import _summed, bytes_in, fault_in
-from storage.wal_end import is_seen_to_its_end
+from storage.x_storage_wal_end import is_seen_to_its_end
 from tests.actors.samples import ME, OTHER, index, put, puts
 from tests.storage.contract import Kept, Model
 from tests.storage.places import IN_MEMORY, blanked, copied, flipped, found_in, opened
@@ -259,7 +259,7 @@ def test_a_log_that_sqlite_sees_to_its_end_is_not_summed_up_again(
 ) -> None:
     """That would take long behind somebody who has read for long."""
     life.copied(place, acknowledged=True)
-    monkeypatch.setattr("storage.checking.fault_in", lambda _: "it was read again")
+    monkeypatch.setattr("storage.integrity.fault_in", lambda _: "it was read again")
     assert found_in(place) == life.durable[-1]
 
 

@@ -9,7 +9,7 @@ from typing import Final
 
 from messages.entry import no_op
 from messages.ids import DiskId, Term
-from storage.layout import DATABASE
+from storage.schema import DATABASE
 from tests.actors.samples import ME, PEER, put
 from tests.storage.contract import Kept
 

@@ -1,1 +1,1 @@
-"""What scripting/engine.py uses of lupa, which has no types of its own."""
+"""What kvstore/lua/engine.py uses of lupa, which has no types of its own."""

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from audit.reading.network.carried import common_fields, text_in
 from audit.reading.network.events import events_of
-from capture.events import RequestSent
+from trail.network.events import RequestSent
 
 
 def attempts_of(directory: Path, mids: Collection[str]) -> frozenset[str]:

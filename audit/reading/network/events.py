@@ -9,8 +9,8 @@ from typing import Final
 import msgspec
 
 from audit.reading.problems import Problem, damage, note
-from capture.events import FILE, FORMAT, Event, RunBegan
-from capture.reading import Line
+from trail.network.events import FILE, FORMAT, Event, RunBegan
+from trail.network.reader import Line
 
 _SHOWN: Final = 20
 """Maximum number of damaged lines that are reported individually."""
@@ -25,7 +25,7 @@ def ignore(_problem: Problem, /) -> None:
 def events_of(directory: Path, complain: Callable[[Problem], None] = ignore) -> Iterator[Line]:
     """Yield all readable events, and pass problems to `complain`. Raises OSError.
 
-    Unlike `capture.reading`, which rejects a damaged file, this continues after a damaged line.
+    Unlike `trail.network.reader`, which rejects a damaged file, this continues after a damaged line.
     """
     damaged = 0
     with (directory / FILE).open("rb") as file:

@@ -16,7 +16,7 @@ from audit.reading.network.run_events import printed_record
 from audit.reading.network.trail import network_in
 from audit.reading.problems import Problem, damage
 from audit.reading.records import Located
-from capture.events import FILE, PRINTED, Event, RunJudged
+from trail.network.events import FILE, PRINTED, Event, RunJudged
 
 _decode: Final = msgspec.json.Decoder(Event).decode
 

@@ -7,7 +7,7 @@ from typing import Final
 
 from audit.reading.network.carried import common_fields, number_in
 from audit.reading.network.events import events_of
-from capture.events import DatagramArrived, DatagramSent
+from trail.network.events import DatagramArrived, DatagramSent
 
 LOST: Final = frozenset({"dropped", "cut off", "to nobody", "before hello"})
 """Values of the `fate` field for datagrams that never arrive."""

@@ -13,8 +13,8 @@ from audit.reading.network.carried import ACTOR, CARRIED, PORT, Carried, common_
 from audit.reading.network.losses import LOST
 from audit.reading.network.run_events import answer_event, incorrect_event, run_events
 from audit.reading.records import Did, Record, Took
-from capture import events
-from capture.events import Event
+from trail.network import events
+from trail.network.events import Event
 
 IN_FLIGHT_MAX: Final = 20_000
 """Maximum number of in-flight messages that are tracked. The arrival of an older one produces no record."""

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Final, Literal, NamedTuple, TypeAlias
 
 from audit.reading.problems import Problem, damage
-from capture.events import PRINTED
+from trail.network.events import PRINTED
 
 Stream: TypeAlias = Literal["out", "err"]
 

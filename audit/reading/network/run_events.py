@@ -11,8 +11,8 @@ from audit.reading.network.carried import NETWORK, STREAMS, common_fields, event
 from audit.reading.network.printed import PrintedLine
 from audit.reading.records import Did, Record
 from audit.reading.records import Event as EventRecord
-from capture import events
-from capture.events import Event
+from trail.network import events
+from trail.network.events import Event
 
 _SHOWN: Final = 500
 """Maximum number of characters kept of an invalid datagram."""

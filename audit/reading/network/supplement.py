@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from audit.reading.network.carried import common_fields, event, number_in
 from audit.reading.network.run_events import answer_event, incorrect_event, run_events
 from audit.reading.records import Record
-from capture import events
-from capture.events import Event
+from trail.network import events
+from trail.network.events import Event
 
 
 class SupplementConverter:

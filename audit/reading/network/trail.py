@@ -18,7 +18,7 @@ from audit.reading.network.run_events import printed_record
 from audit.reading.network.supplement import SupplementConverter
 from audit.reading.problems import Problem, Severity, damage
 from audit.reading.records import Located, Record
-from capture.events import FILE, Event, ReplicaEnded, RequestsBegan, RunBegan, RunJudged
+from trail.network.events import FILE, Event, ReplicaEnded, RequestsBegan, RunBegan, RunJudged
 
 ClockOf = Callable[[str, float], float]
 """A function that converts a time on the network's clock to the clock of the named replica."""

@@ -18,8 +18,8 @@ from audit.reading.records import Event, Located, Took
 from audit.reading.times import Times
 from audit.reading.trails import Trails
 from audit.rules.delivery.fingerprints import Datagram, payloads_in, recorded_by_network, recorded_by_replica
-from capture.events import FILE, RunJudged
 from messages.codec import stamp_of
+from trail.network.events import FILE, RunJudged
 
 SHUTDOWN_MARGIN_S: Final = 1.0
 """Seconds before the end of a process or of the run in which a sent datagram may never be read by the network."""

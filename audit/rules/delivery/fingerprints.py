@@ -10,9 +10,9 @@ from typing import Final, NamedTuple
 import msgspec
 
 from audit.reading.records import Did, Located, Took
-from capture import events
-from capture.events import Event
-from capture.shown import as_json
+from trail.network import events
+from trail.network.display import as_json
+from trail.network.events import Event
 
 EVERYBODY: Final = "FFFF"
 

@@ -15,8 +15,8 @@ from pathlib import Path
 from typing import Final, TypeAlias, get_args
 
 from actors.wiring import Replica
+from kvstore.wiring import ServingActors
 from messages.codec import Reason
-from serving.wiring import ServingActors
 from util.installation import package_directory
 
 _LEVELS: Final = frozenset({"info", "warning", "error", "critical"})

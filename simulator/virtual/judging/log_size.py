@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Final
 
 from actors.snapshot_readers import HELD_BACK_ENTRIES_MAX, HELD_BACK_MAX
+from kvstore.store.actor import Store
 from messages.log_store import SaveSnapshot
 from messages.state_machine import Apply
-from serving.store import Store
 from simulator.network.cluster import State
 from simulator.scenarios.ids import NodeId as RunId
 from simulator.virtual.world.node import Node

@@ -9,9 +9,9 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from kvstore.gateway.actor import ANSWER_WITHIN_S
 from linearizability import Request
 from messages.ids import NodeId
-from serving.gateway import ANSWER_WITHIN_S
 from simulator.clients.requests import Kind
 from simulator.scenarios.config import Config, Redis
 from simulator.scenarios.ids import NodeId as RunId

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
+from kvstore.session.session import UNREAD_MAX
 from messages.address import Address
 from messages.gateway import Connected, Disconnected, Received, Traffic
-from sessions.session import UNREAD_MAX
 from simulator.virtual.world.node import Node
 from simulator.virtual.world.surroundings import Surroundings
 

@@ -6,8 +6,8 @@ import math
 from collections.abc import Hashable, Iterator
 from typing import Final
 
+from kvstore.cluster_clock import AGREEMENT_MS
 from linearizability import Lifetimes, Request, Unexplained, judge, with_draws, with_ends
-from serving.cluster_clock import AGREEMENT_MS
 from simulator.report.verdict import Check
 from simulator.scenarios.events import LateTimers, Pause, Slow, Unseat
 from simulator.virtual.redis.clients import RedisClients

@@ -8,11 +8,11 @@ from typing import Final
 
 from actors.runtime import Runtime
 from actors.wiring import Addresses, Replica
+from kvstore.session.node_port import QuietNode
+from kvstore.wiring import ServingActors
 from messages.framing import Framing
 from messages.ids import NodeId
 from messages.store import TimeOfDay
-from serving.wiring import ServingActors
-from sessions.node import QuietNode
 from simulator.virtual.redis.clients import RedisClients
 from simulator.virtual.redis.connections import NodeConnections
 from simulator.virtual.redis.wall_clocks import UNIX_MS, WallClocks

@@ -8,8 +8,8 @@ from __future__ import annotations
 import math
 from typing import Final
 
+from kvstore.store.actor import Store
 from messages.ids import NodeId
-from serving.store import Store
 from simulator.network.cluster import State
 from simulator.virtual.world.node import Node
 from simulator.virtual.world.world import World

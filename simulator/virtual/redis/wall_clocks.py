@@ -5,10 +5,10 @@ from __future__ import annotations
 from random import Random
 from typing import Final, NamedTuple
 
+from kvstore.cluster_clock import ClusterClock
 from messages.address import Address
 from messages.ids import NodeId
 from messages.store import TimeOfDay
-from serving.cluster_clock import ClusterClock
 from simulator.scenarios.ids import NodeId as RunId
 from simulator.scenarios.ids import replica_ids
 from simulator.virtual.world.node import Node

@@ -8,6 +8,7 @@ from typing import Final, ParamSpec, TypeVar
 from actors.ports import Timer
 from actors.runtime import Receives
 from actors.state_machine import StateMachine
+from kvstore.store.actor import Store
 from messages.address import Address
 from messages.codec import encode, stamped
 from messages.consensus import ConsensusMessage
@@ -15,7 +16,6 @@ from messages.ids import NodeId
 from messages.socket_reader import Datagrams
 from messages.timer import Rang
 from messages.wire import Outbound
-from serving.store import Store
 from simulator.virtual.world.disk import Disk
 from simulator.virtual.world.mailbox import Mailbox, WatchedMailbox
 from simulator.virtual.world.process import Process

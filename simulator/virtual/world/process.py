@@ -7,9 +7,9 @@ from typing import Final
 
 from actors.logical_clock import LogicalClock
 from actors.state_machine import StateMachine
+from kvstore.store.actor import Store
 from messages.ids import Instant, LogIndex, NodeId
 from messages.log_store import Append, Flush, SaveHardState
-from serving.store import Store
 from simulator.virtual.world.disk import Disk
 from simulator.virtual.world.disk_storage import DiskStorage
 from simulator.virtual.world.schedule import Waiting

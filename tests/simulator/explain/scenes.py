@@ -7,7 +7,8 @@ from pathlib import Path
 
 import msgspec
 
-from capture.events import (
+from simulator.explain.trace import Trace, build_trace
+from trail.network.events import (
     DatagramSent,
     Event,
     Fate,
@@ -20,7 +21,6 @@ from capture.events import (
     RunBegan,
     RunNoted,
 )
-from simulator.explain.trace import Trace, build_trace
 
 REPLICAS = ("0000", "0001", "0002")
 CLIENT = "0013"

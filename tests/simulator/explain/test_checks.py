@@ -10,7 +10,6 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from capture.events import FILE, DatagramSent
 from simulator.explain import checks, trace
 from simulator.explain.checks import explain
 from simulator.explain.duplicates import duplicates
@@ -25,6 +24,7 @@ from simulator.explain.unanswered import unanswered
 from simulator.report.verdict import Check
 from tests.simulator.explain.scenes import Scene
 from tests.simulator.stage import config, play
+from trail.network.events import FILE, DatagramSent
 
 ALL = tuple(checks._EXPLAINERS)
 WRONG = "0001 answers the get g1 with 'old', not what its client last wrote to k"

@@ -6,14 +6,14 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from capture import events
-from capture.reading import lines_of
 from simulator.recording.network_trail import NetworkTrail
 from simulator.report.report import Report
 from simulator.scenarios.built_in import SCENARIOS
 from simulator.scenarios.events import Delay, Duplicate, Reorder, Restart
 from simulator.virtual.playing import play
 from tests.simulator.stage import Stage, config
+from trail.network import events
+from trail.network.reader import lines_of
 
 RESTLESS = msgspec.structs.replace(
     SCENARIOS["everything"].config,

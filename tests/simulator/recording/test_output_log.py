@@ -4,9 +4,9 @@ import io
 
 import pytest
 
-from capture.events import PRINTED
 from simulator.recording.output_log import OutputLog
 from simulator.recording.run_file import RunFile
+from trail.network.events import PRINTED
 
 
 class Stage:

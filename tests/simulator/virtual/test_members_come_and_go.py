@@ -13,9 +13,9 @@ from audit.replaying.points import cut_at
 from audit.replaying.time_travel import replay_to
 from audit.rules.invariants import Rule
 from audit.summary.collector import summary_of
+from kvstore.store.leader import LedTerm
 from messages.ids import LogIndex
 from messages.members import Configuration
-from serving.term import LedTerm
 from simulator.explore.drawing.drawing import JUST_CORRECT
 from simulator.scenarios.config import Config, Redis
 from simulator.scenarios.events import AnyEvent, ChangeMembers, Flood, PartEnd, PartLeader, Restart, RestartAll

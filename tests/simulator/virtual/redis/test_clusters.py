@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from audit.reading.directory import read
 from audit.rules.verify import HELD, verify
-from serving.term import LedTerm
+from kvstore.store.leader import LedTerm
 from simulator.explore.drawing.drawing import JUST_CORRECT
 from simulator.scenarios.config import Config, Redis
 from simulator.scenarios.events import AnyEvent, KillLeader, PartEnd, PartLeader, Restart

@@ -7,8 +7,8 @@ from itertools import count
 from random import Random
 from types import SimpleNamespace
 
+from kvstore.session.session import UNREAD_MAX
 from messages.gateway import Connected, Disconnected, Received
-from sessions.session import UNREAD_MAX
 from simulator.virtual.redis.connections import Connection, NodeConnections
 
 

@@ -1,0 +1,282 @@
+"""Who may connect, with which password, and what for: the commands that change it, and what is kept of it.
+
+The record `a/ann` says of the user `ann` what `ACL LIST` does: `on #2bb8... ~a* resetchannels -@all +@read`. There is
+none of `default` as long as nobody has changed that user: then the nodes' own password counts.
+
+Every release must be able to parse a record, and must not grant more by it than this one does. So a `default` without
+a password is stored with a hash that no password has, and two bytes in key patterns are stored as glob classes.
+"""
+
+import re
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, replace
+from functools import lru_cache
+from hashlib import sha256
+from typing import Final
+
+from kvstore.execution.context import State
+from kvstore.execution.errors import Refusal
+from kvstore.execution.glob import tokens
+from kvstore.keyspace.records import USER
+from kvstore.resp import replies
+from messages.call import Call
+from messages.snapshot import Change
+
+DEFAULT: Final = "default"
+USERS_MAX: Final = 1000
+RULES_CHARACTERS_MAX: Final = 64 * 1024
+
+LOCKED: Final = "0" * 64
+"""The password hash of `default` once its last password was removed: no password opens it."""
+NODE_PASSWORD: Final = "0" * 63 + "1"
+"""The password hash of `default` after `resetpass`: only the nodes' own password opens it, if they have one."""
+
+DIGEST_CALL: Final = Call(db=0, protocol=2, arguments=("digest of users",))
+"""A read by which a node compares its users with the leader's. It is in no table, so clients cannot call it."""
+UNCONFIRMED: Final = "UNAVAILABLE this node cannot confirm the current users: nothing was done"
+
+_HASH: Final = re.compile("[0-9a-f]{64}")
+_EVERYTHING: Final = "on ~* &* +@all"
+"""What `default` may, until somebody says otherwise."""
+
+_PATTERN: Final = re.compile(r"(?:%(?P<access>[RW]+))?~(?P<glob>\S+)", re.ASCII | re.IGNORECASE)
+_AS_CLASS: Final = {"\x85": "[^\0-\x84\x86-\xff]", "\xa0": "[^\0-\x9f\xa1-\xff]"}
+"""Bytes of UTF-8 that older releases take for spaces, and a class that matches only that byte."""
+_AFTER_ALL: Final = (
+    "Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does not have any effect. "
+    "Try 'resetkeys' to start with an empty list of patterns"
+)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class User:
+    """One of them; `passwords` are SHA-256, as in Redis, and `rules` say in order what may be called."""
+
+    is_on: bool = False
+    needs_none: bool = False
+    """Whether any password will do."""
+    passwords: tuple[str, ...] = ()
+    keys: tuple[str, ...] = ()
+    channels: tuple[str, ...] = ()
+    rules: tuple[str, ...] = ("-@all",)
+
+    def __str__(self) -> str:
+        """The same words that make such a user, as its record has them."""
+        return self._words(map(_stored, self.keys))
+
+    def described(self) -> str:
+        """The user as `ACL LIST` shows it."""
+        return replace(self, passwords=self.real_passwords)._words(self.described_keys)
+
+    @property
+    def real_passwords(self) -> tuple[str, ...]:
+        """The hashes that stand for a password."""
+        return tuple(each for each in self.passwords if each not in {LOCKED, NODE_PASSWORD})
+
+    @property
+    def described_keys(self) -> tuple[str, ...]:
+        """The key patterns as Redis shows them."""
+        return tuple(each.removeprefix("%RW") for each in self.keys)
+
+    def _words(self, keys: Iterable[str]) -> str:
+        flags = ("on" if self.is_on else "off", *(("nopass",) if self.needs_none else ()))
+        passwords = (f"#{each}" for each in self.passwords)
+        channels = ("&*",) if self.channels == ("&*",) else ("resetchannels", *self.channels)
+        return " ".join((*flags, *passwords, *keys, *channels, *self.rules))
+
+
+def user_from(content: str) -> User:
+    """What a record says."""
+    user = User()
+    for byte, stored in _AS_CLASS.items():
+        content = content.replace(stored, byte)
+    for rule in content.split(" "):
+        user = _changed(user, rule)
+    return user
+
+
+def _stored(pattern: str) -> str:
+    return "".join(_AS_CLASS.get(token.removeprefix("\\"), token) for token in tokens(pattern))
+
+
+def digest_reply(records: Mapping[str, str]) -> str:
+    """The reply to `DIGEST_CALL`: equal on two nodes only if their users are."""
+    return _digest_reply(frozenset(records.items()))
+
+
+@lru_cache(maxsize=4)
+def _digest_reply(records: frozenset[tuple[str, str]]) -> str:
+    return replies.simple(sha256(ascii(sorted(records)).encode()).hexdigest())
+
+
+def password_hash(password: str) -> str:
+    """As it is kept; text has a character for each byte."""
+    return sha256(password.encode("latin-1")).hexdigest()
+
+
+def _changed(user: User, rule: str) -> User:
+    """With one more rule; `Refusal` with the reason why there is none such."""
+    fixed = _FIXED.get(rule.lower())
+    if fixed is not None:
+        return fixed(user)
+    match rule[:1]:
+        case ">" | "#" | "<" | "!":
+            return _with_password(user, rule)
+        case "~" | "%":
+            return _with_keys(user, rule)
+        case "&" if " " not in rule:
+            return replace(user, channels=(*(each for each in user.channels if each != rule), rule))
+        case "+" | "-":
+            rule = rule.lower()
+            same = rule[1:]
+            kept = tuple(each for each in user.rules if each[1:] != same and not each[1:].startswith(f"{same}|"))
+            return replace(user, rules=(*kept, rule))
+        case _:
+            raise Refusal("Syntax error")
+
+
+_FIXED: Final[Mapping[str, Callable[[User], User]]] = {
+    "on": lambda user: replace(user, is_on=True),
+    "off": lambda user: replace(user, is_on=False),
+    "nopass": lambda user: replace(user, needs_none=True, passwords=()),
+    "resetpass": lambda user: replace(user, needs_none=False, passwords=()),
+    "allkeys": lambda user: replace(user, keys=("~*",)),
+    "~*": lambda user: replace(user, keys=("~*",)),
+    "resetkeys": lambda user: replace(user, keys=()),
+    "allchannels": lambda user: replace(user, channels=("&*",)),
+    "&*": lambda user: replace(user, channels=("&*",)),
+    "resetchannels": lambda user: replace(user, channels=()),
+    "allcommands": lambda user: replace(user, rules=("+@all",)),
+    "+@all": lambda user: replace(user, rules=("+@all",)),
+    "nocommands": lambda user: replace(user, rules=("-@all",)),
+    "-@all": lambda user: replace(user, rules=("-@all",)),
+    "reset": lambda _: User(),
+    "clearselectors": lambda user: user,
+    "sanitize-payload": lambda user: user,
+    "skip-sanitize-payload": lambda user: user,
+}
+"""Rules that say all by themselves."""
+
+
+def _with_password(user: User, rule: str) -> User:
+    said = rule[1:] if rule[0] in "#!" else password_hash(rule[1:])
+    if not _HASH.fullmatch(said):
+        raise Refusal(
+            "The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters"
+        )
+    others = tuple(each for each in user.passwords if each != said)
+    if rule[0] in ">#":
+        return replace(user, needs_none=False, passwords=(*others, said))
+    if others == user.passwords:
+        raise Refusal("The password you are trying to remove from the user does not exist")
+    return replace(user, passwords=others)
+
+
+def _with_keys(user: User, rule: str) -> User:
+    found = _PATTERN.fullmatch(rule)
+    if found is None or re.search(r"\s", _stored(rule)):
+        raise Refusal("Syntax error")
+    if user.keys == ("~*",):
+        raise Refusal(_AFTER_ALL)
+    glob, access = found["glob"], (found["access"] or "").upper()
+    same = next((each for each in user.keys if each.partition("~")[2] == glob), None)
+    if same is not None:
+        access = (access or "RW") + (same.partition("~")[0] or "RW")
+    rule = f"%{''.join(letter for letter in 'RW' if letter in access)}~{glob}" if access else rule
+    keys = (*user.keys, rule) if same is None else tuple(rule if each == same else each for each in user.keys)
+    return replace(user, keys=keys)
+
+
+def _without_password(rules: Iterable[str], before: User) -> tuple[str, ...]:
+    """The hashes to store for a `default` that `rules` leave without a password and without `nopass`."""
+    stored = before.passwords
+    for rule in rules:
+        if rule.lower() in {"resetpass", "reset"}:
+            stored = (NODE_PASSWORD,)
+        elif rule.startswith(("<", "!")):
+            stored = (LOCKED,)
+    return stored
+
+
+# --- commands --------------------------------------------------------------------------------------------------------
+
+
+def _known(state: State) -> dict[str, str]:
+    """What each user may, by name; in order."""
+    return dict(sorted({DEFAULT: _EVERYTHING, **state.users()}.items()))
+
+
+def setuser(state: State, arguments: tuple[str, ...]) -> tuple[str, list[Change]]:
+    """ACL SETUSER name [rule ...]: all of the rules, or none."""
+    name, rules = arguments[2], arguments[3:]
+    if not name or re.search(r"[\s\0/]", name, re.ASCII):
+        raise Refusal("ERR Usernames can't contain spaces or null characters")
+    known = _known(state)
+    if name not in known and len(known) >= USERS_MAX:
+        raise Refusal(f"ERR there are {USERS_MAX} users, and no more can be")
+    before = user_from(known[name]) if name in known else User()
+    user = replace(before, passwords=before.real_passwords)
+    for rule in rules:
+        try:
+            if rule[:1] in {"+", "-"} and not _is_command_rule(state, rule.lower()):
+                raise Refusal("Unknown command or category name in ACL")  # noqa: TRY301 - refused like all else
+            user = _changed(user, rule)
+        except Refusal as refusal:
+            raise Refusal(f"ERR Error in ACL SETUSER modifier '{rule}': {refusal}") from None
+    if name == DEFAULT and not user.passwords and not user.needs_none:
+        user = replace(user, passwords=_without_password(rules, before))
+    content = str(user)
+    if len(content) > RULES_CHARACTERS_MAX:
+        raise Refusal(f"ERR the rules of a user have at most {RULES_CHARACTERS_MAX} characters")
+    return replies.OK, [(USER + name, content)]
+
+
+def _is_command_rule(state: State, rule: str) -> bool:
+    """Whether a rule names a command or category, or allows a command for one first argument, as `+select|0` does."""
+    command, _, first = rule[1:].partition("|")
+    if rule[0] == "+" and re.fullmatch(r"[^\s\0|]+", first, re.ASCII) and not command.startswith("@"):
+        has_subcommands = state.is_rule(f"{command}|help") or command == "raft"
+        if not has_subcommands:
+            return state.is_rule(command)
+    return state.is_rule(rule[1:])
+
+
+def deluser(state: State, arguments: tuple[str, ...]) -> tuple[str, list[Change]]:
+    """ACL DELUSER name [name ...]."""
+    if DEFAULT in arguments[2:]:
+        raise Refusal("ERR The 'default' user cannot be removed")
+    known = state.users()
+    gone = [name for name in dict.fromkeys(arguments[2:]) if name in known]
+    return replies.integer(len(gone)), [(USER + name, None) for name in gone]
+
+
+def getuser(state: State, arguments: tuple[str, ...]) -> tuple[str, tuple[Change, ...]]:
+    """ACL GETUSER name."""
+    content = _known(state).get(arguments[2])
+    if content is None:
+        return replies.null(state.protocol), ()
+    user = user_from(content)
+    flags = ("on" if user.is_on else "off", *(("nopass",) if user.needs_none else ()))
+    said = {
+        "flags": replies.unordered([replies.bulk(flag) for flag in flags], state.protocol),
+        "passwords": _texts(user.real_passwords),
+        "commands": replies.bulk(" ".join(user.rules)),
+        "keys": replies.bulk(" ".join(user.described_keys)),
+        "channels": replies.bulk(" ".join(user.channels)),
+        "selectors": replies.array([]),
+    }
+    return replies.mapping([(replies.bulk(key), value) for key, value in said.items()], state.protocol), ()
+
+
+def listed(state: State, arguments: tuple[str, ...]) -> tuple[str, tuple[Change, ...]]:  # noqa: ARG001 - as all
+    """ACL LIST."""
+    return _texts(f"user {name} {user_from(content).described()}" for name, content in _known(state).items()), ()
+
+
+def names(state: State, arguments: tuple[str, ...]) -> tuple[str, tuple[Change, ...]]:  # noqa: ARG001 - as all
+    """ACL USERS."""
+    return _texts(_known(state)), ()
+
+
+def _texts(texts: Iterable[str]) -> str:
+    return replies.array([replies.bulk(text) for text in texts])

@@ -1,0 +1,74 @@
+"""Commands that wait until there is something to take: worked out here, they take it, or say what they wait for.
+
+What they answer then is for transactions and scripts, which never wait.
+"""
+
+from typing import Final
+
+from kvstore.commands import lists, x_commands_sorted_popping
+from kvstore.execution import blocking, collections
+from kvstore.execution.blocking import Waits
+from kvstore.execution.context import State
+from kvstore.execution.spec import UNCHANGED, Outcome
+from kvstore.keyspace.records import LIST, SORTED_SET
+from kvstore.resp import replies
+from kvstore.resp.text import folded
+
+_FOR_EVER: Final = "0"
+
+
+def _waits(state: State, waits: Waits) -> Outcome:
+    state.waits = waits
+    return replies.null_array(state.protocol), UNCHANGED
+
+
+def pop(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """BLPOP key [key ...] timeout, and BRPOP."""
+    name, *keys, timeout = arguments
+    blocking.milliseconds(timeout)
+    for key in keys:
+        there = collections.look(state, key, LIST)
+        if there.value is not None:
+            words, changes = lists.taken(there, 1, is_left=folded(name) == "blpop")
+            return replies.array([replies.bulk(key), replies.bulk(words[0])]), changes
+    return _waits(state, Waits(arguments, tuple(keys), LIST, (name,), (_FOR_EVER,)))
+
+
+def zpop(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """BZPOPMIN key [key ...] timeout, and BZPOPMAX."""
+    name, *keys, timeout = arguments
+    blocking.milliseconds(timeout)
+    for key in keys:
+        there = collections.look(state, key, SORTED_SET)
+        if there.value is not None:
+            pairs, changes = x_commands_sorted_popping.taken(there, 1, is_greatest=folded(name) == "bzpopmax")
+            return replies.array(
+                [replies.bulk(key), *x_commands_sorted_popping.told(pairs[0], state.protocol)]
+            ), changes
+    return _waits(state, Waits(arguments, tuple(keys), SORTED_SET, (name,), (_FOR_EVER,)))
+
+
+def move(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """BLMOVE source destination LEFT | RIGHT LEFT | RIGHT timeout, and BRPOPLPUSH source destination timeout."""
+    name, source, *rest, timeout = arguments
+    lists.both_sides(rest[1:])
+    blocking.milliseconds(timeout)
+    if collections.look(state, source, LIST).value is not None:
+        return lists.move(state, arguments[:-1])
+    _waits(state, Waits(arguments, (source,), LIST, (name,), (*rest, _FOR_EVER)))
+    return replies.null(state.protocol), UNCHANGED
+
+
+def mpop(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """BLMPOP timeout numkeys key [key ...] LEFT | RIGHT [COUNT count], and BZMPOP with MIN | MAX."""
+    name, timeout, *rest = arguments
+    is_list = folded(name) == "blmpop"
+    keys, where, count = x_commands_sorted_popping.several(
+        tuple(rest), lists.ENDS if is_list else x_commands_sorted_popping.ENDS
+    )
+    blocking.milliseconds(timeout)
+    answer, changes = (lists.lmpop if is_list else x_commands_sorted_popping.zmpop)(state, (name, *rest))
+    if answer != replies.null_array(state.protocol):
+        return answer, changes
+    again = (where, "COUNT", str(count))
+    return _waits(state, Waits(arguments, keys, LIST if is_list else SORTED_SET, (name, _FOR_EVER, "1"), again))

@@ -1,0 +1,106 @@
+"""The arguments of `CHANGES`, the text form of its cursors, and the limits of the change feed."""
+
+import re
+from typing import Final, NamedTuple
+
+from kvstore.execution.errors import SYNTAX, Refusal, whole
+from kvstore.keyspace.scan_cursor import PLACES
+from kvstore.resp.text import folded
+from messages.ids import Term
+from messages.store import Cursor
+
+CHANGED_ENTRIES_MAX: Final = 10_000
+CHANGED_CHARACTERS_MAX: Final = 32_000_000
+"""Maximum number of entries that a node keeps for the feed, and their maximum size; one entry is always kept."""
+
+RENAMED_MEMBERS_MAX: Final = 1_000
+"""Maximum number of members of renamed collections that one entry reports. Larger collections are sent in pages."""
+
+CURSOR_BLOCK_MS_MAX: Final = 2_000
+"""Maximum wait of a request with a cursor. The empty reply advances the cursor, and shows that the node is current."""
+
+RANGES_MAX: Final = 8
+"""Maximum number of ranges in `Cursor.pending`."""
+
+CLUSTER_DIGITS: Final = 8
+"""Length of the part of the cluster ID that a cursor holds; `typed-raft status` prints the same part."""
+
+FROM_NOW_ON: Final = "$"
+INDEX_MAX: Final = 2**53 - 1
+
+_PLACE: Final = "[0-9a-f]{1,9}"
+_CURSOR: Final = re.compile(
+    rf"(?P<index>[0-9]{{1,15}})-(?P<term>[0-9]{{1,19}})-(?P<cluster>[0-9a-f]{{{CLUSTER_DIGITS}}})"
+    rf"(?:-(?P<member>{_PLACE})(?P<pending>(?:-{_PLACE}\.{_PLACE}){{1,{RANGES_MAX}}}))?"
+)
+
+
+class Wish(NamedTuple):
+    """The parsed arguments. `since` is the last entry that the client knows; None stands for the newest one."""
+
+    since: int | None
+    prefix: str
+    waits_ms: int | None
+    """How long to wait for a change; 0: without limit; None: not at all."""
+    cursor: Cursor | None = None
+    """The rest of the client's position; None if the reply is to hold a plain index."""
+
+
+def wish_of(arguments: tuple[str, ...]) -> Wish:
+    """CHANGES <index | $ | INITIAL | cursor> [PREFIX prefix] [BLOCK milliseconds] [WITHCURSOR]."""
+    since, cursor = _position(arguments[1])
+    prefix, waits_ms = "", None
+    options = iter(arguments[2:])
+    for name in map(folded, options):
+        if name == "withcursor":
+            cursor = cursor or Cursor()
+        elif name == "prefix" and (value := next(options, None)) is not None:
+            prefix = value
+        elif name == "block" and (value := next(options, None)) is not None:
+            waits_ms = _positive(value)
+        else:
+            raise Refusal(SYNTAX)
+    if cursor is not None and waits_ms is not None:
+        waits_ms = min(waits_ms or CURSOR_BLOCK_MS_MAX, CURSOR_BLOCK_MS_MAX)
+    return Wish(since, prefix, waits_ms, cursor)
+
+
+def _position(text: str) -> tuple[int | None, Cursor | None]:
+    if text == FROM_NOW_ON:
+        return None, None
+    if folded(text) == "initial":
+        return None, Cursor(pending=((0, PLACES),))
+    if "-" not in text[1:]:
+        return _positive(text), None
+    if (parsed := parse_cursor(text)) is None:
+        raise Refusal("ERR invalid cursor")
+    return parsed
+
+
+def parse_cursor(text: str) -> tuple[int, Cursor] | None:
+    """The index and the rest of a cursor that `format_cursor` has made; None for any other text."""
+    found = _CURSOR.fullmatch(text)
+    if found is None:
+        return None
+    ranges = (each.split(".") for each in (found["pending"] or "").split("-")[1:])
+    pending = tuple((int(start, 16), int(end, 16)) for start, end in ranges)
+    member = int(found["member"] or "0", 16)
+    if member >= PLACES or int(found["term"]) >= 2**63 or not all(start < end <= PLACES for start, end in pending):
+        return None
+    cursor = Cursor(cluster=found["cluster"], term=Term(int(found["term"])), pending=pending, member=member)
+    return int(found["index"]), cursor
+
+
+def format_cursor(index: int, cursor: Cursor) -> str:
+    """`1479-3-9f2c01ab`: index, term and cluster, followed by the pending ranges if there are any."""
+    text = f"{index}-{cursor.term}-{cursor.cluster}"
+    if not cursor.pending:
+        return text
+    return f"{text}-{cursor.member:x}" + "".join(f"-{start:x}.{end:x}" for start, end in cursor.pending)
+
+
+def _positive(text: str) -> int:
+    number = whole(text)
+    if not 0 <= number <= INDEX_MAX:
+        raise Refusal("ERR value is out of range, must be positive")
+    return number

@@ -1,0 +1,113 @@
+"""Commands on hashes: fields under a key, each with a text."""
+
+from collections.abc import Iterable
+
+from kvstore.execution import collections, long_double, x_commands_long_answers
+from kvstore.execution.context import State
+from kvstore.execution.errors import Refusal, whole, wrong_number
+from kvstore.execution.spec import UNCHANGED, Outcome
+from kvstore.keyspace.records import HASH
+from kvstore.resp import replies
+from kvstore.resp.replies import OK
+from kvstore.resp.text import INTEGER_MAX, INTEGER_MIN, folded, integer
+
+
+def hset(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """HSET key field value [field value ...]: how many fields are new; HMSET does not say."""
+    name, key, *words = arguments
+    if len(words) % 2:
+        raise wrong_number(folded(name))
+    there, new = collections.look(state, key, HASH), dict(zip(words[::2], words[1::2], strict=True))
+    added = sum(there.members.get(field) is None for field in new)
+    return OK if folded(name) == "hmset" else replies.integer(added), there.change(new)
+
+
+def hsetnx(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """HSETNX key field value."""
+    _, key, field, text = arguments
+    there = collections.look(state, key, HASH)
+    if there.members.get(field) is not None:
+        return ":0\r\n", UNCHANGED
+    return ":1\r\n", there.change({field: text})
+
+
+def hget(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """HGET key field."""
+    _, key, field = arguments
+    return replies.bulk_or_null(collections.under(state, key, HASH).get(field), state.protocol), UNCHANGED
+
+
+def hmget(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """HMGET key field [field ...]."""
+    _, key, *fields = arguments
+    there = collections.under(state, key, HASH)
+    return x_commands_long_answers.array(
+        replies.bulk_or_null(there.get(field), state.protocol) for field in fields
+    ), UNCHANGED
+
+
+def hgetall(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """HGETALL key."""
+    there = collections.under(state, arguments[1], HASH)
+    parts = x_commands_long_answers.bounded(_each(there.items()))
+    return replies.mapping(list(zip(parts[::2], parts[1::2], strict=True)), state.protocol), UNCHANGED
+
+
+def _each(pairs: Iterable[tuple[str, str]]) -> Iterable[str]:
+    return (replies.bulk(word) for pair in pairs for word in pair)
+
+
+def hkeys(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """HKEYS key."""
+    return x_commands_long_answers.array(map(replies.bulk, collections.under(state, arguments[1], HASH))), UNCHANGED
+
+
+def hvals(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """HVALS key: in the order of HKEYS."""
+    there = collections.under(state, arguments[1], HASH)
+    return x_commands_long_answers.array(replies.bulk(text) for _, text in there.items()), UNCHANGED
+
+
+def hdel(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """HDEL key field [field ...]."""
+    _, key, *fields = arguments
+    return collections.without(state, key, HASH, fields)
+
+
+def hexists(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """HEXISTS key field."""
+    _, key, field = arguments
+    return replies.integer(int(collections.under(state, key, HASH).get(field) is not None)), UNCHANGED
+
+
+def hlen(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """HLEN key."""
+    return replies.integer(collections.under(state, arguments[1], HASH).count), UNCHANGED
+
+
+def hstrlen(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """HSTRLEN key field."""
+    _, key, field = arguments
+    return replies.integer(len(collections.under(state, key, HASH).get(field) or "")), UNCHANGED
+
+
+def hincrby(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """HINCRBY key field increment."""
+    _, key, field, amount = arguments
+    increment, there = whole(amount), collections.look(state, key, HASH)
+    text = there.members.get(field)
+    old = 0 if text is None else integer(text)
+    if old is None:
+        raise Refusal("ERR hash value is not an integer")
+    if not INTEGER_MIN <= old + increment <= INTEGER_MAX:
+        raise Refusal("ERR increment or decrement would overflow")
+    return replies.integer(old + increment), there.change({field: str(old + increment)})
+
+
+def hincrbyfloat(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """HINCRBYFLOAT key field increment."""
+    _, key, field, increment = arguments
+    long_double.check(increment)
+    there = collections.look(state, key, HASH)
+    text = long_double.added(there.members.get(field), increment, "ERR hash value is not a float")
+    return replies.bulk(text), there.change({field: text})

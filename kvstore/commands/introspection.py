@@ -1,0 +1,174 @@
+"""What clients are told of the commands, which is what the table says."""
+
+from collections.abc import Collection, Iterable, Iterator
+from functools import cache
+from typing import Final
+
+from kvstore.commands.redis_names import REDIS_CATEGORIES
+from kvstore.commands.table import COMMANDS, GROUPS
+from kvstore.execution.errors import SYNTAX, Refusal
+from kvstore.execution.glob import matcher
+from kvstore.execution.spec import Command, Keys
+from kvstore.resp import replies
+from kvstore.resp.replies import Protocol
+from kvstore.resp.text import folded, integer
+
+_FROM_FLAGS: Final = {"readonly": ("read",), "write": ("write",), "admin": ("admin", "dangerous")}
+_FROM_GROUP: Final = {"generic": "keyspace", "server": "", "transactions": "transaction", "sorted-set": "sortedset"}
+"""The others have the name of their group."""
+_GROUP_OF: Final = {command.name: group for group, commands in GROUPS.items() for command in commands}
+
+
+def count() -> str:
+    """COMMAND COUNT."""
+    return replies.integer(len(COMMANDS))
+
+
+def info(names: Collection[str], protocol: Protocol) -> str:
+    """COMMAND INFO [name ...]; all commands, when none is named."""
+    found = [_named(name) for name in names] if names else list(COMMANDS.values())
+    return replies.array([replies.null(protocol) if each is None else _info(each, protocol) for each in found])
+
+
+def docs(names: Collection[str], protocol: Protocol) -> str:
+    """COMMAND DOCS [name ...]; without those that there are not."""
+    found = [_named(name) for name in names] if names else COMMANDS.values()
+    return replies.mapping([_doc(each, protocol) for each in found if each is not None], protocol)
+
+
+def listed(filters: tuple[str, ...]) -> str:
+    """COMMAND LIST [FILTERBY MODULE name | ACLCAT category | PATTERN pattern]."""
+    everything = list(with_subcommands(COMMANDS.values()))
+    match [folded(word) for word in filters]:
+        case []:
+            found = everything
+        case ["filterby", "module", _]:
+            found = []
+        case ["filterby", "aclcat", category]:
+            found = [command for command in everything if category in categories(command)]
+        case ["filterby", "pattern", pattern]:
+            matches = matcher(pattern)
+            found = [command for command in everything if matches(command.name)]
+        case _:
+            raise Refusal(SYNTAX)
+    return replies.array([replies.bulk(command.name) for command in found])
+
+
+def category(named: tuple[str, ...]) -> str:
+    """ACL CAT [category]."""
+    everything = list(with_subcommands(COMMANDS.values()))
+    if not named:
+        return replies.array(
+            [replies.bulk(each) for each in sorted({c for one in everything for c in categories(one)})]
+        )
+    found = [command.name for command in everything if folded(named[0]) in categories(command)]
+    if not found and folded(named[0]) not in REDIS_CATEGORIES:
+        raise Refusal(f"ERR Unknown category '{named[0]}'")
+    return replies.array([replies.bulk(name) for name in found])
+
+
+def getkeys(call: tuple[str, ...]) -> str:
+    """COMMAND GETKEYS name argument ..."""
+    command = _named(call[0])
+    if command is None:
+        raise Refusal("ERR Invalid command specified")
+    if not command.keys:
+        raise Refusal("ERR The command has no key arguments")
+    if not command.takes(len(call)):
+        raise Refusal("ERR Invalid number of arguments specified for command")
+    places = [at for keys in command.keys for at in key_places(keys, call)]
+    if not places and "no_mandatory_keys" not in command.flags:
+        raise Refusal("ERR Invalid arguments specified for command")
+    return replies.array([replies.bulk(call[at]) for at in places])
+
+
+def key_places(keys: Keys, call: tuple[str, ...]) -> range:
+    """Where in a call they are."""
+    if keys.are_counted:
+        count = integer(call[keys.first]) or 0
+        return range(keys.first + 1, keys.first + 1 + (count if count < len(call) - keys.first else 0))
+    last = keys.last + (len(call) if keys.last < 0 else keys.first)
+    return range(keys.first, last + 1, keys.step)
+
+
+def categories(command: Command) -> list[str]:
+    """Those of access control; what is nothing but its subcommands has no flags, and none by its group."""
+    flags, group = command.flags.split(), _FROM_GROUP.get(_group(command), _group(command))
+    derived = [category for flag in flags for category in _FROM_FLAGS.get(flag, ()) if group != "scripting"]
+    speed = "fast" if "fast" in flags else "slow"
+    return [*command.categories.split(), *(group.split() if flags else ()), *derived, speed]
+
+
+def _group(command: Command) -> str:
+    return _GROUP_OF[command.name.partition("|")[0]]
+
+
+def _named(name: str) -> Command | None:
+    """A command, or a subcommand behind its command's name and `|`."""
+    wanted = folded(name)
+    command = COMMANDS.get(wanted.partition("|")[0])
+    return next((each for each in with_subcommands([command] if command else []) if each.name == wanted), None)
+
+
+def with_subcommands(commands: Iterable[Command]) -> Iterator[Command]:
+    """All that there are, each behind its command."""
+    for command in commands:
+        yield command
+        yield from command.subcommands
+
+
+@cache
+def _info(command: Command, protocol: Protocol) -> str:
+    def words(texts: Iterable[str]) -> str:
+        return replies.unordered([replies.simple(text) for text in texts], protocol)
+
+    ranges = [keys for keys in command.keys if not keys.are_counted]
+    first = ranges[0].first if ranges else 0
+    last = ranges[-1].last or ranges[-1].first if ranges else 0
+    return replies.array(
+        [
+            replies.bulk(command.name),
+            replies.integer(command.arity),
+            words(command.flags.split()),
+            replies.integer(first),
+            replies.integer(last),
+            replies.integer(ranges[0].step if ranges else 0),
+            words(f"@{category}" for category in categories(command)),
+            words([]),
+            replies.unordered([_keys(keys, protocol) for keys in command.keys], protocol),
+            replies.unordered([_info(subcommand, protocol) for subcommand in command.subcommands], protocol),
+        ]
+    )
+
+
+def _keys(keys: Keys, protocol: Protocol) -> str:
+    """Where the keys are (`begin_search`, `find_keys`), and what becomes of them."""
+
+    def spec(type_: str, **numbers: int) -> str:
+        said = [(replies.bulk(name), replies.integer(number)) for name, number in numbers.items()]
+        pairs = [(replies.bulk("type"), replies.bulk(type_)), (replies.bulk("spec"), replies.mapping(said, protocol))]
+        return replies.mapping(pairs, protocol)
+
+    if keys.are_counted:
+        find = spec("keynum", keynumidx=0, firstkey=1, keystep=1)
+    else:
+        find = spec("range", lastkey=keys.last, keystep=keys.step, limit=0)
+    flags = replies.unordered([replies.simple(flag) for flag in keys.access.split()], protocol)
+    return replies.mapping(
+        [
+            (replies.bulk("flags"), flags),
+            (replies.bulk("begin_search"), spec("index", index=keys.first)),
+            (replies.bulk("find_keys"), find),
+        ],
+        protocol,
+    )
+
+
+@cache
+def _doc(command: Command, protocol: Protocol) -> tuple[str, str]:
+    said = {"summary": command.summary, "since": command.since, "group": _group(command)}
+    pairs = [(replies.bulk(name), replies.bulk(text)) for name, text in said.items()]
+    if command.subcommands:
+        inner = [_doc(subcommand, protocol) for subcommand in command.subcommands]
+        pairs.append((replies.bulk("subcommands"), replies.mapping(inner, protocol)))
+    return replies.bulk(command.name), replies.mapping(pairs, protocol)

@@ -1,0 +1,149 @@
+"""What a user may call, and on which keys."""
+
+from collections.abc import Callable, Iterator, Mapping
+from functools import lru_cache
+from typing import Final
+
+from kvstore.commands.acl_users import DEFAULT, user_from
+from kvstore.commands.changes import wish_of
+from kvstore.commands.introspection import categories, key_places, with_subcommands
+from kvstore.commands.redis_names import REDIS_CATEGORIES, REDIS_COMMANDS
+from kvstore.commands.table import COMMANDS
+from kvstore.execution.errors import Refusal
+from kvstore.execution.glob import matcher
+from kvstore.execution.spec import Command, Keys
+from kvstore.resp.text import folded
+
+NOT_KNOWN: Final = "NOAUTH Authentication required."
+_NO_KEY: Final = "NOPERM this user has no permissions to access one of the keys used as arguments"
+_NO_CHANNEL: Final = "NOPERM this user has no permissions to access one of the channels used as arguments"
+_CHANNELS: Final = {"publish": slice(1, 2), "subscribe": slice(1, None), "psubscribe": slice(1, None)}
+"""Which arguments are channels, or patterns of them."""
+
+_SPECIAL: Final = frozenset("*?[]\\^")
+_CHANGES: Final = frozenset({"update", "insert", "delete"})
+
+_ALL: Final = {command.name: command for command in with_subcommands(COMMANDS.values())}
+CATEGORIES: Final = sorted({category for command in _ALL.values() for category in categories(command)})
+
+
+def is_rule(named: str) -> bool:
+    """Whether there is such a command, subcommand, or category behind an `@`, here or in Redis."""
+    if named.startswith("@"):
+        return named[1:] in {"all", *CATEGORIES, *REDIS_CATEGORIES}
+    return named in _ALL or named in REDIS_COMMANDS
+
+
+class Rights:
+    """Of one user, as its record says them."""
+
+    def __init__(self, content: str) -> None:
+        user = user_from(content)
+        self._commands: Final = frozenset(_allowed(user.rules))
+        """Names of commands, and `name|argument` for those that are allowed with that first argument."""
+        self._read: Final = tuple(_matchers(user.keys, "R"))
+        self._write: Final = tuple(_matchers(user.keys, "W"))
+        self._any_key: Final = "~*" in user.described_keys
+        self._read_from: Final = tuple(_starts(user.keys))
+        """Whatever begins so may be read."""
+        self._channels: Final = {each[1:]: matcher(each[1:]) for each in user.channels}
+
+    @property
+    def are_all(self) -> bool:
+        """Whether no command and no key is forbidden."""
+        return self._any_key and self._commands.issuperset(_ALL)
+
+    def check(self, command: Command, arguments: tuple[str, ...]) -> None:
+        """Raise `Refusal` for what this user may not."""
+        if (
+            command.name not in self._commands
+            and "no_auth" not in command.flags
+            and (len(arguments) < 2 or f"{command.name}|{folded(arguments[1])}" not in self._commands)
+        ):
+            raise Refusal(f"NOPERM this user has no permissions to run the '{command.name}' command")
+        if command.name == "changes" and not self._any_key:
+            prefix = wish_of(arguments).prefix
+            if not any(prefix.startswith(start) for start in self._read_from):
+                raise Refusal(_NO_KEY)
+        if not self._any_key and not all(
+            self._allows(arguments[place], _access(command, keys, arguments))
+            for keys in command.keys
+            for place in key_places(keys, arguments)
+        ):
+            raise Refusal(_NO_KEY)
+        if command.name in _CHANNELS and "*" not in self._channels:
+            self._check_channels(arguments[_CHANNELS[command.name]], are_patterns=command.name == "psubscribe")
+
+    def _check_channels(self, names: tuple[str, ...], *, are_patterns: bool) -> None:
+        """Whoever listens to a pattern needs that very one: nobody can say whether it is a part of another."""
+        for name in names:
+            fits = name in self._channels if are_patterns else _fits(tuple(self._channels.values()), name)
+            if not fits:
+                raise Refusal(_NO_CHANNEL)
+
+    def _allows(self, key: str, does: set[str]) -> bool:
+        reads, writes = "access" in does, bool(does & _CHANGES)
+        return (
+            (not reads or _fits(self._read, key))
+            and (not writes or _fits(self._write, key))
+            and (reads or writes or _fits((*self._read, *self._write), key))
+        )
+
+
+def _access(command: Command, keys: Keys, arguments: tuple[str, ...]) -> set[str]:
+    """What a call does to its keys; SET reads the old value only with the option GET."""
+    does = set(keys.access.split())
+    if command.name == "set" and "get" not in map(folded, arguments[3:]):
+        does.discard("access")
+    return does
+
+
+def _fits(matchers: tuple[Callable[[str], bool], ...], key: str) -> bool:
+    return any(matches(key) for matches in matchers)
+
+
+def _matchers(patterns: tuple[str, ...], access: str) -> Iterator[Callable[[str], bool]]:
+    """Of patterns such as `~a*` and `%R~b*`, those that allow to read (`R`), or to write (`W`)."""
+    for each in patterns:
+        how, _, pattern = each.partition("~")
+        if not how or access in how:
+            yield matcher(pattern)
+
+
+def _starts(patterns: tuple[str, ...]) -> Iterator[str]:
+    """What patterns such as `~user:*` begin with, that allow to read all keys with that prefix."""
+    for each in patterns:
+        how, _, pattern = each.partition("~")
+        if (not how or "R" in how) and pattern.endswith("*") and not _SPECIAL.intersection(pattern[:-1]):
+            yield pattern[:-1]
+
+
+def _allowed(rules: tuple[str, ...]) -> set[str]:
+    """The later rule counts."""
+    allowed: set[str] = set()
+    for rule in rules:
+        named = rule[1:]
+        if named == "@all":
+            found = set(_ALL)
+        elif named.startswith("@"):
+            found = {name for name, command in _ALL.items() if named[1:] in categories(command)}
+        else:
+            found = {name for name in _ALL if name == named or name.startswith(f"{named}|")}
+        if rule[0] == "+":
+            allowed |= found or {named}
+        else:
+            allowed = {name for name in allowed - found if name in _ALL or name.partition("|")[0] not in found}
+    return allowed
+
+
+_rights: Final = lru_cache(maxsize=1024)(Rights)
+
+
+def rights_of(name: str, users: Mapping[str, str]) -> Rights | None:
+    """What the user `name` may; None when that is everything. Raises `Refusal` when there is no such user any more."""
+    content = users.get(name)
+    if content is None:
+        if name == DEFAULT:
+            return None
+        raise Refusal(NOT_KNOWN)
+    return _rights(content)

@@ -1,0 +1,115 @@
+"""Scripts: worked out by who leads, like all commands, and all of one or nothing."""
+
+from typing import Final
+
+from kvstore.commands import script_cache
+from kvstore.commands.x_commands_script_flags import body_of, flags_of
+from kvstore.execution.context import State
+from kvstore.execution.errors import Refusal, whole
+from kvstore.execution.spec import REDIS_VERSION, Outcome
+from kvstore.lua.engine import MEMORY_BYTES_MAX, SECONDS_MAX, STEPS_MAX, TEXT_BYTES_MAX, Ended, engine, sha1hex
+from kvstore.resp import replies
+from kvstore.resp.replies import OK
+from kvstore.resp.text import folded
+
+_NOT_KNOWN: Final = "NOSCRIPT No matching script. Please use EVAL."
+_DIGEST_LENGTH: Final = 40
+_ENDED: Final = {
+    "steps": "ERR this script takes too long, so it was ended and nothing was changed "
+    f"(at most {STEPS_MAX:,} steps and {SECONDS_MAX} s of CPU time)",
+    "memory": "ERR this script needs too much memory, so it was ended and nothing was changed "
+    f"(at most {MEMORY_BYTES_MAX:,} bytes)",
+}
+
+
+def evaluate(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """EVAL script numkeys [key ...] [argument ...], and EVAL_RO."""
+    count = _count(arguments)
+    digest, text = sha1hex(arguments[1]), arguments[1]
+    _compile(digest, text)
+    noted = script_cache.note(state, digest, text)
+    return _run(state, digest, text, arguments, count), noted
+
+
+def evaluate_known(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """EVALSHA sha1 numkeys [key ...] [argument ...], and EVALSHA_RO."""
+    digest = folded(arguments[1])
+    if len(digest) != _DIGEST_LENGTH:
+        raise Refusal(_NOT_KNOWN)
+    count = _count(arguments)
+    text = script_cache.text_of(state, digest)
+    if text is None:
+        raise Refusal(_NOT_KNOWN)
+    _compile(digest, text)
+    return _run(state, digest, text, arguments, count), ()
+
+
+def load(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """SCRIPT LOAD script."""
+    digest, text = sha1hex(arguments[2]), arguments[2]
+    _compile(digest, text)
+    return replies.bulk(digest), script_cache.load(state, digest, text)
+
+
+def exists(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """SCRIPT EXISTS sha1 [sha1 ...]."""
+    known = [script_cache.text_of(state, folded(digest)) is not None for digest in arguments[2:]]
+    return replies.array([replies.integer(int(each)) for each in known]), ()
+
+
+def flush(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """SCRIPT FLUSH [ASYNC | SYNC]; it makes no difference."""
+    if len(arguments) > 3 or not {folded(mode) for mode in arguments[2:]} <= {"async", "sync"}:
+        raise Refusal("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
+    return OK, script_cache.flush(state)
+
+
+def _count(arguments: tuple[str, ...]) -> int:
+    """How many of the arguments are keys."""
+    count = whole(arguments[2])
+    if count > len(arguments) - 3:
+        raise Refusal("ERR Number of keys can't be greater than number of args")
+    if count < 0:
+        raise Refusal("ERR Number of keys can't be negative")
+    return count
+
+
+def _compile(digest: str, text: str) -> None:
+    flags_of(text)
+    if len(text) > TEXT_BYTES_MAX:
+        raise Refusal(f"ERR a script has at most {TEXT_BYTES_MAX} bytes")
+    problem = engine(REDIS_VERSION).compile(digest, body_of(text))
+    if problem is not None:
+        raise Refusal(f"ERR Error compiling script (new function): {problem}")
+
+
+def _run(state: State, digest: str, text: str, arguments: tuple[str, ...], count: int) -> str:
+    """The answer; when that is an error, nothing has changed."""
+    flags, only_reads = flags_of(text), folded(arguments[0]).endswith("_ro")
+    if flags is not None and only_reads and "no-writes" not in flags:
+        raise Refusal("ERR Can not execute a script with write flag using *_ro command.")
+    only_reads = only_reads or (flags is not None and "no-writes" in flags)
+    keys, rest = arguments[3 : 3 + count], arguments[3 + count :]
+    db, protocol, before = state.db, state.protocol, state.saved()
+
+    def ended(*, is_roomy: bool) -> Ended:
+        calls = state.calls(db, only_reads=only_reads)
+        return engine(REDIS_VERSION).run(
+            digest, keys, rest, work_out=calls, protocol=protocol, seed=state.now_ms, is_roomy=is_roomy
+        )
+
+    is_whole = False
+    try:
+        found = ended(is_roomy=False)
+        state.steps += found.steps
+        if found.stopped == "memory":
+            state.restore(before)
+            found = ended(is_roomy=True)
+            state.steps += found.steps
+        answer = found.answer or replies.error(_ENDED[found.stopped or "steps"])
+        is_whole = answer[0] != "-"
+    finally:
+        if not is_whole:
+            state.restore(before)
+        state.use(db, protocol)
+    return answer

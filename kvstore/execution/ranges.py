@@ -1,0 +1,81 @@
+"""Which members of a sorted set a range means: by number, by score, or by name."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Final, TypeAlias
+
+from kvstore.execution import scores
+from kvstore.execution.errors import Refusal, whole
+from kvstore.keyspace.sorted_index import Order
+from kvstore.keyspace.x_commands_ranks import BEHIND, SCORE_LENGTH, score_rank
+
+Span: TypeAlias = Callable[[Order], tuple[Order, int, int]]
+"""Selects a range of a sorted set: an order in which its members are adjacent, and their start and end index in it.
+
+The end is exclusive; the range is empty unless it is greater than the start.
+"""
+
+NOT_A_NAME: Final = "ERR min or max not valid string range item"
+
+
+def by_number(start: str, end: str) -> Span:
+    """From one number to another, which is among them; negative ones count from the end."""
+    first, last = whole(start), whole(end)
+
+    def span(order: Order) -> tuple[Order, int, int]:
+        return order, *numbers(first, last, order.count)
+
+    return span
+
+
+def numbers(first: int, last: int, count: int) -> tuple[int, int]:
+    """The same for numbers that are known, of `count`."""
+    return max(first + count if first < 0 else first, 0), min(last + count if last < 0 else last, count - 1) + 1
+
+
+def by_score(least: str, greatest: str) -> Span:
+    """From one score to another, each of which may be open, like `(1.5`."""
+    low, high = scores.bound(least), scores.bound(greatest)
+
+    def span(order: Order) -> tuple[Order, int, int]:
+        return (
+            order,
+            order.before(score_rank(low.score) + (BEHIND if low.is_open else "")),
+            order.before(score_rank(high.score) + ("" if high.is_open else BEHIND)),
+        )
+
+    return span
+
+
+def by_name(least: str, greatest: str) -> Span:
+    """From one name to another, like `[a` or `(b`, or `-` and `+`.
+
+    If all members have the same score, the range is found by bisection. Otherwise its members need not be adjacent, so
+    every name is compared.
+    """
+    low, high = _edge(least, is_high=False), _edge(greatest, is_high=True)
+
+    def span(order: Order) -> tuple[Order, int, int]:
+        if not order.count or (low, high) == ("", BEHIND):
+            return order, 0, order.count
+        score = order.between(0, 1)[0][:SCORE_LENGTH]
+        if order.before(score + BEHIND) == order.count:
+            return order, order.before(score + low), order.before(score + high)
+        found = [rank for rank in order.between(0, order.count) if low <= rank[SCORE_LENGTH:] < high]
+        return Order.of(found), 0, len(found)
+
+    return span
+
+
+def _edge(text: str, *, is_high: bool) -> str:
+    """The bound of the half-open range `low <= name < high` that an argument stands for."""
+    match text[:1], text[1:2]:
+        case "-", "" | "\0":
+            return ""
+        case "+", "" | "\0":
+            return BEHIND
+        case ("(" | "[") as kind, _:
+            return text[1:] + ("\0" if (kind == "[") == is_high else "")
+        case _:
+            raise Refusal(NOT_A_NAME)

@@ -1,0 +1,176 @@
+"""Works commands out, in order, into what the log is to say and what their clients are answered."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Final
+from weakref import ref
+
+from kvstore.commands import transactions
+from kvstore.commands.acl_users import DEFAULT, DIGEST_CALL, digest_reply
+from kvstore.commands.permissions import Rights, is_rule, rights_of
+from kvstore.commands.table import find
+from kvstore.execution.blocking import Waits
+from kvstore.execution.context import CallsOfScripts, State
+from kvstore.execution.errors import FULL, Refusal, TooLarge
+from kvstore.execution.notifications import events, messages
+from kvstore.execution.spec import Command
+from kvstore.keyspace.keyspace import Keyspace
+from kvstore.resp import replies
+from kvstore.x_commands_script_calls import ScriptCalls
+from messages.call import Call, Transaction
+from messages.leadership import Usable
+from messages.snapshot import Change
+from messages.versions import FIRST
+
+TOO_NEW: Final = "ERR '{}' is too new for a node of this cluster: {}"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Failure:
+    """A command that raised what it never should: a bug, which changes nothing and is to be audited."""
+
+    call: Call
+    error: Exception
+
+
+class Batch:
+    """The commands of one log entry, on top of all that is committed.
+
+    `index` is that of the entry, `now_ms` the leader's cluster time, in milliseconds since 1970. While records
+    need more than `memory_max` bytes, what grows is refused. If the entry is not to be, forget all of this and its
+    answers. New TTLs are extended by `uncertainty_ms`, by which the true time may be later.
+    What is left to chance follows from `seed`, and from the other two.
+    Commands that need more than what is `usable` are refused.
+    """
+
+    def __init__(
+        self,
+        keyspace: Keyspace,
+        *,
+        index: int,
+        now_ms: int,
+        memory_max: int | None = None,
+        seed: object = None,
+        usable: Usable = Usable(),  # noqa: B008  # it cannot be changed
+        uncertainty_ms: int = 0,
+    ) -> None:
+        self._state = State(keyspace, index=index, now_ms=now_ms, seed=seed, uncertainty_ms=uncertainty_ms)
+        self._state.calls = _calls_of(ref(self))
+        self._state.is_rule = is_rule
+        self._users = keyspace.users
+        self._are_users_changed = False
+        """Whether the last call may have changed the users."""
+        self._rights: Rights | None = None
+        """What whoever asks may, unless that is everything; also in transactions and scripts."""
+        self._full = memory_max is not None and keyspace.bytes > memory_max
+        self._usable: Final = usable
+        self.needs = FIRST
+        """The version of the data that the changes are of."""
+        self.failures: list[Failure] = []
+        self.waits: Waits | None = None
+        """What the last call waits for; nothing, when that was only a part of it, for then it may not wait."""
+
+    @property
+    def changes(self) -> tuple[Change, ...]:
+        """What all of it changes. When that is nothing, the answers hold as soon as this node is known to lead."""
+        return self._state.changes
+
+    @property
+    def bytes(self) -> int:
+        """So much of a message between nodes the changes take."""
+        return self._state.bytes
+
+    @property
+    def steps(self) -> int:
+        """So many instructions scripts have taken, about."""
+        return self._state.steps
+
+    def ready(self) -> Iterator[tuple[int, str]]:
+        """The keys that the last call has changed and that are there, by database."""
+        for db, key in tuple(self._state.touched()):
+            if self.type_of(db, key) is not None:
+                yield db, key
+
+    def type_of(self, db: int, key: str) -> str | None:
+        """The type of what is under a key now, as records have it."""
+        self._state.use(db, 2)
+        value = self._state.value(key)
+        return value and value.type
+
+    def execute(self, call: Call) -> str:
+        """Work out one command on top of those before it; its answer is what the client gets, a character a byte."""
+        self._state.begin()
+        self.waits = None
+        if self._are_users_changed:
+            self._users, self._are_users_changed = self._state.users(), False
+        if call.arguments == DIGEST_CALL.arguments:
+            return digest_reply(self._users)
+        try:
+            self._rights = rights_of(call.user or DEFAULT, self._users) if self._users or call.user else None
+            if call.transaction is not None:
+                return self._execute_all(call, call.transaction)
+            answer = self._execute(call)
+            waits = self._state.waits
+            if waits is not None and waits.asked is call.arguments:
+                self.waits = waits
+            return answer  # noqa: TRY300 - what was answered
+        except (TooLarge, Refusal) as refusal:
+            self._state.abandon()
+            return replies.error(str(refusal))
+        except Exception as error:  # noqa: BLE001 - a bug in one command must not stop a replica
+            self._state.abandon()
+            self.failures.append(Failure(call=call, error=error))
+            return replies.error(f"ERR internal error in '{call.arguments[0]}': nothing was changed")
+
+    def _execute(self, call: Call) -> str:
+        state = self._state
+        if call.db != state.db or call.protocol != state.protocol:
+            state.use(call.db, call.protocol)
+        try:
+            command = find(call.arguments)
+            if self._rights is not None or self._full or command.needs > FIRST:
+                self._check(command, call)
+            assert command.run is not None, f"{command.name} is answered by the node that is asked"
+            answer, changes = command.run(state, call.arguments)
+        except Refusal as refusal:
+            return replies.error(str(refusal))
+        if changes:
+            if command.needs > FIRST:
+                self.needs = max(self.needs, command.needs)
+            if command.is_for_log and command.name.startswith("acl|"):
+                self._are_users_changed = True
+            state.change(changes)
+            if state.events:
+                state.say(messages(events(call.arguments, changes), state.events))
+        return answer
+
+    def _check(self, command: Command, call: Call) -> None:
+        """Refuse what this user may not do, what grows where there is no room, and what not all members know."""
+        if self._rights is not None:
+            self._rights.check(command, call.arguments)
+        if self._full and "denyoom" in command.flags:
+            raise Refusal(FULL)
+        if command.needs > self._usable.version:
+            raise Refusal(TOO_NEW.format(command.name, self._usable.obstacle))
+
+    def _execute_all(self, call: Call, transaction: Transaction) -> str:
+        """All of it or nothing: also when there is no room, and when a command has a bug."""
+        if self._full and any(
+            "denyoom" in find(each.arguments).flags for each in transaction.calls if type(each) is Call
+        ):
+            return replies.error(f"EXECABORT Transaction discarded because of: {FULL}")
+        state = self._state
+        state.use(call.db, call.protocol)
+        return transactions.work_out(state, transaction, self._execute)
+
+
+def _calls_of(batch: "ref[Batch]") -> CallsOfScripts:
+    """The way from scripts to its commands; did a batch refer to itself, only the garbage collector would free it."""
+
+    def calls(db: int, /, *, only_reads: bool) -> ScriptCalls:
+        there = batch()
+        assert there is not None, "it works the script out"
+        check = None if there._rights is None else there._rights.check
+        return ScriptCalls(there._execute, db, only_reads=only_reads, check=check)
+
+    return calls

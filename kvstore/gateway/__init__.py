@@ -1,0 +1,1 @@
+"""The gateway actor: forwards the requests of this node's clients to the leader, and returns the replies."""

@@ -1,0 +1,510 @@
+"""The gateway of a node: speaks with its clients, and passes on what they ask to whoever leads."""
+
+from collections.abc import Iterable, Mapping
+from typing import Final, assert_never
+
+from msgspec import UNSET, UnsetType
+from structlog.typing import FilteringBoundLogger
+
+from actors.actor import Actor
+from actors.alarm import Alarm
+from actors.ports import Datagrams, Timer
+from kvstore.gateway.auth_delay import Guesses
+from kvstore.gateway.logins import Logins
+from kvstore.gateway.pending import OpenRequest, OpenRequests, fitting
+from kvstore.gateway.ports import Connections
+from kvstore.gateway.stale_reads import OURSELVES, OldReads
+from kvstore.gateway.stats import Tally
+from kvstore.gateway.subscribers import NOBODY, Following
+from kvstore.gateway.x_serving_fates import NOT_DONE, UNREAD, lost, unknown
+from kvstore.gateway.x_serving_inquiries import Inquiries
+from kvstore.resp import replies
+from kvstore.resp.text import folded
+from kvstore.session.activity import SessionClock
+from kvstore.session.auth import Users
+from kvstore.session.node_port import Node
+from kvstore.session.pipeline import TOGETHER_MAX
+from kvstore.session.session import Session
+from messages.address import Address
+from messages.gateway import (
+    CommitIndexNeeded,
+    ConfirmUsers,
+    Connected,
+    Disconnected,
+    Followed,
+    GatewayMessage,
+    LeaderHeard,
+    Published,
+    Received,
+    Seen,
+    Serving,
+    Settled,
+    Skipped,
+    Traffic,
+    UsersChanged,
+)
+from messages.ids import Instant, LogIndex, NodeId, Term
+from messages.store import Follow, Forwarded, Look
+from messages.timer import Rang
+from messages.wire import Answers, Forward
+
+ANSWER_WITHIN_S: Final = 3.5
+"""A client hears something by then, whatever has happened: beyond 4 s, many give up by themselves."""
+
+LOOK_EVERY_S: Final = 0.1
+
+SAY_WHO_WAITS_EVERY_S: Final = 1.0
+"""A leader gives nothing to clients of a node that it has not heard for some seconds."""
+
+
+class Gateway(Actor):
+    """Owns the sessions of this node's clients, and what they wait for.
+
+    What a client asks is passed on in its order, and again only when it is known not to have been done: a leader takes
+    each number of a term once, and what was not in the log when a newer term began will never be. What nobody can know
+    is answered so, by an error that clients do not repeat by themselves.
+    """
+
+    def __init__(
+        self,
+        *,
+        me: NodeId,
+        process: str,
+        audit: FilteringBoundLogger,
+        datagrams: Datagrams,
+        store: Address[Forwarded | Look | Follow],
+        connections: Connections,
+        timer: Timer,
+        node: Node,
+        password: bytes | None = None,
+        confirms_logins: bool = True,
+    ) -> None:
+        """Without `confirms_logins`, the users that the store reports always count as current."""
+        super().__init__()
+        self._me: Final = me
+        self._process: Final = process
+        self._audit: Final = audit
+        self._datagrams: Final = datagrams
+        self._store: Final = store
+        self._connections: Final = connections
+        self._alarm: Final = Alarm(timer)
+        self._node: Final = node
+        self.users: Final = Users(password)
+        """Those who may come; for who watches, too."""
+        self.users.are_known = not confirms_logins
+        self._confirms_logins: Final = confirms_logins
+        self._logins: Final = Logins(self.users)
+        self._guesses: Final = Guesses()
+        self._sessions: Final[dict[int, Session]] = {}
+        self._passed: Final[dict[int, int]] = {}
+        """By connection, the highest number that was answered, or done: what comes before it can be done no more."""
+        self._half_closed: Final[dict[int, Term]] = {}
+        """Half-closed connections with a blocking request in flight, and the term in which it was first seen."""
+        self._open: Final = OpenRequests()
+        self._old_reads: Final = OldReads()
+        self.tally: Final = Tally(self._sessions, self._open, self._old_reads)
+        self._following: Final = Following(store, self._sessions)
+        self._term = Term(0)
+        self._leader: NodeId | None = None
+        self._taken = 0
+        """Up to that number, the leader has taken what it was asked: it says so, or the log does."""
+        self._now, self._due = Instant(0.0), Instant(ANSWER_WITHIN_S)
+        """The time, and when a client that asks now hears something at the latest."""
+        self._session_clock: Final = SessionClock()
+        self._inquiries = Inquiries()
+        self._late_s = LOOK_EVERY_S
+        """It may be so much later than `_now`, unless a client has just said something."""
+        self._said_who_waits_at = Instant(0.0)
+        self._somebody_waited = False
+        """Whether the leader was told so last."""
+
+    def on_receive(self, message: GatewayMessage) -> None:
+        """Pass on, or answer."""
+        match message:
+            case Traffic():
+                self._traffic(message)
+            case Answers():
+                self._answers(message)
+            case Settled():
+                self._settled(message)
+            case Seen():
+                self._seen(message)
+            case Followed() | CommitIndexNeeded() | Published():
+                self._feed(message)
+            case UsersChanged() | ConfirmUsers() | Skipped():
+                self._users(message)
+            case Serving():
+                self._serving(message)
+            case LeaderHeard():
+                self._heard(message)
+            case Rang():
+                self._rang(message)
+            case _:
+                assert_never(message)
+
+    def _note_time(self, at: Instant) -> None:
+        if at > self._now:
+            self._now, self._due = at, Instant(at + ANSWER_WITHIN_S)
+            self._session_clock.now = at
+
+    # --- clients -----------------------------------------------------------------------------------------------
+
+    def _traffic(self, message: Traffic) -> None:
+        self._note_time(message.at)
+        touched: dict[int, None] = {}
+        for event in message.events:
+            if isinstance(event, Received):
+                session = self._sessions.get(event.connection)
+                if session is not None:
+                    session.receive(event.data)
+                    touched[event.connection] = None
+            elif isinstance(event, Connected):
+                self._connect(event)
+            elif isinstance(event, Disconnected):
+                self._disconnect(event, touched)
+            else:
+                assert_never(event)
+        self._late_s = 0.0
+        self._go_on(touched)
+        self._late_s = LOOK_EVERY_S
+
+    def _connect(self, event: Connected) -> None:
+        self._sessions[event.connection] = Session(
+            id=event.connection,
+            node=self._node,
+            address=event.address,
+            users=self.users,
+            open_at_first=1,
+            together_max=TOGETHER_MAX,
+            clock=self._session_clock,
+            subscriptions=self._following.subscriptions,
+            confirms_login=self._confirms_logins,
+        )
+
+    def _disconnect(self, event: Disconnected, touched: dict[int, None]) -> None:
+        if not event.half_closed:
+            self._forget(event.connection)
+        elif (session := self._sessions.get(event.connection)) is not None:
+            session.is_half_closed = True
+            touched[event.connection] = None
+
+    def _close_blocked(self) -> None:
+        """Close half-closed connections whose request blocks, as Redis does.
+
+        The client may be gone altogether, so its request must not take an element later, or under another leader.
+        """
+        for connection, term in tuple(self._half_closed.items()):
+            session = self._sessions.get(connection)
+            if session is None or not session.is_blocked:
+                del self._half_closed[connection]
+            elif self._open.is_parked(connection) or self._leader is None or term != self._term:
+                self._connections.close(connection)
+                self._forget(connection)
+
+    def _forget(self, connection: int) -> None:
+        """What was passed on may be done all the same; what was not will not be."""
+        session = self._sessions.pop(connection, None)
+        if session is None:
+            return
+        self.tally.gone(session)
+        self._passed.pop(connection, None)
+        self._half_closed.pop(connection, None)
+        self._old_reads.forget(connection)
+        self._logins.forget(connection)
+        self._following.end(connection)
+        self._open.leave(connection, self._now, self._due)
+
+    def _go_on(self, touched: Iterable[int]) -> None:
+        """Take what these clients ask next, pass it on, and send them what they are owed."""
+        self._serve(touched, self._now)
+        if self._half_closed:
+            self._close_blocked()
+        self._forward()
+
+    def _serve(self, touched: Iterable[int], asked_at: Instant) -> None:
+        """Begin these connections' next requests, whose timeouts count from `asked_at`, and send their replies."""
+        for connection in touched:
+            if (session := self._sessions.get(connection)) is None:
+                continue
+            if session.has_more and connection not in self._old_reads.looking:
+                self._take(connection, session, asked_at)
+            if (pending := session.gate.pending) is not None:
+                self._logins.wait(connection, self._now, self._due, is_diagnostic=pending.is_diagnostic)
+            if session.has_guessed:
+                self._guesses.wait(connection, self._now)
+            else:
+                self._send(connection, session)
+
+    def _take(self, connection: int, session: Session, now: Instant) -> None:
+        """Take what a client asks next: it is for the leader, but for reads that may be old."""
+        due = Instant(now + ANSWER_WITHIN_S)
+        requests = [
+            OpenRequest(connection=connection, number=number, call=call, asked_at=now, due=due)
+            for number, call in session.calls()
+        ]
+        if requests and (waits_ms := requests[-1].call.waits_ms) is not UNSET:
+            if folded(requests[-1].call.arguments[0]) == "changes":
+                self._alarm.ring_by(self._following.begin(requests.pop(), now))
+            else:
+                self._alarm.ring_by(requests[-1].wait(waits_ms, self._late_s, ANSWER_WITHIN_S))
+        if requests and requests[0].call.may_be_old and not session.owes_before(requests[0].number):
+            self._look(requests, due)
+        else:
+            self._open.unsent.extend(requests)
+
+    def _look(self, requests: list[OpenRequest], due: Instant) -> None:
+        """Let the store answer reads, unless that could be too old; and find out in time how old it is."""
+        look = self._old_reads.look(requests, self._now)
+        if look is None:
+            self._open.unsent.extend(requests)
+        else:
+            self._store.tell(look)
+        question = self._old_reads.question(self._now, due)
+        if question is not None:
+            self._open.unsent.append(question)
+
+    def _seen(self, message: Seen) -> None:
+        """The store has answered the reads of a connection, or leaves them to the leader."""
+        if message.connection == OURSELVES:
+            self._logins.seen(is_applied=bool(message.answers))
+            self._admit(self._logins.confirmed())
+            self._go_on(())
+            return
+        requests = self._old_reads.looking.pop(message.connection, None)
+        touched = {message.connection: None}
+        if requests is None:
+            return  # the client has gone meanwhile
+        if message.answers:
+            for request, text in zip(requests, message.answers, strict=True):
+                self._answer(request, text, touched)
+        else:
+            self._open.unsent.extend(requests)
+        self._go_on(touched)
+
+    def _feed(self, message: Followed | CommitIndexNeeded | Published | Skipped) -> None:
+        """Deliver changes or messages, or request the commit index that the change feed needs."""
+        if isinstance(message, CommitIndexNeeded):
+            self._open.unsent.extend(self._following.need_commit_index(message, self._now))
+            self._go_on(())
+        else:
+            self._go_on(self._following.told(message))
+
+    def _send(self, connection: int, session: Session) -> None:
+        data = session.outgoing()
+        if data:
+            self._connections.send(connection, data)
+        if session.is_over:
+            self._connections.close(connection)
+            self._forget(connection)
+        else:
+            self._connections.hold(connection, session.is_busy)
+            if session.is_half_closed and not self._following.stop_waiting(connection) and session.is_blocked:
+                self._half_closed.setdefault(connection, self._term)
+
+    def _answer(self, request: OpenRequest, text: str, touched: dict[int, None]) -> None:
+        """Once, if its client is still there."""
+        session = self._sessions.get(request.connection)
+        if request.is_awaited and session is not None:
+            session.answer(request.number, text if text != NOBODY else self._following.counted(request.call))
+            self._pass(request)
+            touched[request.connection] = None
+        request.give_up()
+
+    def _answer_error(self, request: OpenRequest, error: str, touched: dict[int, None]) -> None:
+        """Say that it was not done, or that nobody knows."""
+        if request.is_awaited and request.connection != OURSELVES:
+            self.tally.failed(error)
+            error = "; ".join(filter(None, (error, self._node.missing())))
+        self._answer(request, replies.error(error), touched)
+
+    def _pass(self, request: OpenRequest) -> None:
+        if request.number > self._passed.get(request.connection, -1):
+            self._passed[request.connection] = request.number
+
+    # --- users -------------------------------------------------------------------------------------------------
+
+    def _users(self, message: UsersChanged | ConfirmUsers | Skipped) -> None:
+        """Close the connections that have lost their rights, and go on with those that waited for these users."""
+        if isinstance(message, ConfirmUsers):
+            self._note_time(message.at)
+            self._logins.want(message.at)
+            self._forward()
+        elif isinstance(message, Skipped):
+            for session in self._sessions.values():
+                session.doubt_login()
+            self._feed(message)
+        else:
+            self.users.records = dict(message.users)
+            self._serve([connection for connection, each in self._sessions.items() if each.has_to_leave()], self._now)
+            self._confirm_users()
+            self._go_on(())
+
+    def _confirm_users(self) -> None:
+        """End the round of confirmation if the users are the leader's; otherwise ask how far the store has applied."""
+        self._admit(self._logins.confirmed())
+        if (look := self._logins.look(self._now)) is not None:
+            self._store.tell(look)
+
+    def _admit(self, waited: Mapping[int, Instant], error: str | None = None) -> None:
+        """Go on with connections that have waited for the users; `error` says why these are not confirmed."""
+        for connection, since in waited.items():
+            session = self._sessions[connection]
+            if error is not None and session.gate.pending is not None and not session.gate.pending.is_diagnostic:
+                self.tally.failed(error)
+            session.gate.resolve(error and "; ".join(filter(None, (error, self._node.missing()))))
+            self._serve((connection,), since)
+
+    # --- the leader --------------------------------------------------------------------------------------------
+
+    def _forward(self) -> None:
+        """Pass on all that waits, in order; what nobody waits for any more is dropped."""
+        waiting = self._open.unsent
+        if self._leader is not None and (request := self._logins.begin(self._now)) is not None:
+            waiting.append(request)
+        while waiting and self._leader is not None:
+            self._tell_leader(*self._open.send(fitting(waiting)))
+        if (
+            self._open.sent
+            or waiting
+            or self._guesses
+            or self._logins
+            or self._open.parked
+            or self._following.is_waited
+        ):
+            self._alarm.ring_by(Instant(self._now + LOOK_EVERY_S))
+
+    def _tell_leader(
+        self, first: int, requests: Iterable[OpenRequest], waiting: tuple[LogIndex, ...] | UnsetType = UNSET
+    ) -> None:
+        leader = self._leader
+        assert leader is not None
+        forward = Forward(
+            src=self._me,
+            dst=leader,
+            leader=leader,
+            term=self._term,
+            asker=self._process,
+            first=LogIndex(first),
+            settled=LogIndex(self._open.settled),
+            asked=tuple([request.asked for request in requests]),
+            waiting=waiting,
+        )
+        if leader == self._me:
+            self._store.tell(Forwarded(forwards=(forward,), at=self._now))
+        else:
+            self._datagrams.send(forward)
+
+    def _answers(self, message: Answers) -> None:
+        """The leader of this term answers; what it has not taken, though it was asked, was lost on its way."""
+        if message.term != self._term or message.asker != self._process:
+            return
+        self._taken = max(self._taken, message.taken)
+        touched: dict[int, None] = {}
+        now, due = self._now, self._due
+        has_own = False
+        for number, text in message.answers:
+            request = self._open.heard(number, text, now, due)
+            if request is not None:
+                if request.connection == OURSELVES:
+                    self._old_reads.learn(request, text, message.applied)
+                    self._following.learn(request, text, message.applied)
+                    self._logins.learn(request, text, message.applied)
+                    has_own = True
+                self._answer(request, text, touched)
+        self._old_reads.heard(touched, message.applied)
+        self._open.unsent.extend(self._following.probes(now))
+        if has_own:
+            self._confirm_users()
+        self._go_on(touched)
+
+    def _settled(self, message: Settled) -> None:
+        """The log says what was done; where the answer was too long for it, the leader may still say it."""
+        if message.term != self._term:
+            return
+        touched: dict[int, None] = {}
+        for each in message.answered:
+            self._taken = max(self._taken, each.number)
+            request = self._open.get(each.number)
+            if request is None:
+                continue
+            request.is_done = True
+            if each.answer is None:
+                continue
+            request = self._open.heard(each.number, each.answer, self._now, self._due)
+            if request is not None:
+                self._answer(request, each.answer, touched)
+        self._go_on(touched)
+
+    def _serving(self, message: Serving) -> None:
+        """A new leader: what the old ones have not done by now they never will, and it is passed on anew."""
+        touched: dict[int, None] = {}
+        again = []
+        sent = self._open.begin_term()
+        for request in sent:
+            if request.is_done and request.is_awaited:
+                self._pass(request)
+        for request in sent:
+            if request.is_awaited and request.is_done:
+                self._answer_error(request, lost(request), touched)
+            elif request.is_awaited and not message.is_certain:
+                self._answer_error(request, unknown(request), touched)
+            elif request.is_awaited and self._passed.get(request.connection, -1) > request.number:
+                self._answer_error(request, UNREAD, touched)
+            elif request.is_awaited:
+                again.append(request)
+        self._open.unsent.extendleft(reversed(again))
+        self._term, self._leader, self._taken = message.term, message.leader, 0
+        self._inquiries = Inquiries()  # requests are numbered anew, so an earlier backoff must not apply to them
+        self.users.are_cut_off = False
+        self._go_on(touched)
+
+    def _heard(self, message: LeaderHeard) -> None:
+        """Pass nothing on to a leader that is not heard: what is asked meanwhile is known not to be done."""
+        self._leader = message.leader
+        self.users.are_cut_off = message.leader is None
+        self._go_on(())
+
+    # --- time --------------------------------------------------------------------------------------------------
+
+    def _rang(self, message: Rang) -> None:
+        """Answer those who have waited for too long, and ask the leader about what it has not answered for long."""
+        if not self._alarm.has_rung(message):
+            return
+        self._note_time(message.at)
+        touched: dict[int, None] = {}
+        for request in self._open.all_sent():
+            if request.is_awaited and request.due <= self._now:
+                self._answer_error(request, lost(request) if request.is_done else unknown(request), touched)
+        touched.update(dict.fromkeys(self._guesses.over(self._now, self._sessions)))
+        for request in self._open.drop_unsent(self._now):
+            self._answer_error(request, NOT_DONE, touched)
+        self._confirm_users()
+        self._admit(self._logins.overdue(self._now), self._logins.obstacle)
+        self._see_to_waiting()
+        self._open.unsent.extend(self._following.probes(self._now))
+        self._inquire()
+        self._go_on(touched)
+
+    def _see_to_waiting(self) -> None:
+        """End what has waited for long enough; and let the leader know who waits, so that it answers them."""
+        over_at = self._open.end_waiting(self._now, self._due)
+        for due in (over_at, self._following.look(self._now)):
+            if due is not None:
+                self._alarm.ring_by(due)
+        is_due = self._now >= self._said_who_waits_at + SAY_WHO_WAITS_EVERY_S / 2
+        if is_due and self._leader is not None and (self._open.parked or self._somebody_waited):
+            self._said_who_waits_at, self._somebody_waited = self._now, bool(self._open.parked)
+            self._tell_leader(self._open.next, (), tuple(map(LogIndex, self._open.parked)))
+
+    def _inquire(self) -> None:
+        """See to the oldest request that the leader has not answered for long: it, or its answer, may be lost."""
+        if self._leader is None or self._open.oldest is None:
+            return
+        number, oldest = self._open.oldest
+        if not self._inquiries.is_due(oldest.asked_at, self._now):
+            return
+        lost = [request for number, request in self._open.sent.items() if number > self._taken]
+        if lost:
+            self._tell_leader(self._taken + 1, lost[: fitting(lost)])
+        if self._inquiries.misses_answer(number, self._now - oldest.asked_at):
+            self._tell_leader(number, ())

@@ -1,0 +1,127 @@
+"""Confirmation of a node's users with the leader, for the connections that wait to log in."""
+
+import math
+from typing import Final, NamedTuple
+
+from msgspec import UNSET, UnsetType
+
+from kvstore.commands.acl_users import DIGEST_CALL, UNCONFIRMED, digest_reply
+from kvstore.gateway.pending import NOTHING, OpenRequest
+from kvstore.gateway.stale_reads import OURSELVES
+from kvstore.gateway.x_serving_fates import NOT_DONE
+from kvstore.session.auth import Users
+from messages.ids import Instant, LogIndex
+from messages.store import Look
+
+DIAGNOSTIC_WAIT_S: Final = 0.5
+"""Maximum wait of a request that the last known users suffice for."""
+
+_NEVER: Final = Instant(math.inf)
+
+
+class _Wait(NamedTuple):
+    """`round` is the first round that begins after the request arrived."""
+
+    round: int
+    since: Instant
+    until: Instant
+
+
+class _Reply(NamedTuple):
+    """The digest of the leader's users, and its last applied index."""
+
+    digest: str
+    applied: LogIndex
+
+
+class Logins:
+    """Runs one round at a time, for all connections that were waiting when it began.
+
+    A round asks the leader for a digest of its users, which is a linearizable read (Raft §8). It ends when this node's
+    users have that digest, or when this node has applied as much as the leader had. A leader of an older release
+    replies with an error in place of the digest, so only the second condition applies.
+    """
+
+    def __init__(self, users: Users) -> None:
+        self._users: Final = users
+        self._waiting: Final[dict[int, _Wait]] = {}
+        self._round = 0
+        self._request: OpenRequest | None = None
+        self._reply: _Reply | None = None
+        self._is_looking = False
+        """Whether the store has yet to say if it has applied what `_reply` names."""
+        self._is_applied = False
+        self._wanted_at = self._covers_at = users.confirmed_at
+        """The newest time given to `want`, and the newest that the current round covers."""
+
+    def __bool__(self) -> bool:
+        """Whether there is anything to check on a timer."""
+        return bool(self._waiting) or self._reply is not None
+
+    def wait(self, connection: int, now: Instant, due: Instant, *, is_diagnostic: bool) -> None:
+        """Add a connection to the next round, unless it waits already."""
+        if connection not in self._waiting:
+            until = Instant(now + DIAGNOSTIC_WAIT_S) if is_diagnostic else due
+            self._waiting[connection] = _Wait(self._round + 1, now, until)
+
+    def want(self, at: Instant) -> None:
+        """Have `Users.confirmed_at` reach `at`."""
+        self._wanted_at = max(self._wanted_at, at)
+
+    def forget(self, connection: int) -> None:
+        """Drop a connection that has closed."""
+        self._waiting.pop(connection, None)
+
+    def begin(self, now: Instant) -> OpenRequest | None:
+        """The request for the leader, if a round is needed and none is in flight."""
+        if self._reply is not None or (self._request is not None and self._request.is_awaited):
+            return None
+        users = self._users
+        if not self._waiting and users.are_known and self._wanted_at <= users.confirmed_at:
+            return None
+        self._round, self._covers_at = self._round + 1, self._wanted_at
+        self._request = OpenRequest(connection=OURSELVES, number=0, call=DIGEST_CALL, asked_at=now, due=_NEVER)
+        return self._request
+
+    def learn(self, request: OpenRequest, text: str, applied: LogIndex | UnsetType) -> None:
+        """Take the leader's reply to a request of the gateway's own."""
+        if request is self._request:
+            self._request, self._is_applied = None, False
+            self._reply = _Reply(text, LogIndex(0) if applied is UNSET else applied)
+
+    def look(self, now: Instant) -> Look | None:
+        """The message that asks the store whether it has caught up, if that is still open."""
+        if self._reply is None or self._is_looking:
+            return None
+        self._is_looking = True
+        return Look(connection=OURSELVES, calls=(NOTHING,), applied=self._reply.applied, unix_ms=0, at=now)
+
+    def seen(self, *, is_applied: bool) -> None:
+        """Take the store's reply to `look`."""
+        self._is_looking, self._is_applied = False, is_applied
+
+    def confirmed(self) -> dict[int, Instant]:
+        """End the round if the users are current; its connections, with the time at which each began to wait."""
+        reply, users = self._reply, self._users
+        if reply is None or self._is_looking:
+            return {}
+        if not self._is_applied and reply.digest != digest_reply(users.records):
+            return {}
+        self._reply = None
+        users.are_known, users.confirmed_at = True, self._covers_at
+        done = {connection: wait.since for connection, wait in self._waiting.items() if wait.round <= self._round}
+        for connection in done:
+            del self._waiting[connection]
+        return done
+
+    def overdue(self, now: Instant) -> dict[int, Instant]:
+        """Remove the connections whose wait has timed out, and return them as `confirmed` does."""
+        over = {connection: wait.since for connection, wait in self._waiting.items() if wait.until <= now}
+        for connection in over:
+            del self._waiting[connection]
+        return over
+
+    @property
+    def obstacle(self) -> str:
+        """The error for a request whose wait has timed out."""
+        return NOT_DONE if self._users.are_known and self._reply is None else UNCONFIRMED

@@ -1,0 +1,158 @@
+"""The gateway's side of the change feed and of pub/sub: pending `CHANGES` requests, and subscribers."""
+
+import math
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, replace
+from typing import Final
+
+from msgspec import UNSET, UnsetType
+
+from kvstore.commands.changes import wish_of
+from kvstore.gateway.pending import NOTHING, OpenRequest
+from kvstore.gateway.stale_reads import OURSELVES
+from kvstore.resp import replies
+from kvstore.resp.text import folded
+from kvstore.session.session import Session
+from kvstore.session.subscriptions import Subscriptions
+from messages.address import Address
+from messages.call import Call
+from messages.gateway import CommitIndexNeeded, Followed, Published, Skipped
+from messages.ids import Instant, LogIndex
+from messages.store import Follow
+
+LOOKED_AFTER_S: Final = 3600.0
+"""Maximum duration of a timer."""
+
+CURRENT_WITHIN_S: Final = 2.5
+"""Maximum time for getting the leader's commit index and applying the log up to it; longer than an election."""
+
+NOBODY: Final = replies.integer(0)
+
+
+@dataclass(slots=True)
+class _Pending:
+    """A `CHANGES` request as the store has it, and its deadlines."""
+
+    follow: Follow
+    waits_until: Instant
+    current_by: Instant = Instant(math.inf)  # noqa: RUF009 - a float
+
+
+class Following:
+    """Keeps the deadlines of `CHANGES` requests, and gets the leader's commit index for those that need it.
+
+    The commit index comes with the reply to a probe: a linearizable read that is sent after the request has arrived.
+    One probe is in flight at a time, and serves all requests that were waiting when it was sent.
+    """
+
+    def __init__(self, store: Address[Follow], sessions: Mapping[int, Session]) -> None:
+        self._store: Final = store
+        self._sessions: Final = sessions
+        self.subscriptions: Final = Subscriptions()
+        self._waiting: Final[dict[int, _Pending]] = {}
+        self._probe: OpenRequest | None = None
+        self._probed: dict[int, _Pending] = {}
+        self._unprobed: dict[int, _Pending] = {}
+        """By connection, the requests that the probe in flight serves, and those that wait for the next one."""
+
+    def begin(self, request: OpenRequest, now: Instant) -> Instant:
+        """Send a new request to the store, and return when `look` is due."""
+        connection, call = request.connection, request.call
+        since, prefix, waits_ms, cursor = wish_of(call.arguments)
+        follow = Follow(
+            connection=connection,
+            number=request.number,
+            db=call.db,
+            protocol=call.protocol,
+            since=None if since is None else LogIndex(since),
+            prefix=prefix,
+            waits=waits_ms is not None,
+            cursor=cursor,
+        )
+        lasts_s = math.inf if waits_ms == 0 else (waits_ms or 0) / 1000
+        self._waiting[connection] = _Pending(follow, Instant(now + lasts_s))
+        self._store.tell(follow)
+        return Instant(now + min(lasts_s, LOOKED_AFTER_S))
+
+    def end(self, connection: int) -> None:
+        """Forget a closed connection, and make the store release its request."""
+        self.subscriptions.forget(connection)
+        if (pending := self._forget(connection)) is not None:
+            self._update(pending, replace(pending.follow, waits=False, is_overdue=True))
+
+    def _forget(self, connection: int) -> _Pending | None:
+        self._probed.pop(connection, None)
+        self._unprobed.pop(connection, None)
+        return self._waiting.pop(connection, None)
+
+    def _update(self, pending: _Pending, follow: Follow) -> None:
+        pending.follow = replace(follow, is_update=True)
+        self._store.tell(pending.follow)
+
+    def need_commit_index(self, message: CommitIndexNeeded, now: Instant) -> Iterable[OpenRequest]:
+        """Start the deadline of a request that the store holds, and return the probe to send, if one is due."""
+        pending = self._waiting.get(message.connection)
+        if pending is not None and pending.follow.number == message.number:
+            pending.current_by = Instant(now + CURRENT_WITHIN_S)
+            self._unprobed[message.connection] = pending
+        return self.probes(now)
+
+    def probes(self, now: Instant) -> Iterable[OpenRequest]:
+        """The probe to send now, if any; one that has failed is repeated."""
+        if (self._probe is not None and self._probe.is_awaited) or not (self._probed or self._unprobed):
+            return ()
+        self._probed, self._unprobed = self._probed | self._unprobed, {}
+        due = Instant(now + CURRENT_WITHIN_S)
+        self._probe = OpenRequest(connection=OURSELVES, number=0, call=NOTHING, asked_at=now, due=due)
+        return (self._probe,)
+
+    def learn(self, request: OpenRequest, reply: str, applied: LogIndex | UnsetType) -> None:
+        """Take the leader's reply to a probe. An ACL error is confirmed like any read, so it serves as well."""
+        if request is self._probe and applied is not UNSET and reply.startswith(("*", "-NOPERM", "-NOAUTH")):
+            for pending in self._probed.values():
+                self._update(pending, replace(pending.follow, committed=applied))
+            self._probed = {}
+
+    def stop_waiting(self, connection: int) -> bool:
+        """Have the client's request answered now, as if it had timed out; False if it has none."""
+        pending = self._waiting.get(connection)
+        if pending is not None and pending.follow.waits:
+            self._update(pending, replace(pending.follow, waits=False))
+        return pending is not None
+
+    def told(self, message: Followed | Published | Skipped) -> Iterable[int]:
+        """The store has told what has changed, or what was said; the connections that are to be sent something."""
+        if isinstance(message, Skipped):
+            return [connection for connection, session in self._sessions.items() if session.leave_if_listening()]
+        if isinstance(message, Published):
+            touched: dict[int, None] = {}
+            for each in self.subscriptions.told(message.messages):
+                self._sessions[each.connection].tell(each)
+                touched[each.connection] = None
+            return touched
+        pending = self._waiting.get(message.connection)
+        if pending is None or pending.follow.number != message.number:
+            return ()
+        self._forget(message.connection)
+        self._sessions[message.connection].answer(message.number, message.answer)
+        return (message.connection,)
+
+    def counted(self, call: Call) -> str:
+        """What is answered to a call where the leader says 0: to PUBLISH, how many listen here."""
+        if folded(call.arguments[0]) != "publish":
+            return NOBODY
+        return replies.integer(sum(1 for _ in self.subscriptions.told(((call.arguments[1], ""),))))
+
+    @property
+    def is_waited(self) -> bool:
+        """Whether anybody waits for something to change."""
+        return bool(self._waiting)
+
+    def look(self, now: Instant) -> Instant | None:
+        """Report the deadlines that have passed to the store, and return the next end of a wait."""
+        for pending in self._waiting.values():
+            follow = pending.follow
+            waits, is_overdue = follow.waits and now < pending.waits_until, pending.current_by <= now
+            if (waits, is_overdue) != (follow.waits, follow.is_overdue):
+                self._update(pending, replace(follow, waits=waits, is_overdue=is_overdue))
+        return min((each.waits_until for each in self._waiting.values() if each.follow.waits), default=None)

@@ -1,0 +1,305 @@
+"""What a node knows of a connection, and the commands that concern nothing else."""
+
+from dataclasses import dataclass, field
+from typing import Final
+
+from msgspec import UNSET, UnsetType
+
+from kvstore.commands.acl_users import DEFAULT, password_hash
+from kvstore.execution.errors import SYNTAX, Refusal, whole
+from kvstore.execution.spec import REDIS_VERSION, Command
+from kvstore.keyspace.records import DATABASES
+from kvstore.resp import replies
+from kvstore.resp.replies import OK, Protocol
+from kvstore.resp.text import folded, integer
+from kvstore.session.activity import Activity
+from kvstore.session.auth import Users
+from kvstore.session.node_port import Node
+from kvstore.session.subscriptions import Subscriptions
+
+_NOT_ADMITTED: Final = "WRONGPASS invalid username-password pair or user is disabled."
+_NOTHING_TO_GIVE: Final = (
+    "ERR AUTH <password> called without any password configured for the default user. "
+    "Are you sure your configuration is correct?"
+)
+_HELLO_FIRST: Final = (
+    "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> "
+    "option can be used to authenticate the client and select the RESP protocol version at the same time"
+)
+
+
+@dataclass(slots=True, kw_only=True)
+class Connection:
+    """A client's choices; `users` are those that the node knows, and `address` is where the client is."""
+
+    node: Node
+    id: int
+    address: str
+    users: Users
+    user: str = DEFAULT
+    is_known: bool = False
+    """Whether the client has given a password, or needs none."""
+    has_guessed: bool = False
+    """Whether it has just given a wrong one."""
+    credential: str | None = field(default=None, repr=False)
+    """The hash of the password that it logged in with; None when it gave none."""
+    is_confirmed: bool = True
+    """Whether `is_known` was decided on users that the leader has confirmed."""
+    protocol: Protocol = 2
+    db: int = 0
+    name: str = ""
+    library: str = ""
+    library_version: str = ""
+    activity: Activity = field(default_factory=Activity)
+    is_leaving: bool = False
+    takes_old: bool = False
+    """Whether reads may be old, so that this node answers them by itself."""
+    queue: list[tuple[str, ...]] | None = None
+    """What was asked for since MULTI; None outside of a transaction."""
+    transaction_bytes: int = 0
+    is_broken: bool = False
+    """Whether something was refused since MULTI, so that EXEC does nothing."""
+    confirms_exec: bool = False
+    """Whether a queued command needs users that are confirmed at the time of EXEC."""
+    subscriptions: Subscriptions = field(default_factory=Subscriptions)
+    """Those of all clients of the node."""
+    listens: int = 0
+    """To so many channels and patterns."""
+    watched: dict[tuple[int, str], str] = field(default_factory=dict)
+    """The number that the last change of a key had when it was looked at, by database and key."""
+
+    def reset(self) -> None:
+        """Be as in the beginning; a library is the same afterwards."""
+        self.user, self.is_known = DEFAULT, self.users.are_let_in
+        self.credential, self.is_confirmed = None, False
+        self.protocol, self.db, self.name, self.takes_old = 2, 0, "", False
+        self.subscriptions.forget(self.id)
+        self.listens = 0
+        self.forget_transaction()
+
+    def forget_transaction(self) -> None:
+        """Be as before MULTI and WATCH."""
+        self.queue, self.transaction_bytes, self.is_broken, self.watched = None, 0, False, {}
+        self.confirms_exec = False
+
+    def admit(self, user: str, password: str) -> None:
+        """Check what a client gives to be let in."""
+        if self.has_guessed or not self.users.admits(user, password):  # a transaction has one guess
+            self.has_guessed = True
+            raise Refusal(_NOT_ADMITTED)
+        self.user, self.is_known = user, True
+        self.credential, self.is_confirmed = password_hash(password), False
+
+    def check_login(self, *, is_final: bool) -> None:
+        """Decide an unconfirmed login again, on the users as they are now."""
+        if not self.is_confirmed:
+            given, users = self.credential, self.users
+            self.is_known = users.are_let_in if given is None else users.admits_hash(self.user, given)
+            self.is_confirmed = is_final
+
+    @property
+    def asks_as(self) -> str | UnsetType:
+        """The user that a call names."""
+        return UNSET if self.user == DEFAULT else self.user
+
+    def check(self, command: Command, arguments: tuple[str, ...]) -> None:
+        """Raise `Refusal` for what this client may not ask for; one whose user was removed has to leave."""
+        if "no_auth" in command.flags:
+            return
+        self.is_leaving = self.is_leaving or not self.users.has(self.user)
+        self.users.check(self.user, command, arguments)
+
+    def describe(self, *, is_blocked: bool = False) -> str:
+        """A line of CLIENT LIST, with all fields of Redis 7.2, which client libraries require.
+
+        Sessions know neither their socket nor its buffers, so those fields have fixed values.
+        """
+        channels, patterns = (len(self.subscriptions.names(self.id, kind)) for kind in "sp")
+        states = {"P": self.listens, "x": self.queue is not None, "b": is_blocked, "r": self.takes_old}
+        flags = "".join(flag for flag, is_set in states.items() if is_set) or "N"
+        queued, queued_bytes = (-1, 0) if self.queue is None else (len(self.queue), self.transaction_bytes)
+        activity = self.activity
+        return (
+            f"id={self.id} addr={self.address} laddr=?:0 fd=-1 name={self.name} age={activity.age_s} "
+            f"idle={activity.idle_s} flags={flags} db={self.db} sub={channels} psub={patterns} ssub=0 multi={queued} "
+            f"qbuf=0 qbuf-free=0 argv-mem=0 multi-mem={queued_bytes} rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=0 events=r "
+            f"cmd={folded(activity.command) or 'NULL'} user={self.user} redir=-1 resp={self.protocol} "
+            f"lib-name={self.library} lib-ver={self.library_version}\n"
+        )
+
+
+def hello(connection: Connection, arguments: tuple[str, ...]) -> str:
+    """HELLO [protocol [AUTH user password] [SETNAME name]]."""
+    protocol = _protocol(arguments[1]) if len(arguments) > 1 else connection.protocol
+    name = _hello_options(connection, arguments[2:])
+    if not connection.is_known:
+        raise Refusal(_HELLO_FIRST)
+    connection.protocol = protocol
+    if name is not None:
+        connection.name = name
+    told = {
+        "server": replies.bulk("redis"),
+        "version": replies.bulk(REDIS_VERSION),
+        "proto": replies.integer(protocol),
+        "id": replies.integer(connection.id),
+        "mode": replies.bulk("standalone"),
+        "role": replies.bulk("master"),
+        "modules": replies.array([]),
+    }
+    return replies.mapping([(replies.bulk(key), value) for key, value in told.items()], protocol)
+
+
+def _protocol(text: str) -> Protocol:
+    match integer(text):
+        case None:
+            raise Refusal("ERR Protocol version is not an integer or out of range")
+        case 2:
+            return 2
+        case 3:
+            return 3
+        case _:
+            raise Refusal("NOPROTO unsupported protocol version")
+
+
+def _hello_options(connection: Connection, options: tuple[str, ...]) -> str | None:
+    """Let the client in, if it asks for that; the name that it wants."""
+    name = None
+    while options:
+        match folded(options[0]), len(options):
+            case "auth", count if count > 2:
+                connection.admit(options[1], options[2])
+                options = options[3:]
+            case "setname", count if count > 1:
+                name = _printable(options[1], "Client names")
+                options = options[2:]
+            case _:
+                raise Refusal(f"ERR Syntax error in HELLO option '{options[0]}'")
+    return name
+
+
+def _printable(text: str, what: str) -> str:
+    """Such a text can stand in a line of CLIENT LIST."""
+    if not all("!" <= character <= "~" for character in text):
+        raise Refusal(f"ERR {what} cannot contain spaces, newlines or special characters.")
+    return text
+
+
+def auth(connection: Connection, arguments: tuple[str, ...]) -> str:
+    """AUTH [user] password."""
+    if len(arguments) > 3:
+        raise Refusal(SYNTAX)
+    if len(arguments) == 2 and connection.users.are_let_in:
+        raise Refusal(_NOTHING_TO_GIVE)
+    connection.admit(arguments[1] if len(arguments) == 3 else "default", arguments[-1])
+    return OK
+
+
+def whoami(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
+    """ACL WHOAMI."""
+    return replies.bulk(connection.user)
+
+
+def select(connection: Connection, arguments: tuple[str, ...]) -> str:
+    """SELECT database."""
+    db = whole(arguments[1])
+    if not 0 <= db < DATABASES:
+        raise Refusal("ERR DB index is out of range")
+    connection.db = db
+    return OK
+
+
+def echo(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
+    """ECHO message."""
+    return replies.bulk(arguments[1])
+
+
+def quit_(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
+    """QUIT."""
+    connection.is_leaving = True
+    return OK
+
+
+def reset(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
+    """RESET."""
+    connection.reset()
+    return "+RESET\r\n"
+
+
+def readonly(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
+    """READONLY."""
+    connection.takes_old = True
+    return OK
+
+
+def readwrite(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
+    """READWRITE."""
+    connection.takes_old = False
+    return OK
+
+
+def changes(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
+    """CHANGES in a transaction, where nothing can be waited for."""
+    raise Refusal("ERR CHANGES is not allowed in transactions")
+
+
+def multi(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
+    """MULTI."""
+    if connection.queue is not None:
+        raise Refusal("ERR MULTI calls can not be nested")
+    connection.queue = []
+    return OK
+
+
+def discard(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
+    """DISCARD."""
+    if connection.queue is None:
+        raise Refusal("ERR DISCARD without MULTI")
+    connection.forget_transaction()
+    return OK
+
+
+def unwatch(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
+    """UNWATCH."""
+    connection.watched, connection.transaction_bytes = {}, 0
+    return OK
+
+
+def client_id(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
+    """CLIENT ID."""
+    return replies.integer(connection.id)
+
+
+def client_info(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
+    """CLIENT INFO."""
+    return replies.verbatim(connection.describe(), connection.protocol)
+
+
+def client_getname(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
+    """CLIENT GETNAME."""
+    return replies.bulk_or_null(connection.name or None, connection.protocol)
+
+
+def client_setname(connection: Connection, arguments: tuple[str, ...]) -> str:
+    """CLIENT SETNAME name."""
+    connection.name = _printable(arguments[2], "Client names")
+    return OK
+
+
+def client_setinfo(connection: Connection, arguments: tuple[str, ...]) -> str:
+    """CLIENT SETINFO LIB-NAME name, or LIB-VER version."""
+    option = folded(arguments[2])
+    match option:
+        case "lib-name":
+            connection.library = _printable(arguments[3], option)
+        case "lib-ver":
+            connection.library_version = _printable(arguments[3], option)
+        case _:
+            raise Refusal(f"ERR Unrecognized option '{arguments[2]}'")
+    return OK
+
+
+def client_no_evict(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
+    """CLIENT NO-EVICT ON, or OFF."""
+    if folded(arguments[2]) not in {"on", "off"}:
+        raise Refusal(SYNTAX)
+    return OK

@@ -1,0 +1,1 @@
+"""The store actor: applies committed entries and, on the leader, executes requests."""

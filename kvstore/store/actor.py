@@ -1,0 +1,361 @@
+"""The store: applies what is committed, and, while its node leads, works out what clients of any node ask."""
+
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Final, assert_never
+
+from msgspec import UNSET
+from structlog.typing import FilteringBoundLogger
+
+from actors.actor import Actor
+from actors.alarm import Alarm
+from actors.ports import Datagrams, Timer
+from actors.settings import Settings
+from kvstore.executor import Batch
+from kvstore.keyspace.records import MESSAGE
+from kvstore.store.change_buffer import expand
+from kvstore.store.change_feed import Feed
+from kvstore.store.leader import LedTerm
+from kvstore.store.snapshot_writer import Saving
+from kvstore.store.state import Records
+from kvstore.store.x_serving_taken import SAID_AT_ONCE_MAX
+from messages.address import Address
+from messages.batch import Answered
+from messages.call import Call
+from messages.gateway import (
+    CommitIndexNeeded,
+    Followed,
+    LeaderHeard,
+    Published,
+    Seen,
+    Serving,
+    Settled,
+    Skipped,
+    UsersChanged,
+)
+from messages.ids import Instant, LogIndex, NodeId, Term
+from messages.leadership import Confirm, Confirmed, Leadership, Propose, Usable
+from messages.log_store import SaveSnapshot
+from messages.snapshot import Change
+from messages.state_machine import Apply, ForgetChunks, Read, TakeChunk
+from messages.store import Follow, Forwarded, Identified, Look, StoreMessage, TimeOfDay
+from messages.timer import Rang
+from messages.wire import Answers
+
+EXPIRY_S: Final = 0.1
+"""A leader looks so often for keys whose time is over."""
+
+EXPIRING_S: Final = 0.012
+"""... and while there are more of them than one entry removes: clients are served in between."""
+
+CLOCKS_WAIT_S: Final = 1.5
+"""A new leader that has never compared the clocks of a majority waits this long for them, then uses those it has."""
+
+SNAPSHOT_RECORDS: Final = 500
+"""A snapshot takes in so many changed records at the latest: nothing else becomes durable while a disk takes them."""
+
+
+class Store(Actor):
+    """Owns the records, and the requests of the term that its node leads (`LedTerm`).
+
+    Followers only apply changes, and tell their gateway what became of its requests: an entry says which were done.
+    """
+
+    def __init__(
+        self,
+        *,
+        me: NodeId,
+        process: str,
+        settings: Settings,
+        audit: FilteringBoundLogger,
+        datagrams: Datagrams,
+        consensus: Address[Propose | Confirm],
+        log_store: Address[SaveSnapshot],
+        gateway: Address[
+            Serving
+            | LeaderHeard
+            | Settled
+            | Answers
+            | Seen
+            | Followed
+            | CommitIndexNeeded
+            | Published
+            | Skipped
+            | UsersChanged
+        ],
+        timer: Timer,
+        memory_max: int | None = None,
+    ) -> None:
+        """`process` names this one among all that ever run as node `me`; records take `memory_max` bytes at most."""
+        super().__init__()
+        self._me: Final = me
+        self._process: Final = process
+        self._settings: Final = settings
+        self._audit: Final = audit
+        self._datagrams: Final = datagrams
+        self._consensus: Final = consensus
+        self._saving: Final = Saving(log_store)
+        self._gateway: Final = gateway
+        self._alarm: Final = Alarm(timer)
+        self._expires_at = Instant(0.0)
+        """When a leader is to look for keys whose time is over."""
+        self._asked_at = Instant(0.0)
+        """When it was asked last. What has stood behind a wait comes with an older time than what has ended that."""
+        self._memory_max: Final = memory_max
+        self._records = Records()
+        self._staged = Records()
+        """What came so far of a snapshot that is to take the place of all this."""
+        self._feed: Final = Feed(gateway)
+        self._term = Term(0)
+        self._leader: NodeId | None = None
+        self._is_certain = True
+        """Whether every entry since the last `Serving` was seen."""
+        self._told = Term(0)
+        """The gateway knows who leads this term."""
+        self._heard: NodeId | None = None
+        """Whom the gateway passes requests on to."""
+        self._led: LedTerm | None = None
+        self._users_told: Mapping[str, str] = self._records.keyspace.users
+        self._usable = Usable()
+        self._time = TimeOfDay(at=Instant(0.0), unix_ms=0)
+        self._clocks_due: Instant | None = None
+        """The end of a new leader's wait for the clocks of a majority."""
+
+    def on_receive(self, message: StoreMessage) -> None:
+        """Apply, or work out."""
+        match message:
+            case Forwarded() | Look() | Follow() | Identified():
+                self._asked(message)
+            case Apply():
+                self._apply(message)
+            case Confirmed():
+                self._confirmed(message)
+            case TakeChunk():
+                self._take(message)
+            case ForgetChunks():
+                self._staged = Records()
+            case Leadership() | Usable():
+                self._lead(message)
+            case TimeOfDay():
+                self._set_time(message)
+            case Rang():
+                self._rang(message)
+            case Read():
+                raise AssertionError("nobody asks a store as the contract's clients do")
+            case _:
+                assert_never(message)
+
+    # --- what is committed -------------------------------------------------------------------------------------
+
+    def _apply(self, message: Apply) -> None:
+        """Each entry once, in log order (Raft §5.3), and then what waited for it."""
+        records = self._records
+        if message.first != records.last_applied + 1:
+            raise AssertionError("applied in log order, without gaps")
+        if self._led is not None and message.entries[-1].term > self._led.term:
+            self._led = None  # another leader has decided about the entry under way, so the log says what was done
+        for entry in message.entries:
+            before = records.changed_bytes
+            changes = () if entry.batch is UNSET else entry.batch.changes
+            expanded = expand(changes, records.keyspace)
+            records.apply(entry)
+            self._feed.add(entry, expanded, records.changed_bytes - before)
+            self._tell_users()  # before the messages and changes that the entry's users may not see
+            if changes and changes[-1][0].startswith(MESSAGE):
+                self._gateway.tell(Published(messages=tuple(_messages(changes))))
+            if entry.configuration is not UNSET and self._led is not None:
+                self._led.overtaken(records.last_applied)
+            if entry.batch is not UNSET and self._led is None:
+                self._settle(entry.term, entry.batch.answers)
+        if (
+            records.changed_entries >= self._settings.snapshot_entries
+            or records.changed_bytes >= self._settings.snapshot_bytes
+            or records.changed_records >= SNAPSHOT_RECORDS
+        ):
+            size, changes = records.changed_bytes, records.take_changes()
+            self._saving.add(SaveSnapshot(last_included_index=records.last_applied, changes=changes), size)
+            self._alarm.ring_by(self._saving.next_at)
+        if self._led is not None:
+            self._led.applied(records.last_applied)
+        self._serve()
+        self._feed.wake(records.keyspace)
+
+    def _settle(self, term: Term, answers: tuple[Answered, ...]) -> None:
+        """Let the gateway know what was done of what its clients asked; a leader answers by itself."""
+        own = tuple(answer for answer in answers if answer.asker == self._process)
+        if own:
+            self._gateway.tell(Settled(term=term, answered=own))
+
+    def _take(self, message: TakeChunk) -> None:
+        """All that was applied is in the snapshot that a leader sent, or that was here before, with more (Raft §7)."""
+        chunk = message.chunk
+        if chunk.offset == 0:
+            self._staged = Records()
+        self._staged.add(chunk.records)
+        if chunk.done:
+            if chunk.last_included_index <= self._records.last_applied:
+                raise AssertionError("what was applied is never taken back")
+            self._staged.include(chunk.last_included_index)
+            self._records, self._staged = self._staged, Records()
+            self._saving.forget()
+            self._is_certain = False
+            self._feed.skip(chunk.last_included_index, chunk.last_included_term)
+            self._gateway.tell(Skipped(last=chunk.last_included_index))
+            self._audit.info("state.replaced", last=chunk.last_included_index)
+            self._tell_users()
+            self._serve()
+            self._feed.wake(self._records.keyspace)
+
+    def _tell_users(self) -> None:
+        """Let the gateway know who may come, and for what, when that is news."""
+        users = self._records.keyspace.users
+        if users is not self._users_told:
+            if users != self._users_told:
+                self._gateway.tell(UsersChanged(users=tuple(users.items())))
+            self._users_told = users
+
+    def _look(self, message: Look) -> None:
+        """Answer from what is applied, if that is new enough; whether a key's time is over is for the leader to say."""
+        answers: tuple[str, ...] = ()
+        if self._records.last_applied >= message.applied:
+            now_ms = max(message.unix_ms, self._unix_ms(message.at))
+            batch = Batch(
+                self._records.keyspace,
+                index=self._records.last_applied + 1,
+                now_ms=now_ms,
+                seed=message.at,
+                usable=self._usable,
+            )
+            answers = _work_out(message.calls, batch)
+        self._gateway.tell(Seen(connection=message.connection, answers=answers))
+
+    # --- who leads ---------------------------------------------------------------------------------------------
+
+    def _lead(self, message: Leadership | Usable) -> None:
+        if isinstance(message, Usable):
+            self._usable = message
+            if self._led is not None:
+                self._led.usable = message
+            return
+        self._term, self._leader = message.term, message.leader
+        self._led, self._clocks_due = None, None
+        self._serve()
+        heard = self._leader if self._term == self._told else None
+        if heard != self._heard:
+            self._heard = heard
+            self._gateway.tell(LeaderHeard(leader=heard))
+
+    def _serve(self) -> None:
+        """Once an entry of the term is applied, all that older leaders have committed is, too (Raft §8)."""
+        leader, term = self._leader, self._term
+        if leader is None or term != self._records.last_term:
+            return
+        if leader == self._me and self._led is None:
+            if self._waits_for_clocks():
+                return
+            self._led = LedTerm(
+                me=self._me,
+                term=term,
+                records=self._records,
+                audit=self._audit,
+                datagrams=self._datagrams,
+                consensus=self._consensus,
+                gateway=self._gateway,
+                memory_max=self._memory_max,
+                usable=self._usable,
+            )
+            self._expires_at = self._time.at
+            self._alarm.ring_by(self._expires_at)
+        if self._told < term:
+            self._told, self._heard = term, leader
+            self._gateway.tell(Serving(term=term, leader=leader, is_certain=self._is_certain))
+            self._is_certain = True
+
+    # --- requests -----------------------------------------------------------------------------------------------
+
+    def _asked(self, message: Forwarded | Look | Follow | Identified) -> None:
+        """Take what is for this term; who asks in another one will hear who leads."""
+        if isinstance(message, Look):
+            self._look(message)
+        elif isinstance(message, Follow):
+            self._feed.request(message, self._records.keyspace)
+        elif isinstance(message, Identified):
+            self._feed.identify(message.cluster)
+        elif self._led is not None:
+            at = self._asked_at = max(self._asked_at, message.at)
+            self._led.take(message.forwards, at, self._unix_ms(at), self._time.uncertainty_ms)
+
+    def _confirmed(self, message: Confirmed) -> None:
+        if self._led is not None and message.term == self._led.term:
+            self._led.confirmed(message.number)
+
+    def _rang(self, message: Rang) -> None:
+        """Go on with what is done a little at a time, for the sake of clients."""
+        if not self._alarm.has_rung(message):
+            return
+        if self._led is not None:
+            self._expire(self._led, message.at)
+        if self._saving.go_on(message.at):
+            self._alarm.ring_by(self._saving.next_at)
+
+    def _expire(self, led: LedTerm, at: Instant) -> None:
+        """Have the keys removed whose time is over, many at once: a key is there until an entry removes it."""
+        if at >= self._expires_at:
+            has_more = led.expire(at, self._unix_ms(at), self._time.uncertainty_ms)
+            self._expires_at = Instant(at + (EXPIRING_S if has_more else EXPIRY_S))
+        self._alarm.ring_by(self._expires_at)
+
+    # --- cluster time ------------------------------------------------------------------------------------------
+
+    def _set_time(self, message: TimeOfDay) -> None:
+        self._time = message
+        if self._clocks_due is not None:
+            self._serve()
+
+    def _waits_for_clocks(self) -> bool:
+        """Whether a new leader must not serve yet: it has only just started, and its own clock may be wrong."""
+        if self._time.has_majority:
+            return False
+        if self._clocks_due is None:
+            self._clocks_due = Instant(self._time.at + CLOCKS_WAIT_S)
+        return self._time.at < self._clocks_due
+
+    def _unix_ms(self, at: Instant) -> int:
+        return self._time.unix_ms + int((at - self._time.at) * 1000)
+
+    # --- for who watches, on the actor's thread ----------------------------------------------------------------
+
+    @property
+    def leads(self) -> tuple[Term, NodeId | None]:
+        """The newest term that this node knows, and who leads it."""
+        return self._term, self._leader
+
+    @property
+    def last_applied(self) -> LogIndex:
+        """The index of the last entry that is in the records (Raft Figure 2)."""
+        return self._records.last_applied
+
+    def saves_soon(self, at: Instant) -> bool:
+        """Whether the log store is about to hear of more that the snapshot is to take in."""
+        return self._saving.is_in_time(at)
+
+    @property
+    def records(self) -> Records:
+        """All of them as they are now."""
+        return self._records
+
+
+def _messages(changes: Iterable[Change]) -> Iterator[tuple[str, str]]:
+    """Channels, and what was said there."""
+    return ((name.split("/", 2)[2], text or "") for name, text in changes if name.startswith(MESSAGE))
+
+
+def _work_out(calls: tuple[Call, ...], batch: Batch) -> tuple[str, ...]:
+    """All answers, or none: when not all are this node's to give, or they are too long to be kept for a client."""
+    found: list[str] = []
+    characters = 0
+    for call in calls:
+        if characters >= SAID_AT_ONCE_MAX:
+            return ()
+        found.append(batch.execute(call))
+        characters += len(found[-1])
+    return () if batch.changes or batch.failures else tuple(found)

@@ -1,0 +1,199 @@
+"""The change feed buffer: the changes of the latest entries, and their encoding as items of a `CHANGES` reply."""
+
+from collections import deque
+from collections.abc import Iterable, Iterator
+from itertools import islice
+from typing import Final, NamedTuple
+
+from kvstore.commands.changes import CHANGED_CHARACTERS_MAX, CHANGED_ENTRIES_MAX, RENAMED_MEMBERS_MAX
+from kvstore.keyspace import records
+from kvstore.keyspace.collection import MEMBER_BYTES, MEMBERS_BYTES
+from kvstore.keyspace.keyspace import Keyspace
+from kvstore.keyspace.records import GENERATION, KEY, MEMBER, STRING, TYPES
+from kvstore.resp import replies
+from kvstore.resp.replies import Protocol
+from messages.ids import LogIndex, Term
+from messages.snapshot import Change
+from messages.store import Follow
+
+TOLD_CHARACTERS: Final = 1_000_000
+"""Size of a reply at which no further entry is added."""
+
+SCANNED_CHANGES_MAX: Final = 20_000
+"""Number of records read for a request with a cursor at which no further entry is read."""
+
+_RENAMED_BYTES_MAX: Final = MEMBERS_BYTES + RENAMED_MEMBERS_MAX * MEMBER_BYTES + TOLD_CHARACTERS
+
+
+class Expanded(NamedTuple):
+    """The changes of an entry, completed with what only the state before it can say."""
+
+    changes: tuple[Change, ...]
+    added_characters: int = 0
+    unlisted: tuple[str, ...] = ()
+    """Record names of renamed collections that are too large to be listed in `changes`."""
+
+
+class _Entry(NamedTuple):
+    changes: tuple[Change, ...]
+    characters: int
+    term: Term
+    unlisted: tuple[str, ...]
+
+
+class Found(NamedTuple):
+    """The encoded changes up to the entry `last`."""
+
+    last: LogIndex
+    items: list[str]
+    unlisted: list[str]
+    """Record names of the collections among them whose members are missing."""
+
+
+class History:
+    """Entries by index, without gaps, up to the last that was applied."""
+
+    def __init__(self) -> None:
+        self.last = LogIndex(0)
+        self._entries: Final[deque[_Entry]] = deque()
+        self._characters = 0
+        self._term_before = Term(0)
+        """The term of the entry before `first`."""
+
+    @property
+    def first(self) -> LogIndex:
+        """The index of the first entry that is kept, or will be."""
+        return LogIndex(self.last - len(self._entries) + 1)
+
+    def add(
+        self,
+        changes: tuple[Change, ...],
+        characters: int,
+        term: Term = Term(0),  # noqa: B008 - an integer
+        unlisted: tuple[str, ...] = (),
+    ) -> None:
+        """Append the next committed entry, and drop the oldest ones that exceed the limits."""
+        self.last = LogIndex(self.last + 1)
+        self._entries.append(_Entry(changes, characters, term, unlisted))
+        self._characters += characters
+        while len(self._entries) > CHANGED_ENTRIES_MAX or (
+            self._characters > CHANGED_CHARACTERS_MAX and len(self._entries) > 1
+        ):
+            dropped = self._entries.popleft()
+            self._characters -= dropped.characters
+            self._term_before = dropped.term
+
+    def skip(self, last: LogIndex, term: Term = Term(0)) -> None:  # noqa: B008 - an integer
+        """Drop all entries: a snapshot has replaced those up to `last`, whose term is `term`."""
+        self._entries.clear()
+        self._characters = 0
+        self._term_before = term
+        self.last = last
+
+    def term_of(self, index: int) -> Term:
+        """The term of an entry from `first - 1` to `last`."""
+        return self._term_before if index < self.first else self._entries[index - self.first].term
+
+    def _after(self, index: int) -> Iterator[tuple[int, _Entry]]:
+        start = max(index - self.first + 1, 0)
+        kept = len(self._entries) - start
+        if kept <= 0:
+            return iter(())
+        return enumerate(reversed([*islice(reversed(self._entries), kept)]), self.first + start)
+
+    def read(self, since: LogIndex, follow: Follow) -> Found:
+        """The changes after `since`, which is at least `first - 1`, in whole entries up to the limits of a reply."""
+        items: list[str] = []
+        unlisted: list[str] = []
+        last, characters, scanned = since, 0, 0
+        for index, entry in self._after(since):
+            found = [*_items(index, entry.changes, follow)]
+            items += found
+            if entry.unlisted:
+                unlisted += (name for name in entry.unlisted if _is_followed(name, follow))
+            last, characters = LogIndex(index), characters + sum(map(len, found))
+            scanned += len(entry.changes)
+            if characters > TOLD_CHARACTERS or (scanned > SCANNED_CHANGES_MAX and follow.cursor is not None):
+                break
+        return Found(last, items, unlisted)
+
+
+def expand(changes: tuple[Change, ...], before: Keyspace) -> Expanded:
+    """Complete the changes of an entry, so that they can be applied to a copy that knows keys but no collection IDs.
+
+    A collection that replaces another one is preceded by a removal of its key. A renamed collection, for which the
+    log holds only the key, gets its members.
+    """
+    removals: list[Change] = []
+    members: list[Change] = []
+    unlisted: list[str] = []
+    room, room_bytes = RENAMED_MEMBERS_MAX, _RENAMED_BYTES_MAX
+    for name, content in changes:
+        if not content or content[0] == STRING or not name.startswith(KEY):
+            continue
+        owner, old = records.owner_of(content), before.content(name)
+        if old is not None and old[0] != STRING:
+            if records.owner_of(old) == owner:
+                continue
+            removals.append((name, None))
+        owners = before.database(records.database_of(name)).owners
+        renamed = owners.of(owner)
+        if renamed is None:
+            continue
+        if renamed.count > room or renamed.bytes > room_bytes:
+            unlisted.append(name)
+        else:
+            room, room_bytes = room - renamed.count, room_bytes - renamed.bytes
+            members += sorted((f"{owners.prefix}{owner}/{member}", value) for member, value in renamed.items())
+    if members:
+        changed = {name for name, _ in changes}
+        members = [member for member in members if member[0] not in changed]
+    added = sum(len(name) + len(content or "") + MEMBER_BYTES for name, content in members) if members else 0
+    return Expanded((*removals, *members, *changes) if removals or members else changes, added, tuple(unlisted))
+
+
+def _is_followed(name: str, follow: Follow) -> bool:
+    return records.database_of(name) == follow.db and name.split("/", 2)[2].startswith(follow.prefix)
+
+
+def _items(index: int, changes: tuple[Change, ...], follow: Follow) -> Iterator[str]:
+    """One item for each followed key that an entry changes."""
+    keys: list[Change] = []
+    for name, content in changes:
+        if name.startswith(KEY):
+            if _is_followed(name, follow):
+                keys.append((name.split("/", 2)[2], content))
+        elif name.startswith(GENERATION) and name == records.generation_name(follow.db):
+            yield item(index, None, None, (), follow.protocol)
+    members: dict[str, list[Change]] = {
+        records.owner_of(content): [] for _, content in keys if content and content[0] != STRING
+    }
+    for name, content in changes if members else ():
+        if name.startswith(MEMBER):
+            owner, member = records.member_of(name)
+            if owner in members:
+                members[owner].append((member, content))
+    for key, content in keys:
+        changed = members[records.owner_of(content)] if content and content[0] != STRING else ()
+        yield item(index, key, content, changed, follow.protocol)
+
+
+def item(index: int, key: str | None, content: str | None, members: Iterable[Change], protocol: Protocol) -> str:
+    """Encode `[index, key, type, expiry, value or members]` from a key's record; None stands for a removal."""
+    type_, expiry, what = "none", "", replies.null(protocol)
+    if content is not None:
+        head, expiry, data = content.split(":", 2)
+        type_ = TYPES[head[0]]
+        if head[0] == STRING:
+            what = replies.bulk(data)
+        else:
+            what = replies.array([replies.bulk_or_null(word, protocol) for member in members for word in member])
+    return replies.array(
+        [
+            replies.integer(index),
+            replies.bulk_or_null(key, protocol),
+            replies.bulk(type_),
+            replies.integer(int(expiry or -1)),
+            what,
+        ]
+    )

@@ -1,0 +1,156 @@
+"""The store's side of the change feed: checks positions, builds replies, and holds the requests that wait."""
+
+from dataclasses import replace
+from typing import Final
+
+from msgspec import UNSET
+
+from kvstore.commands.changes import CLUSTER_DIGITS, format_cursor
+from kvstore.keyspace.keyspace import Keyspace
+from kvstore.resp import replies
+from kvstore.store.change_buffer import Expanded, History
+from kvstore.store.state_pages import Page, with_pending
+from messages.address import Address
+from messages.entry import Entry
+from messages.gateway import CommitIndexNeeded, Followed
+from messages.ids import LogIndex, Term
+from messages.store import Cursor, Follow
+
+NO_LEADER: Final = "UNAVAILABLE this node cannot reach a leader, so it may be missing changes: try another node"
+LAGGING: Final = "UNAVAILABLE this node lags behind the leader: try another node"
+
+
+class Feed:
+    """Replies from the local state, and has the gateway get the leader's commit index where that is not enough.
+
+    The commit index tells a position from the future from one that this node has yet to reach. With a cursor, it also
+    makes "now" and "nothing has changed" linearizable.
+    """
+
+    def __init__(self, gateway: Address[Followed | CommitIndexNeeded]) -> None:
+        self._gateway: Final = gateway
+        self._history: Final = History()
+        self._cluster = "0" * CLUSTER_DIGITS
+        self._configured = LogIndex(0)
+        """The index of the last membership change."""
+        self._held: Final[dict[int, Follow]] = {}
+        """By connection, the request that waits for a change, for the commit index, or for this node to reach it."""
+        self._asking: Final[set[int]] = set()
+        """The connections among them for which the commit index was requested."""
+        self._ahead: Final[set[int]] = set()
+        """The connections whose position is beyond this node's log, and not yet known to be within the leader's."""
+
+    def identify(self, cluster: str) -> None:
+        """Set the ID of the cluster, which cursors carry."""
+        self._cluster = cluster[:CLUSTER_DIGITS]
+
+    def add(self, entry: Entry, expanded: Expanded, characters: int) -> None:
+        """Record the next entry, whose own changes take `characters`."""
+        self._history.add(expanded.changes, characters + expanded.added_characters, entry.term, expanded.unlisted)
+        if entry.configuration is not UNSET:
+            self._configured = self._history.last
+
+    def skip(self, last: LogIndex, term: Term) -> None:
+        """Record that a snapshot has replaced all entries up to `last`."""
+        self._history.skip(last, term)
+
+    def request(self, message: Follow, keyspace: Keyspace) -> None:
+        """Take a new request, or an update of one that is held."""
+        held = self._held.get(message.connection)
+        if held is not None and held.number == message.number:
+            self._serve(replace(message, since=held.since, cursor=held.cursor), keyspace)
+        elif not message.is_update:
+            self._release(message.connection)
+            self._serve(message, keyspace)
+
+    def wake(self, keyspace: Keyspace) -> None:
+        """Serve the held requests again, after the state has changed."""
+        for follow in tuple(self._held.values()):
+            self._serve(follow, keyspace)
+
+    def _serve(self, follow: Follow, keyspace: Keyspace) -> None:
+        outcome = self._refusal(follow) or self._reply(follow, keyspace)
+        if isinstance(outcome, Follow):
+            self._held[follow.connection] = outcome
+        else:
+            self._release(follow.connection)
+            self._gateway.tell(Followed(connection=follow.connection, number=follow.number, answer=outcome))
+
+    def _release(self, connection: int) -> None:
+        self._held.pop(connection, None)
+        self._asking.discard(connection)
+        self._ahead.discard(connection)
+
+    def _refusal(self, follow: Follow) -> str | None:
+        """The error for a position from which this node cannot continue."""
+        history, since, cursor = self._history, follow.since, follow.cursor or Cursor()
+        if since is None:
+            return None
+        if cursor.cluster and cursor.cluster != self._cluster:
+            cause = (
+                f"the cursor belongs to cluster {cursor.cluster}, and this is cluster {self._cluster}: "
+                "it was restored, recovered or replaced"
+            )
+        elif follow.committed is not None and since > follow.committed and follow.connection in self._ahead:
+            cause = (
+                f"index {since} is beyond the end of this cluster's log, {follow.committed}: "
+                "it is from another cluster, or from before a restore"
+            )
+        elif since < history.first - 1:
+            cause = f"changes up to {history.first - 1} are not kept: the first is {history.first}"
+        elif cursor.term and since <= history.last and history.term_of(since) != cursor.term:
+            cause = (
+                f"entry {since} has term {history.term_of(since)}, and the cursor has term {cursor.term}: "
+                "the cluster's data were rolled back"
+            )
+        else:
+            return None
+        return replies.error(f"{'ERR' if follow.cursor is None else 'RESYNC'} {cause}")
+
+    def _reply(self, follow: Follow, keyspace: Keyspace) -> str | Follow:
+        """The reply, or the request as it is to be held."""
+        since, cursor = follow.since, follow.cursor
+        is_ahead = since is not None and since > self._history.last
+        if follow.committed is not None:
+            self._ahead.discard(follow.connection)
+        elif is_ahead or follow.connection in self._ahead:
+            self._ahead.add(follow.connection)
+            return self._hold_until_current(follow)
+        if cursor is not None and (since is None or is_ahead) and not self._is_current(follow):
+            return self._hold_until_current(follow)
+        since = self._history.last if since is None else since
+        if cursor is not None:
+            return self._reply_with_cursor(follow, since, cursor, keyspace)
+        last, items, _ = self._history.read(since, follow)
+        if not items and follow.waits:
+            return replace(follow, since=last)
+        return replies.array([replies.integer(last), replies.array(items)])
+
+    def _reply_with_cursor(self, follow: Follow, since: LogIndex, cursor: Cursor, keyspace: Keyspace) -> str | Follow:
+        last, items, unlisted = self._history.read(since, follow)
+        cursor = replace(with_pending(cursor, unlisted), cluster=self._cluster, term=self._history.term_of(last))
+        if last == self._history.last and cursor.pending:
+            page = Page(keyspace.database(follow.db), last, follow)
+            cursor = page.fill(cursor)
+            items += page.items
+        elif last == self._history.last and not items and not since < self._configured <= last:
+            # A membership change ends the wait, so that the client can learn the new addresses in time.
+            advanced = replace(follow, since=last, cursor=cursor)
+            if follow.waits:
+                return advanced
+            if not self._is_current(follow):
+                return self._hold_until_current(advanced)
+        is_complete = replies.integer(int(not cursor.pending))
+        return replies.array([replies.bulk(format_cursor(last, cursor)), replies.array(items), is_complete])
+
+    def _is_current(self, follow: Follow) -> bool:
+        """Whether this node has applied all that was committed when the request arrived."""
+        return follow.committed is not None and self._history.last >= follow.committed
+
+    def _hold_until_current(self, follow: Follow) -> str | Follow:
+        if follow.is_overdue:
+            return replies.error(NO_LEADER if follow.committed is None else LAGGING)
+        if follow.connection not in self._asking:
+            self._asking.add(follow.connection)
+            self._gateway.tell(CommitIndexNeeded(connection=follow.connection, number=follow.number))
+        return follow

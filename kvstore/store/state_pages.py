@@ -1,0 +1,110 @@
+"""Paged reads of the current state for the change feed, in the order of `SCAN`, which is the same on every node.
+
+A client applies every change, so whatever its copy holds is correct at the index of its last reply; keys and members
+can only be missing. `Cursor.pending` says where. A page is read at the index up to which the same reply reports the
+changes, and fills some of the gaps. When nothing is pending, the copy equals the state at that index. The node keeps
+nothing between two pages.
+"""
+
+from collections.abc import Iterable
+from dataclasses import replace
+from itertools import groupby
+from typing import Final
+
+from kvstore.commands.changes import RANGES_MAX
+from kvstore.keyspace import records
+from kvstore.keyspace.database import Database
+from kvstore.keyspace.records import STRING
+from kvstore.keyspace.scan_cursor import PLACES, place
+from kvstore.store.change_buffer import item
+from messages.snapshot import Change
+from messages.store import Cursor, Follow
+
+PAGE_RECORDS: Final = 1_000
+"""Number of keys and members that are read for one page, about; keys outside the prefix count."""
+
+PAGE_CHARACTERS: Final = 1_000_000
+"""Size of a page at which no further key or member is added."""
+
+
+def with_pending(cursor: Cursor, names: Iterable[str]) -> Cursor:
+    """The cursor with these key records to be read again, from their first members on."""
+    pending, member = [*cursor.pending], cursor.member
+    for at in map(place, names):
+        if pending and at == pending[0][0]:
+            member = 0
+        elif not any(start <= at < end for start, end in pending):
+            start, end = pending.pop() if len(pending) == RANGES_MAX else (at, at + 1)
+            pending.append((min(start, at), max(end, at + 1)))
+    return replace(cursor, pending=tuple(pending), member=member)
+
+
+class Page:
+    """One page of the keys that `follow` asks for; `database` is the state at `index`."""
+
+    def __init__(self, database: Database, index: int, follow: Follow) -> None:
+        self.items: Final[list[str]] = []
+        self._database: Final = database
+        self._index: Final = index
+        self._protocol: Final = follow.protocol
+        self._prefix: Final = database.prefix + follow.prefix
+        self._records = 0
+        self._characters = 0
+
+    @property
+    def _is_full(self) -> bool:
+        return self._records >= PAGE_RECORDS or self._characters >= PAGE_CHARACTERS
+
+    def fill(self, cursor: Cursor) -> Cursor:
+        """Read pending ranges until the page is full, and return the cursor of what is left."""
+        pending, member = [*cursor.pending], cursor.member
+        while pending and not self._is_full:
+            start, end = pending.pop(0)
+            start, member = self._read_keys(start, end, member)
+            if start < end:
+                pending.insert(0, (start, end))
+        return replace(cursor, pending=tuple(pending), member=member)
+
+    def _read_keys(self, start: int, end: int, member: int) -> tuple[int, int]:
+        """Return the places of the key and of the member at which to continue."""
+        names, after = self._database.some(start, min(end - start, PAGE_RECORDS - self._records))
+        for at, same_place in groupby(names, place):
+            if at >= end:
+                break
+            if self._is_full:
+                return at, 0
+            next_member = self._read_place([*same_place], member if at == start else 0)
+            if next_member < PLACES:
+                return at, next_member
+        return after, 0
+
+    def _read_place(self, names: list[str], member: int) -> int:
+        """Read the keys of one place, which is nearly always one key; return the place of the first unread member."""
+        unread = PLACES
+        for name in names:
+            if name.startswith(self._prefix):
+                content = self._database.get(name)
+                assert content is not None, "it was listed a moment ago"
+                members: list[Change] = []
+                if content[0] != STRING:
+                    unread = min(unread, self._read_members(records.owner_of(content), member, members))
+                self._characters += len(name) + len(content)
+                key = name[len(self._database.prefix) :]
+                self.items.append(item(self._index, key, content, members, self._protocol))
+        self._records += len(names)
+        return unread
+
+    def _read_members(self, owner: str, start: int, found: list[Change]) -> int:
+        """Add members from the place `start` on to `found`, at least one; return the place of the first unread one."""
+        members = self._database.owners.of(owner)
+        assert members is not None, "a key refers to them"
+        names, after = members.some(start, max(PAGE_RECORDS - self._records, 1))
+        for at, same_place in groupby(names, place):
+            if found and self._is_full:
+                return at
+            for name in same_place:
+                value = members.get(name) or ""
+                found.append((name, value))
+                self._records += 1
+                self._characters += len(name) + len(value)
+        return after if self._is_full else PLACES

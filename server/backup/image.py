@@ -1,0 +1,222 @@
+"""What one replica has stored, as it is at one moment: its snapshot, and on top of it what its log has changed since.
+
+It only reads, so the replica may run meanwhile, and notices nothing but a write-ahead log that grows.
+"""
+
+import sqlite3
+import time
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Final
+
+from msgspec import UNSET
+
+from actors.snapshot import CONFIGURATION, configuration_in, term_record
+from messages.entry import Entry
+from messages.ids import LogIndex, NodeId, Term
+from messages.members import Configuration
+from messages.snapshot import Record
+from server.backup.format import BackupError, Head, Row, refused, written
+from server.backup.import_replica import converted
+from storage.connection import check_version, entry_rows, identity_of, read_only, record_rows, state_of, version_of
+from storage.rows import AS_BYTES, Identity, RecordRow, State, entry_from, is_whole, record_from, shown
+from storage.schema import DATABASE, VERSIONS_OF_CLUSTERS
+
+PATIENCE_S: Final = 10.0
+"""What is committed is on the disk of a majority; on this one it may be later."""
+
+_TERM_AT: Final = "SELECT term FROM entries WHERE log_index = ?"
+_CONTENT: Final = "SELECT content FROM records WHERE name = ?"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Place:
+    """An entry of the log."""
+
+    index: LogIndex
+    term: Term
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Image:
+    """All records behind the entry `last` but that of the members; `rows` can be gone through once."""
+
+    identity: Identity
+    configuration: Configuration | None
+    """The latest members of its cluster that this replica knows, if they have ever changed."""
+    version: int
+    """Of the data directory that could hold them."""
+    last: Place
+    rows: Iterator[Row]
+
+    @property
+    def voters(self) -> tuple[NodeId, ...]:
+        """Of these, a majority has all that was acknowledged."""
+        if self.configuration is None:
+            return self.identity.members
+        return tuple(each.node for each in self.configuration.members if each.standing == "voter")
+
+
+@contextmanager
+def image_of(directory: Path, until: Place | None = None) -> Iterator[Image]:
+    """What the directory of one replica says up to the entry `until`, which is committed, or to its end.
+
+    It may include more, if that is committed. Whatever is wrong raises BackupError.
+    """
+    connection = None
+    try:
+        connection = read_only(directory)
+        check_version(connection, directory)
+        state = _state(connection, directory, until)
+        identity = identity_of(connection)
+        if identity is None:
+            raise BackupError(f"{directory} is damaged: it does not say whose it is.")
+        yield _image(connection, directory, identity, state, until)
+    except (sqlite3.Error, OSError, UnicodeDecodeError) as error:
+        raise BackupError(f"{directory / DATABASE} cannot be read: {error}.") from None
+    finally:
+        if connection is not None:
+            connection.close()
+
+
+def _state(connection: sqlite3.Connection, directory: Path, until: Place | None) -> State:
+    """Begin to read at a moment at which the entry `until` is there."""
+    end = time.monotonic() + PATIENCE_S
+    while True:
+        connection.execute("BEGIN")
+        state = state_of(connection)
+        if state is None:
+            raise BackupError(f"{directory} is damaged: it does not say where its log ends.")
+        if until is None or until.index <= state.snapshot_index:
+            return state
+        if connection.execute(_TERM_AT, (until.index,)).fetchone() == (until.term,):
+            return state
+        connection.execute("ROLLBACK")
+        if time.monotonic() > end:
+            raise BackupError(f"{directory} lacks entry {until.index}: its disk is full, or too slow.")
+        time.sleep(0.02)
+
+
+def _image(
+    connection: sqlite3.Connection, directory: Path, identity: Identity, state: State, until: Place | None
+) -> Image:
+    version = version_of(connection)
+    last = LogIndex(state.last_index if until is None else max(until.index, state.snapshot_index))
+    entries = _entries(connection, directory, state.snapshot_index, last)
+    configuration = None
+    if version in VERSIONS_OF_CLUSTERS:
+        changes, term, configuration = _changes(entries, state)
+        configuration = configuration or _configuration(connection, directory)
+        rows = _rows(connection, directory, state, changes)
+    else:
+        version, term, rows = converted(_records(connection, directory), state, entries)
+    return Image(
+        identity=identity,
+        configuration=configuration,
+        version=version,
+        last=Place(index=last, term=term),
+        rows=rows,
+    )
+
+
+def _configuration(connection: sqlite3.Connection, directory: Path) -> Configuration | None:
+    """What the snapshot says of the members, if any have ever changed."""
+    row: tuple[bytes] | None = connection.execute(_CONTENT, (CONFIGURATION,)).fetchone()
+    try:
+        return None if row is None else configuration_in(((CONFIGURATION, row[0].decode()),))
+    except ValueError:
+        raise BackupError(f"{directory} is damaged: it does not say who belongs to the cluster.") from None
+
+
+def _entries(connection: sqlite3.Connection, directory: Path, after: LogIndex, last: LogIndex) -> Iterator[Entry]:
+    """Those behind the snapshot, in order and without a gap."""
+    index = after
+    for row in entry_rows(connection, after + 1, last):
+        index = LogIndex(index + 1)
+        entry = entry_from(row)
+        if entry is None or row[0] != index:
+            raise BackupError(f"{directory} is damaged: entry {index} is missing, or not as it was written.")
+        yield entry
+    if index != last:
+        raise BackupError(f"{directory} is damaged: entry {index + 1} is missing.")
+
+
+def _changes(entries: Iterable[Entry], state: State) -> tuple[dict[str, str | None], Term, Configuration | None]:
+    """What the snapshot lacks, the last term, and the latest members; it is so often renewed that this is little."""
+    changes: dict[str, str | None] = {CONFIGURATION: None}  # a new cluster has members of its own
+    configuration = None
+    term = state.snapshot_term
+    for index, entry in enumerate(entries, state.snapshot_index + 1):
+        if entry.term > term:
+            term = entry.term
+            changes.update((term_record(LogIndex(index), term),))
+        if entry.batch is not UNSET:
+            changes.update(entry.batch.changes)
+        if isinstance(entry.configuration, Configuration):
+            configuration = entry.configuration
+    return changes, term, configuration
+
+
+def _rows(
+    connection: sqlite3.Connection, directory: Path, state: State, changes: Mapping[str, str | None]
+) -> Iterator[Row]:
+    """Those records that have not changed, and then those that have; but not who belongs to the cluster."""
+    changed = {name.encode("latin-1"): content for name, content in changes.items()}
+    changed[CONFIGURATION.encode()] = None
+    found = 0
+    for row in _record_rows(connection, directory):
+        if not is_whole(row):
+            raise BackupError(f"{directory} is damaged: the checksum of record {shown(row[0])} does not fit.")
+        found += 1
+        name, content, _ = row
+        if not name.isascii():
+            name = name.decode().encode("latin-1")
+        if name not in changed:
+            yield name, content if content.isascii() else _bytes_of(content)
+    if found != state.records:
+        raise BackupError(f"{directory} is damaged: it has {found} records, and had {state.records}.")
+    for name, says in changed.items():
+        if says is not None:
+            yield name, says.encode("latin-1")
+
+
+def _record_rows(connection: sqlite3.Connection, directory: Path) -> Iterator[RecordRow]:
+    """They are read while a backup is written already."""
+    try:
+        yield from record_rows(connection)
+    except sqlite3.Error as error:
+        raise BackupError(f"{directory / DATABASE} cannot be read: {error}.") from None
+
+
+def _bytes_of(content: bytes) -> bytes:
+    """A byte for each character, as long ones lie there already."""
+    return content[len(AS_BYTES) :] if content.startswith(AS_BYTES) else content.decode().encode("latin-1")
+
+
+def _records(connection: sqlite3.Connection, directory: Path) -> Iterator[Record]:
+    for row in _record_rows(connection, directory):
+        record = record_from(row)
+        if record is None:
+            raise BackupError(f"{directory} is damaged: the checksum of record {shown(row[0])} does not fit.")
+        yield record
+
+
+def backup_of(directory: Path, release: str, cluster: str, until: Place | None = None) -> Iterator[bytes]:
+    """All of a backup of it; what is wrong is said in it."""
+    taken_at = datetime.now(UTC).isoformat(timespec="seconds")
+    try:
+        with image_of(directory, until) as image:
+            head = Head(
+                release=release,
+                version=image.version,
+                cluster=cluster,
+                index=image.last.index,
+                term=image.last.term,
+                taken_at=taken_at,
+            )
+            yield from written(head, image.rows)
+    except BackupError as error:
+        yield from refused(error)

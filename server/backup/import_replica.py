@@ -1,0 +1,38 @@
+"""What a replica of the contract (`node.py` with `RAFT_DATA`) has stored, as keys of the store for Redis clients."""
+
+from collections.abc import Iterable, Iterator
+from typing import Final
+
+from actors.key_values import KeyValues
+from actors.snapshot import Image, term_record
+from kvstore.keyspace.records import STRING, prefix
+from messages.entry import Entry
+from messages.ids import LogIndex, Term
+from messages.snapshot import Record
+from server.backup.format import Row
+from storage.rows import State
+
+_VERSION: Final = 3
+"""The first data directory that could hold plain strings under keys of Redis clients."""
+
+
+def converted(records: Iterable[Record], state: State, entries: Iterable[Entry]) -> tuple[int, Term, Iterator[Row]]:
+    """The version of a data directory for it, the last term, and all keys as strings of database 0.
+
+    Writes that were repeated count once, as they did there; all of it is in memory, as it was there.
+    """
+    held = KeyValues(state.snapshot_index, Image(records))
+    term = state.snapshot_term
+    for entry in entries:
+        held.apply(entry)
+        term = entry.term
+    return _VERSION, term, _rows(held, term)
+
+
+def _rows(held: KeyValues, term: Term) -> Iterator[Row]:
+    name, content = term_record(LogIndex(1), term)
+    yield name.encode(), content.encode()
+    key_prefix = prefix(0, 0).encode()
+    before = f"{STRING}{held.last_applied}::".encode()
+    for key, value in held.values.items():
+        yield key_prefix + key.encode("utf-8", "surrogatepass"), before + value.encode("utf-8", "surrogatepass")

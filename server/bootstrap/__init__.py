@@ -1,0 +1,1 @@
+"""Cluster bootstrap: forming the initial cluster, and joining an existing one."""

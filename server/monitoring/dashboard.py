@@ -1,0 +1,70 @@
+"""The live page: one file that a browser opens, and what it asks this node for several times a second."""
+
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from messages.ids import NodeId
+from server.monitoring.metrics import Watched
+
+PAGE: Final = Path(__file__).with_name("live.html")
+HEADERS: Final = {
+    "Content-Security-Policy": "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; "
+    "connect-src 'self'; img-src data:; frame-ancestors 'none'"
+}
+"""The page speaks with this node alone."""
+
+
+class Member(msgspec.Struct, frozen=True, kw_only=True):
+    """One node, as this one sees it; only a leader knows the `lag` of others."""
+
+    node: str
+    address: str
+    role: str
+    lag: int | None
+
+
+class Live(msgspec.Struct, frozen=True, kw_only=True):
+    """What the page shows; nothing of it was stored by a client."""
+
+    node: str
+    cluster: str
+    term: int
+    members: tuple[Member, ...]
+    requests: int
+    waits: int
+    waited_s: float
+    clients: int
+    failed: int
+    keys: int
+    memory: int
+
+
+def live(watched: Watched, node: NodeId, cluster: str, addresses: Callable[[], Mapping[NodeId, object]]) -> Live:
+    """As it is now; on the core's thread."""
+    standing, linked, counts = watched.standing(), watched.linked(), watched.serving.gateway.tally.counts()
+
+    def role(member: NodeId) -> str:
+        if member != node and not linked.get(member, False):
+            return "away"
+        return "leader" if member == standing.leader else "follower"
+
+    keyspace = watched.serving.store.records.keyspace
+    return Live(
+        node=node,
+        cluster=cluster,
+        term=standing.term,
+        members=tuple(
+            Member(node=member, address=str(address), role=role(member), lag=standing.lags.get(member))
+            for member, address in sorted(addresses().items())
+        ),
+        requests=counts.answered,
+        waits=watched.turns.durations.count,
+        waited_s=watched.turns.durations.total_s,
+        clients=counts.clients,
+        failed=sum(counts.failed.values()),
+        keys=sum(keyspace.database(db).count for db in range(16)),
+        memory=keyspace.bytes,
+    )

@@ -1,0 +1,53 @@
+"""The figures as Prometheus reads them."""
+
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import Final
+
+from prometheus_client import CollectorRegistry, Metric, ProcessCollector
+from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily, InfoMetricFamily
+from prometheus_client.exposition import choose_encoder
+from prometheus_client.registry import Collector
+
+from server.monitoring.histogram import BOUNDS_S, Durations
+from server.monitoring.metrics import PREFIX, Figure
+
+_BOUNDS: Final = (*map(str, BOUNDS_S), "+Inf")
+
+
+class Exposition:
+    """Writes what `take` gives, and what the system knows of this process; `build` says what runs here."""
+
+    def __init__(self, take: Callable[[], Iterable[Figure]], build: Mapping[str, str]) -> None:
+        self._registry: Final = CollectorRegistry(auto_describe=False)
+        self._registry.register(_Figures(take, build))
+        ProcessCollector(registry=self._registry)
+
+    def written(self, accept: str) -> tuple[bytes, str]:
+        """All figures in the newest format that `accept` allows, and its name; raises what `take` does."""
+        encode, kind = choose_encoder(accept)
+        return encode(self._registry), kind
+
+
+class _Figures(Collector):
+    def __init__(self, take: Callable[[], Iterable[Figure]], build: Mapping[str, str]) -> None:
+        self._take: Final = take
+        self._build: Final = dict(build)
+
+    def collect(self) -> Iterator[Metric]:
+        """Look now."""
+        yield InfoMetricFamily(f"{PREFIX}build", "What runs here", self._build)
+        yield from map(_family, self._take())
+
+
+def _family(figure: Figure) -> Metric:
+    name, value = PREFIX + figure.name, figure.value
+    if isinstance(value, Durations):
+        buckets = list(zip(_BOUNDS, value.within(), strict=True))
+        return HistogramMetricFamily(name, figure.help, buckets=buckets, sum_value=value.total_s)
+    family = CounterMetricFamily if figure.kind == "counter" else GaugeMetricFamily
+    if not isinstance(value, Mapping):
+        return family(name, figure.help, value=float(value))
+    several = family(name, figure.help, labels=(figure.label,))
+    for each, number in value.items():
+        several.add_metric((each,), float(number))
+    return several

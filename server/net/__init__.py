@@ -1,0 +1,1 @@
+"""Sockets, polling, TLS and client connections."""

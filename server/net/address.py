@@ -1,0 +1,37 @@
+"""Where a node is reached: a name or an IP address, and a port."""
+
+from dataclasses import dataclass
+from typing import Final
+
+from server.net.errors import ClusterError
+
+PORT_MAX: Final = 65_535
+HOST_MAX: Final = 253
+"""No name that can be resolved is longer (RFC 1035)."""
+
+_SEPARATORS: Final = frozenset(" ,/")
+"""They stand between addresses, and in invitations."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, order=True)
+class Address:
+    """What a node tells the others, and its clients: names are resolved whenever somebody dials."""
+
+    host: str
+    port: int
+
+    def __str__(self) -> str:
+        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
+
+    @classmethod
+    def parse(cls, text: str) -> "Address":
+        """`db1:7001`, `10.0.0.1:7001` or `[::1]:7001`; raises ClusterError."""
+        host, colon, port = text.strip().rpartition(":")
+        if host.startswith("[") and host.endswith("]"):
+            host = host[1:-1]
+        elif ":" in host:
+            host = ""
+        is_host = 0 < len(host) <= HOST_MAX and host.isprintable() and _SEPARATORS.isdisjoint(host)
+        if not (is_host and colon and port.isascii() and port.isdigit() and 0 < int(port[:6]) <= PORT_MAX):
+            raise ClusterError(f"{text!r} is no address; write HOST:PORT, such as db1:7001 or [::1]:7001.")
+        return cls(host=host.lower(), port=int(port))

@@ -1,0 +1,1 @@
+"""Connections between nodes: identity, admission, inbound and outbound links, and relaying."""

@@ -1,0 +1,157 @@
+"""Whether another node is who it says, and belongs here: asked by who dials and by who is dialled."""
+
+from collections.abc import Callable, Mapping
+from typing import Final
+
+from messages.ids import NodeId
+from messages.members import outdated, version_of
+from server.net.address import Address
+from server.net.errors import ClusterError
+from server.net.hello import (
+    MEMBERS,
+    Backup,
+    Founded,
+    Founder,
+    Greeting,
+    Joiner,
+    Later,
+    Link,
+    Newcomer,
+    Refusal,
+    Reply,
+    Sender,
+    Welcome,
+    other_protocol,
+)
+from server.peers.identity import Identity, members
+from server.peers.member_registry import Register
+from server.peers.x_cluster_vouching import Word
+
+
+def nobody(joiner: Joiner) -> Reply:
+    """Where nobody can join."""
+    return Refusal(reason=f"{joiner.address} cannot join here")
+
+
+class Admission:
+    """Who this node is, and what it objects to in others. Each objection names both sides: both of them read it.
+
+    `join` answers who wants to be a member; `others` says where those are that are linked to this node. Where nodes are
+    known by their keys, `word_for` says whether the directory with a name like that is a member's.
+    """
+
+    def __init__(
+        self,
+        register: Register,
+        me: Sender,
+        join: Callable[[Joiner], Reply] = nobody,
+        others: Callable[[], Mapping[NodeId, str]] = dict,
+        word_for: Callable[[str], Word] = lambda _: "member",
+    ) -> None:
+        self.me: Final = me
+        self._register: Final = register
+        self._join: Final = join
+        self._others: Final = others
+        self._word_for: Final = word_for
+
+    def reply(self, greeting: Greeting, owner: str | None = None) -> Reply:
+        """Let in who belongs here, and tell who wants to found a cluster of the one that there is.
+
+        `owner` is whose key was shown, where nodes are known by their keys.
+        """
+        if isinstance(greeting, Backup | Newcomer):
+            raise ClusterError("this cannot be had here")
+        if isinstance(greeting, Link):
+            return self._linked(greeting.sender, owner)
+        if self._is_unclear(greeting.address, owner):
+            return Later(reason=self._asks_about(greeting.address))
+        if isinstance(greeting, Founder):
+            return self.founded()
+        if wrong := other_protocol(greeting.protocol, greeting.address, self.me.address):
+            raise ClusterError(wrong)
+        if (removed := self._register.identity.removed.get(greeting.disk)) is not None:
+            return Refusal(reason=f"node {removed} was removed; to join again, start with a new directory")
+        Address.parse(greeting.address)  # all members read it in the log, and none could go on with what is no address
+        return self._join(greeting)
+
+    def _linked(self, sender: Sender, owner: str | None) -> Reply:
+        if self.has_removed(sender):
+            return Refusal(reason=f"node {sender.node} was removed from this cluster", is_final=True)
+        if objection := self.objection(sender, owner):
+            raise ClusterError(objection)
+        if self._is_unclear(sender.address, owner):
+            return Refusal(reason=self._asks_about(sender.address))
+        return Welcome(sender=self.me, others=dict(self._others()))
+
+    def _is_unclear(self, address: str, owner: str | None) -> bool:
+        """Whether others are asked who that is: most often it has just joined, and comes again in a moment.
+
+        Raises ClusterError when it is no member.
+        """
+        word = "member" if owner is None else self._word_for(owner)
+        if word == "stranger":
+            raise ClusterError(
+                f"{address} shows the key of no member; `typed-raft invite {self.me.address}` says how to join"
+            )
+        return word == "unclear"
+
+    def _asks_about(self, address: str) -> str:
+        return f"{self.me.address} asks the others whether {address} is a member"
+
+    def founded(self) -> Founded:
+        """Who belongs to this cluster."""
+        who = self._register.identity
+        return Founded(cluster=self.me.cluster, members=members(who), configuration=who.configuration)
+
+    def has_removed(self, other: Sender) -> bool:
+        """Whether `other` was a member once, and is no more."""
+        return other.cluster == self.me.cluster and self._register.identity.has_removed(NodeId(other.node))
+
+    def has_outlived(self, other: Sender) -> bool:
+        """Whether the cluster has gone on without `other`, or to a version of the data that it does not know."""
+        return self.has_removed(other) or self._outdated(other) is not None
+
+    def _outdated(self, other: Sender) -> str | None:
+        return outdated(other.address, other.knows, version_of(self._register.identity.last_configuration))
+
+    def objection(self, other: Sender, owner: str | None = None) -> str | None:
+        """What is wrong with `other`, who has shown the key of `owner`; None when nothing is."""
+        me, who = self.me, self._register.identity
+        if wrong := other_protocol(other.protocol, other.address, me.address):
+            return wrong
+        if other.cluster != me.cluster:
+            return (
+                f"{other.address} belongs to cluster {other.cluster[:8]} and {me.address} to {me.cluster[:8]}; "
+                "start one of them with a directory of the other's cluster, or with a new one, to join it"
+            )
+        if who.configuration is not None and MEMBERS not in other.features:
+            return f"{other.address} runs release {other.release}, which knows nothing of members that come; update it"
+        if wrong := self._outdated(other):
+            return wrong
+        if other.node == me.node and other.disk == me.disk and other.process != me.process:
+            return copied(other, me.address)
+        return _other_name(other, who, owner)
+
+
+def _other_name(other: Sender, who: Identity, owner: str | None) -> str | None:
+    """What is wrong with the name that a node of this cluster gives; it may be newer than all that is known here."""
+    if owner not in {None, other.disk}:
+        return f"{other.address} shows the key of another directory than that of node {other.node}"
+    if other.node not in who.disks:
+        if MEMBERS in other.features and int(other.node, 16) >= who.last_configuration.next:
+            return None
+        return f"{other.address} says that it is node {other.node}, and this cluster has none of that name"
+    if other.disk != who.disks[NodeId(other.node)]:
+        return (
+            f"{other.address} says that it is node {other.node}, but its directory is not that node's; "
+            f"start it with the directory that it had"
+        )
+    return None
+
+
+def copied(other: Sender, address: str) -> str:
+    """Two processes have the same directory, or copies of it."""
+    return (
+        f"{other.address} and {address} both run as node {other.node}, so one has a copy of the other's directory; "
+        f"stop the one that was copied later, and remove its directory"
+    )

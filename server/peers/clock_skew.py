@@ -1,0 +1,123 @@
+"""The clocks of a running node: cluster time for its store, and warnings about wall clocks that differ."""
+
+import threading
+import time
+from collections.abc import Callable
+from typing import Final
+
+from structlog.typing import FilteringBoundLogger
+
+from actors.clock import now
+from kvstore.cluster_clock import ClusterClock, step_ms
+from messages.ids import Instant, NodeId
+from messages.members import Configuration
+from messages.store import TimeOfDay
+from util.log_message import LogMessage
+
+APART_MS: Final = 1000
+TOLD: Final = 30
+"""So many times of day are looked at together: what is late on its way makes the other clock seem to be behind."""
+
+
+def wall_ms() -> int:
+    """This machine's wall clock, in milliseconds since 1970."""
+    return time.time_ns() // 1_000_000
+
+
+class Timekeeper:
+    """Runs a `ClusterClock` on this machine's clocks, and logs what an operator must know of it; thread-safe."""
+
+    def __init__(
+        self, me: NodeId, configuration: Configuration, audit: FilteringBoundLogger, say: Callable[[str], None]
+    ) -> None:
+        self._clock: Final = ClusterClock(me, _voters(configuration))
+        self._audit: Final = audit
+        self._say: Final = say
+        self._lock: Final = threading.Lock()
+        self._time = TimeOfDay(at=Instant(0.0), unix_ms=0, has_majority=False)
+        self.tell_store: Callable[[TimeOfDay], None] = lambda _: None
+        """Set before the first update."""
+
+    def configure(self, configuration: Configuration) -> None:
+        """Count the clocks of this configuration's voters from now on."""
+        with self._lock:
+            self._clock.set_voters(_voters(configuration))
+
+    def receive(self, peer: NodeId, peer_wall_ms: int, peer_cluster_ms: int) -> None:
+        """Take a peer's report that has just arrived."""
+        with self._lock:
+            self._clock.receive(peer, wall_ms=peer_wall_ms, cluster_ms=peer_cluster_ms, at=now())
+        self.update()
+
+    def update(self) -> tuple[int, int]:
+        """Read the clocks, and send the store the time if that is due; returns wall and cluster time for a report."""
+        with self._lock:
+            wall = wall_ms()  # first: a delay before the next line makes it appear behind, which steps nothing
+            at = now()
+            before = self._time
+            if (after := self._clock.update(wall_ms=wall, at=at)) is not None:
+                self._time = after
+                self.tell_store(after)
+            cluster_ms = self._clock.cluster_ms(at)
+        if after is not None and after.has_majority:
+            self._log(before, after)
+        return wall, cluster_ms
+
+    def _log(self, before: TimeOfDay, after: TimeOfDay) -> None:
+        was_uncertain = before.has_majority and before.uncertainty_ms > 0
+        if after.uncertainty_ms:
+            if not was_uncertain:
+                self._audit.warning("clock.uncertain", uncertainty_ms=after.uncertainty_ms)
+                text = (
+                    f"The clocks of the reachable voters differ by {after.uncertainty_ms / 1000:.1f} s, and no "
+                    "majority agrees: keys may expire that much late. Correct the wrong clock, or start more voters."
+                )
+                self._say(LogMessage("warning", "clock.uncertain", text, uncertainty_ms=after.uncertainty_ms))
+        elif was_uncertain:
+            self._audit.info("clock.agreed")
+            self._say(LogMessage("info", "clock.agreed", "A majority of the voters' clocks agrees now."))
+        elif before.has_majority and abs(by_ms := step_ms(before, after)) > APART_MS:
+            self._audit.warning("clock.stepped", by_ms=by_ms)
+            text = f"Cluster time on this node was stepped by {by_ms / 1000:+.1f} s to follow the voters' clocks."
+            self._say(LogMessage("warning", "clock.stepped", text, by_ms=by_ms))
+
+
+def _voters(configuration: Configuration) -> list[NodeId]:
+    return [NodeId(member.node) for member in configuration.members if member.standing == "voter"]
+
+
+class Clocks:
+    """Compares the time of day that other nodes tell with that of this one; `say` is told once where they differ."""
+
+    def __init__(self, audit: FilteringBoundLogger, say: Callable[[str], None]) -> None:
+        self._audit: Final = audit
+        self._say: Final = say
+        self._told: Final[dict[NodeId, list[int]]] = {}
+        self.ahead_ms: Final[dict[NodeId, int]] = {}
+        """By how much the clocks of other nodes are ahead, where that is more than a second, or less than minus one."""
+
+    def heard(self, node: NodeId, theirs_ms: int, ours_ms: int) -> None:
+        """`node` has said what time it was there, and it has come here at `ours_ms`; 0 says nothing."""
+        if not theirs_ms:
+            return
+        told = self._told.setdefault(node, [])
+        told.append(theirs_ms - ours_ms)
+        if len(told) == TOLD:
+            self._judge(node, max(told))
+            told.clear()
+
+    def _judge(self, node: NodeId, ahead_ms: int) -> None:
+        if abs(ahead_ms) <= APART_MS:
+            self.ahead_ms.pop(node, None)
+            return
+        is_known = node in self.ahead_ms
+        self.ahead_ms[node] = ahead_ms
+        if not is_known:
+            self._audit.warning("clock.differs", peer=node, ahead_ms=ahead_ms)
+            text = f"{described(node, ahead_ms)} this node's; synchronize the machines' clocks."
+            self._say(LogMessage("warning", "clock.differs", text, peer=node, ahead_ms=ahead_ms))
+
+
+def described(node: str, ahead_ms: int) -> str:
+    """The beginning of a sentence, which ends with another node."""
+    return f"The clock of node {node} is {abs(ahead_ms) / 1000:.1f} s {'ahead of' if ahead_ms > 0 else 'behind'}"

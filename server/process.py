@@ -1,0 +1,370 @@
+"""One node as a process: its log on disk, its network, its actors, its life and its death."""
+
+import contextlib
+import os
+import queue
+import secrets
+import signal
+import sys
+import threading
+import time
+import traceback
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Final, Never, assert_never
+
+from structlog.typing import EventDict, FilteringBoundLogger
+
+from actors.clock import now
+from actors.logical_clock import LogicalClock
+from actors.settings import CLUSTER, Settings
+from actors.wiring import Replica, wire
+from kvstore.session.auth import Users
+from kvstore.wiring import ServingActors
+from messages.address import Address
+from messages.consensus import ConsensusMessage, HandOver
+from messages.leadership import ForSuperior, HandedOver, Leadership
+from messages.members import Configured, Founded, Known, Ruled, Survey, Surveyed
+from messages.store import Identified
+from messages.versions import NEWEST
+from recording import Recorder, source_digest, wire_recorded
+from server import resources
+from server.admin import Administration
+from server.backup_service import Backups
+from server.log import Log
+from server.monitoring.core_query import Looking
+from server.monitoring.disk_usage import Space
+from server.monitoring.http_server import MetricsServer, Route
+from server.monitoring.metrics import Watched
+from server.monitoring.monitor import Monitor, SeenRuntime
+from server.monitoring.probes import Commits, Turns
+from server.monitoring.x_monitoring_storage import TimedStorage
+from server.net.address import Address as Place
+from server.net.hello import Joiner, Reply
+from server.node_info import Facts
+from server.peers.identity import Identity
+from server.peers.transport import TCP, Network
+from server.security.invite_port import Guests, Hosts, NoGuests, welcoming
+from storage import ClockBound
+from storage.schema import VERSION_OF_CLUSTERS
+from trail import Level, Opening, Rotation, Trail, audit_log
+from trail.format import DISK
+from util.log_message import LogMessage
+from util.threads import stop_on_thread_failure
+from util.version import VERSION
+
+ENDS: Final = (signal.SIGTERM, signal.SIGINT)
+"""What ends a node; blocked before any thread starts, so that only the main thread gets them."""
+
+SETTINGS: Final = replace(
+    CLUSTER,
+    election_timeout_min_ms=500,
+    election_timeout_max_ms=900,
+    heartbeat_ms=100,
+    lease_reads=0,
+    start_wait_ms=0,
+    start_wait_per_peer_ms=0,
+    batch_bytes=500_000,
+    snapshot_entries=2_000,
+    snapshot_bytes=4_000_000,
+    snapshot_margin_bytes=256_000_000,
+    snapshot_part_bytes=250_000,
+    snapshot_pause_ms=1,
+)
+"""The profile `cluster`, for a transport without datagrams, and machines that are busy now and then."""
+
+LAST_WORDS_S: Final = 0.2
+"""A node that is ended waits no longer for its trail to reach the file."""
+
+HAND_OVER_S: Final = 1.5
+"""A leader that is ended waits no longer for another one."""
+
+LAST_ANSWERS_S: Final = 0.1
+"""What was under way is answered by the new leader within this, or not at all by this node."""
+
+SWITCH_S: Final = 0.0005
+"""A thread that works gives way to another so soon, rather than after 5 ms: the log store's needs the interpreter a
+dozen times for each transaction, and all wait for that while the core applies large entries."""
+
+CLOCK_S: Final = 1.0
+"""Interval of the periodic work: garbage collection, and the survey of members."""
+
+OF_REQUESTS: Final = frozenset({"entry.committed", "append.rejected", "append.goes_along", "datagram.rejected"})
+"""Events that come with each request, or may; only a full trail has them."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Options:
+    """What the command line says of a node that is founded."""
+
+    directory: Path
+    address: Place
+    trail: Level
+    """`events` has no event for each request; `full` records everything."""
+    password: bytes | None
+    memory_max: int | None
+    metrics: Callable[[Mapping[str, Route], Users], MetricsServer] | None = None
+    """Makes the server of `--metrics`, from what there is to see."""
+    settings: Settings = SETTINGS
+    hosts: Hosts = lambda _join, _identity: NoGuests()
+    """Makes what invites others, where that is possible."""
+
+
+class NodeProcess:
+    """One running node; it ends on SIGTERM, or when anything fails, with the reason (fail-stop)."""
+
+    def __init__(self, who: Identity, options: Options, log: Log) -> None:
+        self._log: Final = log
+        self._who: Final = who
+        self._options: Final = options
+        self._seed: Final = secrets.token_hex(8)
+        self._process: Final = f"{who.node}.{secrets.token_hex(4)}"
+        self._peers: Final = tuple(node for node in who.members if node != who.node)
+        self._storage: Final = TimedStorage.open(
+            options.directory, me=who.node, cluster=self._peers, version=VERSION_OF_CLUSTERS
+        )
+        bound = ClockBound(options.directory / who.node)
+        self._clock: Final = LogicalClock(max(time.time_ns() // 1000, bound.value), bound.reserve)
+        self._trail: Final = self._open_trail()
+        self._audit: Final = audit_log(
+            self._write, node=who.node, clock=now, logical_clock=lambda: self._clock.value, level=options.trail
+        )
+        self._failing: Final = threading.Lock()
+        self._facts: Final = Facts(who, options.address, options.memory_max)
+        self._consensus: Address[ConsensusMessage]
+        self._handed_over: Final[queue.SimpleQueue[HandedOver]] = queue.SimpleQueue()
+        self._network: Network
+        self._administration: Administration
+        self._guests: Guests
+        self._is_removed = False
+        self._last_elected: tuple[int, str] | None = None
+        self._has_leader = False
+
+    def _open_trail(self) -> Trail | None:
+        if self._options.trail == "off":
+            return None
+        opening = Opening(
+            node=self._who.node,
+            peers=self._peers,
+            settings=self._options.settings,
+            seed=self._seed,
+            storage=DISK,
+            level=self._options.trail,
+            version=VERSION,
+            code=source_digest(),
+            process=self._process,
+        )
+        rotation = Rotation(parts_max=0 if self._options.trail == "full" else 8)
+        return Trail(self._options.directory / "trail", opening, rotation=rotation, clock=now)
+
+    def _write(self, record: EventDict) -> None:
+        if self._trail is not None and (self._options.trail == "full" or record["event"] not in OF_REQUESTS):
+            self._trail.write(record)
+
+    def run(self, network: Callable[[LogicalClock, "NodeProcess"], Network]) -> Never:
+        """Serve until a signal comes, or until any thread fails."""
+        stop_on_thread_failure(self.fail)
+        intake = self._network = network(self._clock, self)
+        runtime = SeenRuntime(bound=intake.listener, clock=self._clock, fail_stop=self.fail, intake=intake)
+        self._wire(runtime, intake)
+        self.audit.info("node.started", version=VERSION, port=self._options.address.port)
+        self._facts.serving.to_store.tell(Identified(cluster=self._who.cluster))
+        intake.timekeeper.update()  # before anybody can ask for anything
+        resources.begin()
+        sys.setswitchinterval(SWITCH_S)
+        runtime.run()
+        intake.start()
+        if self._options.metrics is not None:
+            self._options.metrics(self._facts.monitor.routes(), self._facts.serving.gateway.users).start()
+        threading.Thread(target=self._keep_time, args=(runtime,), name="time of day", daemon=True).start()
+        ended = signal.sigwait(ENDS)  # with a time limit, Python makes up a signal after SIGSTOP and SIGCONT
+        name = signal.Signals(ended).name
+        if not self._is_removed:
+            self._log.say(LogMessage("info", "node.stopping", f"Received {name}, shutting down.", signal=name))
+        self._hand_over()
+        self.audit.info("node.stopped", signal=name)
+        with self._failing:  # a failure in progress exits first, with its own code
+            self._exit(0)
+
+    def tell(self, message: ForSuperior, /) -> None:
+        """Consensus says what came of it, and who belongs to the cluster."""
+        match message:
+            case HandedOver():
+                self._handed_over.put(message)
+            case Configured():
+                self._configured(message)
+            case Ruled():
+                self._administration.hear(message)
+            case Surveyed():
+                self._administration.surveyed = message
+            case _:
+                assert_never(message)
+
+    def _configured(self, message: Configured) -> None:
+        configuration = self._administration.configuration = message.configuration
+        self._network.timekeeper.configure(configuration)
+        if not message.is_committed:
+            return
+        if all(member.node != self._who.node for member in configuration.members):
+            if configuration.next > int(self._who.node, 16):
+                self.removed()
+            return
+        self._network.configured(configuration)
+        self._facts.identity = self._network.register.identity
+
+    def join(self, joiner: Joiner) -> Reply:
+        """Somebody wants to be a member."""
+        return self._administration.join(joiner, self._network.admission.founded)
+
+    def removed(self) -> None:
+        """This node belongs to its cluster no more: say so, once, and end; the directory is of no use any more."""
+        if not self._is_removed:
+            self._is_removed = True
+            self._guests.leave()
+            text = (
+                f"Node {self._who.node} was removed from its cluster, and ends. To let it join again, delete "
+                f"{self._options.directory}, and start it with --join or an invitation."
+            )
+            self._log.say(LogMessage("warning", "node.removed", text))
+            os.kill(os.getpid(), signal.SIGTERM)
+
+    def _log_leadership(self, message: Leadership) -> None:
+        """Log each new leader, and the loss of a known one."""
+        term, leader = message.term, message.leader
+        if leader is not None:
+            text = f"Node {leader}{' (this node)' if leader == self._who.node else ''} became leader in term {term}."
+            if (term, leader) != self._last_elected:
+                self._log.say(LogMessage("info", "leader.elected", text, leader=leader, term=term))
+            elif not self._has_leader:
+                text = f"Node {leader} is still leader in term {term}."
+                self._log.say(LogMessage("info", "leader.found", text, leader=leader, term=term))
+            self._last_elected = term, leader
+        elif self._has_leader:
+            self._log.say(LogMessage("warning", "leader.lost", f"No known leader in term {term}.", term=term))
+        self._has_leader = leader is not None
+
+    def _hand_over(self) -> None:
+        """Let another node lead before this one stops, and answer what is under way (thesis §3.10)."""
+        while not self._handed_over.empty():
+            self._handed_over.get()  # what came of an earlier transfer
+        self._consensus.tell(HandOver(at=now()))
+        with contextlib.suppress(queue.Empty):
+            self._handed_over.get(timeout=HAND_OVER_S)
+        time.sleep(LAST_ANSWERS_S)
+
+    @property
+    def audit(self) -> FilteringBoundLogger:
+        """Events of the process itself."""
+        return self._audit.bind(actor="node")
+
+    def moved(self, who: Identity) -> None:
+        """Another node is found elsewhere now."""
+        self._facts.identity = who
+
+    def _keep_time(self, runtime: SeenRuntime) -> Never:
+        anew_at = now() + resources.ANEW_EVERY_S
+        while True:
+            time.sleep(CLOCK_S)
+            is_anew = now() >= anew_at
+            runtime.on_core(resources.begin_anew if is_anew else resources.go_on)
+            if is_anew:
+                anew_at = now() + resources.ANEW_EVERY_S
+            versions = tuple((node, each.knows) for node, each in self._network.met().items())
+            self._consensus.tell(Known(versions=versions, at=now()))
+            self._consensus.tell(Survey(at=now()))
+            self._administration.tell_moves(self._network.told)
+
+    def _wire(self, runtime: SeenRuntime, network: Network) -> None:
+        """Build the actors, around recording seams where all is recorded."""
+        turns, commits = Turns(network.connections), Commits(self._log_leadership)
+        self._facts.serving = serving = ServingActors(
+            process=self._process,
+            connections=turns,
+            node=self._facts,
+            password=self._options.password,
+            memory_max=self._options.memory_max,
+        )
+        application = commits.around(serving)
+        replica = Replica(
+            me=self._who.node,
+            peers=self._peers,
+            settings=self._options.settings,
+            seed=self._seed,
+            audit=self._audit,
+            datagrams=network,
+            storage=self._storage,
+            restored=(Founded(configuration=self._who.last_configuration, knows=NEWEST), *self._storage.restored()),
+            storage_waits=True,
+            framing=TCP,
+            superior=self,
+        )
+        if self._trail is not None and self._options.trail == "full":
+            recorder = Recorder(self._trail, node=self._who.node, clock=now, logical_clock=self._clock)
+            self._consensus = wire_recorded(
+                runtime, replica, network, recorder, started_at=now(), application=application
+            )
+        else:
+            self._consensus = wire(runtime, replica, started_at=now(), application=application)
+        self._administration = self._facts.administration = Administration(
+            self._consensus.tell,
+            lambda: serving.store.leads,
+            lambda: network.register.identity,
+            network.silent,
+            network.met,
+        )
+        self._facts.network = network
+        network.clients = turns.to(serving.to_gateway)
+        network.timekeeper.tell_store = serving.to_store.tell
+        watched = Watched(
+            serving=serving,
+            standing=runtime.standing,
+            linked=network.linked,
+            commits=commits,
+            turns=turns,
+            storage=self._storage,
+            space=Space(self._options.directory / self._who.node),
+            memory_max=self._options.memory_max or 0,
+            log_lines_dropped=lambda: self._log.stream.dropped,
+        )
+        self._let_look(watched, runtime, network)
+
+    def _let_look(self, watched: Watched, runtime: SeenRuntime, network: Network) -> None:
+        """Give backups, invitations and figures to who asks for them."""
+        looking = Looking(runtime.on_core)
+
+        def refused(who: str, reason: str) -> None:
+            runtime.on_core(lambda: network.refused(who, reason))
+
+        backups = Backups(
+            directory=self._options.directory / self._who.node,
+            cluster=self._who.cluster,
+            serving=watched.serving,
+            looking=looking,
+        )
+        self._facts.guests = self._guests = self._options.hosts(
+            lambda joiner: looking.at(lambda: network.admission.reply(joiner)), lambda: network.register.identity
+        )
+        network.visited_by(backups.take, welcoming(self._guests, refused))
+        build = {"version": VERSION, "cluster": self._who.cluster, "node": self._who.node}
+        self._facts.monitor = Monitor(
+            watched, looking, self._options.settings, build, lambda: self._facts.identity.members
+        )
+
+    def fail(self, error: BaseException) -> None:
+        """Stop the whole node: what goes on after an exception could break what was promised before it."""
+        if not self._failing.acquire(blocking=False):
+            return
+        try:
+            self._log.failure(error)
+            self.audit.critical("node.failed", error=repr(error), traceback="".join(traceback.format_exception(error)))
+        finally:
+            self._exit(1)
+
+    def _exit(self, code: int) -> Never:
+        try:
+            if self._trail is not None:
+                self._trail.close(within_s=LAST_WORDS_S)
+            self._log.stream.drain()
+        finally:
+            os._exit(code)

@@ -1,0 +1,1 @@
+"""Credentials: the cluster's own certificate authority, certificate renewal, and invitations."""

@@ -1,0 +1,196 @@
+"""The authority that a cluster makes for itself: its certificate, those of nodes, and whose key each of them shows.
+
+A directory is named after its key (`disk_of`), and the log has the names of all members' directories. So nodes know a
+member by its key: whoever has the authority's key besides can make certificates, but none that is a member's.
+"""
+
+import hashlib
+import ipaddress
+from collections.abc import Iterable
+from datetime import UTC, datetime, timedelta
+from typing import Final
+
+from cryptography import x509
+from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.asymmetric.types import CertificatePublicKeyTypes
+from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
+
+from server.net.errors import ClusterError
+from server.net.tls import ENCRYPTED
+
+AUTHORITY_LASTS: Final = timedelta(days=20 * 365)
+EARLIER: Final = timedelta(hours=1)
+"""Certificates count from so long ago: the clocks of machines differ."""
+
+DISK_DIGITS: Final = 32
+
+_DER: Final = serialization.Encoding.DER
+_PEM: Final = serialization.Encoding.PEM
+
+
+def new_key() -> bytes:
+    """A private key, as files have it."""
+    return ec.generate_private_key(ec.SECP256R1()).private_bytes(
+        _PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
+    )
+
+
+def disk_of(key: bytes) -> str:
+    """The name of the directory that has this private key."""
+    return _named_after(_private(key).public_key())
+
+
+def owner_of(certificate: bytes) -> str:
+    """The name of the directory whose key somebody has shown, by his certificate in DER; raises ClusterError."""
+    try:
+        return _named_after(x509.load_der_x509_certificate(certificate).public_key())
+    except Exception:  # noqa: BLE001  # strangers send anything, and this node goes on
+        raise ClusterError("its certificate cannot be read") from None
+
+
+def _named_after(key: CertificatePublicKeyTypes) -> str:
+    content = key.public_bytes(_DER, serialization.PublicFormat.SubjectPublicKeyInfo)
+    return hashlib.sha256(content).hexdigest()[:DISK_DIGITS]
+
+
+def _private(key: bytes) -> ec.EllipticCurvePrivateKey:
+    """Raises ClusterError, for files can be damaged, or somebody else's."""
+    try:
+        found = serialization.load_pem_private_key(key, None)
+    except TypeError:  # raised for a missing password
+        raise ClusterError(ENCRYPTED) from None
+    except (ValueError, UnsupportedAlgorithm):
+        found = None
+    if not isinstance(found, ec.EllipticCurvePrivateKey):
+        raise ClusterError("it holds no key for an elliptic curve that could be read")
+    return found
+
+
+# --- who asks shows that it has a key ---------------------------------------------------------------------------------
+
+
+def proof_of(key: bytes) -> str:
+    """A request for a certificate (RFC 2986): only who has the key can make it."""
+    return (
+        x509.CertificateSigningRequestBuilder()
+        .subject_name(x509.Name([]))
+        .sign(_private(key), hashes.SHA256())
+        .public_bytes(_PEM)
+        .decode("ascii")
+    )
+
+
+def proven(proof: str) -> str:
+    """The name of the directory that has made a proof; raises ClusterError."""
+    try:
+        request = x509.load_pem_x509_csr(proof.encode())
+        disk = _named_after(request.public_key()) if request.is_signature_valid else ""
+    except Exception:  # noqa: BLE001  # as above
+        disk = ""
+    if not disk:
+        raise ClusterError("it does not show that it has a key")
+    return disk
+
+
+# --- certificates -----------------------------------------------------------------------------------------------------
+
+
+def new_authority(key: bytes) -> bytes:
+    """The certificate of the authority that has `key`."""
+    private, name = _private(key), _called("Typed Raft")
+    return (
+        _begun(name, name, private.public_key(), AUTHORITY_LASTS)
+        .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
+        .add_extension(usage(signs=True), critical=True)
+        .add_extension(x509.SubjectKeyIdentifier.from_public_key(private.public_key()), critical=False)
+        .sign(private, hashes.SHA256())
+        .public_bytes(_PEM)
+    )
+
+
+def fingerprint(authority: bytes) -> str:
+    """That of a certificate, as `openssl x509 -fingerprint -sha256` has it, without colons; raises ClusterError."""
+    return _certificate(authority).fingerprint(hashes.SHA256()).hex()
+
+
+def signed(key: bytes, hosts: Iterable[str], lasts: timedelta, authority: bytes, authority_key: bytes) -> bytes:
+    """A certificate for the node that has `key`, and is reached under any of `hosts`.
+
+    Raises ClusterError when the two files of the authority do not belong together.
+    """
+    issuer, private, signer = _certificate(authority), _private(key), _private(authority_key)
+    if issuer.public_key() != signer.public_key():
+        raise ClusterError("it does not fit the first certificate of the authority")
+    by = x509.AuthorityKeyIdentifier.from_issuer_public_key(signer.public_key())
+    purposes = [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
+    return (
+        _begun(_called(disk_of(key)), issuer.subject, private.public_key(), lasts)
+        .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
+        .add_extension(usage(signs=False), critical=True)
+        .add_extension(x509.ExtendedKeyUsage(purposes), critical=False)
+        .add_extension(x509.SubjectAlternativeName([*map(_host, hosts)]), critical=False)
+        .add_extension(by, critical=False)
+        .sign(signer, hashes.SHA256())
+        .public_bytes(_PEM)
+    )
+
+
+def serves(certificate: bytes, hosts: Iterable[str], lasts: timedelta, authority: bytes) -> bool:
+    """Whether a node's certificate is still the right one: a third of its time is left for trouble with a new one."""
+    try:
+        known, issuer = _certificate(certificate), _certificate(authority)
+        named = known.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+        known.verify_directly_issued_by(issuer)
+    except (ClusterError, ValueError, TypeError, x509.ExtensionNotFound, InvalidSignature):
+        return False
+    left = known.not_valid_after_utc - datetime.now(UTC)
+    return lasts / 3 < left <= lasts and list(named) == [*map(_host, hosts)]
+
+
+def _certificate(text: bytes) -> x509.Certificate:
+    try:
+        return x509.load_pem_x509_certificate(text)
+    except ValueError:
+        raise ClusterError("it holds no certificate") from None
+
+
+def _begun(
+    subject: x509.Name, issuer: x509.Name, key: ec.EllipticCurvePublicKey, lasts: timedelta
+) -> x509.CertificateBuilder:
+    now = datetime.now(UTC)
+    return x509.CertificateBuilder(
+        issuer_name=issuer,
+        subject_name=subject,
+        public_key=key,
+        serial_number=x509.random_serial_number(),
+        not_valid_before=now - EARLIER,
+        not_valid_after=now + lasts,
+    )
+
+
+def _called(name: str) -> x509.Name:
+    return x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
+
+
+def _host(host: str) -> x509.GeneralName:
+    try:
+        return x509.IPAddress(ipaddress.ip_address(host))
+    except ValueError:
+        return x509.DNSName(host)
+
+
+def usage(*, signs: bool) -> x509.KeyUsage:
+    """An authority signs certificates, and a node what it says."""
+    return x509.KeyUsage(
+        digital_signature=not signs,
+        content_commitment=False,
+        key_encipherment=False,
+        data_encipherment=False,
+        key_agreement=False,
+        key_cert_sign=signs,
+        crl_sign=signs,
+        encipher_only=False,
+        decipher_only=False,
+    )

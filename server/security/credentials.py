@@ -1,0 +1,159 @@
+"""The folder `secure` of a node whose cluster has an authority of its own: keys, certificates, and clients' password.
+
+| File | What it is |
+|---|---|
+| `authority.pem`, `authority.key` | the cluster's authority, the same at all members: each of them can invite others |
+| `node.key` | this node's key, after which its directory is named (`server.security.ca`) |
+| `node.pem` | its certificate, which it signs itself, and renews while it runs |
+| `password` | clients must give it: the last that the command line has named, or one that was drawn by chance |
+
+With it, the folder is a directory for `--tls` of the commands that ask nodes.
+"""
+
+import secrets
+import socket
+from collections.abc import Callable
+from dataclasses import dataclass
+from datetime import timedelta
+from pathlib import Path
+from typing import Final, TypeVar
+
+from server.net.address import Address
+from server.net.errors import ClusterError
+from server.net.tls import AUTHORITY, AUTHORITY_KEY, BESIDE, CERTIFICATE, KEY
+from server.security.ca import disk_of, fingerprint, new_authority, new_key, proof_of, serves, signed
+from server.security.provider import password_in
+from storage.atomic_file import FOR_ALL, FOR_ITS_OWNER, keep
+from storage.schema import PRIVATE, sync
+
+HERE: Final = ("localhost", "127.0.0.1", "::1")
+"""So clients of the same machine find a node, too."""
+
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Shared:
+    """What all members have, and newcomers get: the authority's certificate and key, and clients' password."""
+
+    authority: bytes
+    authority_key: bytes
+    password: bytes
+
+
+class Credentials:
+    """The files of one node, in `folder`; whatever is wrong with them raises ClusterError."""
+
+    def __init__(self, folder: Path, lasts: timedelta, names: tuple[str, ...] = ()) -> None:
+        """Its certificates are good for as long as `lasts`, also where clients call it by one of `names`."""
+        self.folder: Final = folder
+        self.lasts: Final = lasts
+        self._names: Final = names
+
+    def begin(self) -> None:
+        """Have a key of its own: it is made when there is none."""
+        if not (self.folder / KEY).exists():
+            try:
+                for each in (self.folder.parent, self.folder):
+                    each.mkdir(PRIVATE, parents=True, exist_ok=True)
+                    sync(each.parent)
+            except OSError as error:
+                raise ClusterError(f"{self.folder} cannot be made: {error.strerror}.") from None
+            self._keep(KEY, new_key())
+
+    @property
+    def disk(self) -> str:
+        """What the node's directory is called, after its key."""
+        return self._of(KEY, disk_of)
+
+    @property
+    def proof(self) -> str:
+        """What only this node can say of itself."""
+        return self._of(KEY, proof_of)
+
+    @property
+    def fingerprint(self) -> str:
+        """That of the authority."""
+        return self._of(AUTHORITY, fingerprint)
+
+    @property
+    def are_shared(self) -> bool:
+        """Whether this node has what all members have."""
+        return (self.folder / AUTHORITY).exists()
+
+    @property
+    def shared(self) -> Shared:
+        """What newcomers get."""
+        return Shared(authority=self._read(AUTHORITY), authority_key=self._read(AUTHORITY_KEY), password=self.password)
+
+    @property
+    def password(self) -> bytes:
+        """What clients must give."""
+        return password_in(self.folder / BESIDE)
+
+    def found(self, password: bytes | None) -> None:
+        """Be the first of a cluster: make what is not there yet. Without a `password`, one is drawn by chance."""
+        if not self.are_shared:
+            key = new_key()
+            word = password or secrets.token_hex(32).encode()
+            self.take(Shared(authority=new_authority(key), authority_key=key, password=word))
+
+    def take(self, shared: Shared) -> None:
+        """Keep what all members have; `authority.pem` comes last, so who has that has all."""
+        self.remember(shared.password)
+        self._keep(AUTHORITY_KEY, shared.authority_key)
+        self._keep(AUTHORITY, shared.authority, FOR_ALL)
+
+    def remember(self, password: bytes) -> None:
+        """Clients must give this from now on, and newcomers get it."""
+        self._keep(BESIDE, password + b"\n")
+
+    def forget(self) -> None:
+        """The node belongs to its cluster no more: what all members have goes, and it has a password for itself."""
+        try:
+            (self.folder / AUTHORITY_KEY).unlink(missing_ok=True)
+        except OSError as error:
+            raise ClusterError(f"{self.folder / AUTHORITY_KEY} cannot be removed: {error.strerror}.") from None
+        self.remember(secrets.token_hex(32).encode())
+
+    def renew(self, address: Address) -> bool:
+        """Sign a new certificate for the node at `address`, if the one that is there will not do; whether it did."""
+        hosts = tuple(dict.fromkeys(map(_ascii, (address.host, *self._names, socket.gethostname(), *HERE))))
+        authority = self._read(AUTHORITY)
+        known = self._read(CERTIFICATE) if (self.folder / CERTIFICATE).exists() else b""
+        if serves(known, hosts, self.lasts, authority) or (known and not (self.folder / AUTHORITY_KEY).exists()):
+            return False
+        self._of(KEY, disk_of)  # so that an unusable node key is not blamed on the authority's
+        key = self._read(KEY)
+        new = self._of(AUTHORITY_KEY, lambda signer: signed(key, hosts, self.lasts, authority, signer))
+        self._keep(CERTIFICATE, new, FOR_ALL)
+        return True
+
+    def _of(self, name: str, find: Callable[[bytes], T]) -> T:
+        """What can be found out from a file; whatever is wrong with it is told with its name."""
+        content = self._read(name)
+        try:
+            return find(content)
+        except ClusterError as error:
+            raise ClusterError(f"{self.folder / name} is of no use: {error}.") from None
+
+    def _read(self, name: str) -> bytes:
+        try:
+            return (self.folder / name).read_bytes()
+        except OSError as error:
+            raise ClusterError(f"{self.folder / name} cannot be read: {(error.strerror or '').lower()}.") from None
+
+    def _keep(self, name: str, content: bytes, mode: int = FOR_ITS_OWNER) -> None:
+        try:
+            keep(self.folder / name, content, mode)
+        except OSError as error:
+            raise ClusterError(f"{self.folder / name} cannot be written: {error.strerror}.") from None
+
+
+def _ascii(host: str) -> str:
+    """As certificates have names."""
+    try:
+        return host.encode("idna").decode("ascii") if not host.isascii() else host
+    except UnicodeError:
+        raise ClusterError(f"{host!r} is no name that a certificate could have.") from None

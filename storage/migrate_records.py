@@ -1,0 +1,88 @@
+"""What earlier releases made differently, and is brought to what it would be today when a directory is opened."""
+
+import shutil
+import sqlite3
+from contextlib import closing
+from dataclasses import replace
+from itertools import takewhile
+from typing import Final
+
+from actors.ports import DiskFullError
+from storage.connection import record_rows
+from storage.disk_space import ROOM_BYTES
+from storage.opening import Opened
+from storage.rows import RecordRow, State, text_of
+from storage.schema import DATABASE, STAGED, WRITE_STAGED
+from storage.transactions import CHECKPOINT_BYTES, Transactions
+
+_FORMER: Final = "SELECT 1 FROM sqlite_master WHERE name = 'records' AND sql LIKE '%WITHOUT ROWID%'"
+
+
+def give_names_a_tree(place: Opened, transactions: Transactions) -> None:
+    """Copy the records into a table like today's, if theirs has names and contents in one tree.
+
+    There, whoever looks for a name reads all long contents on his way. The copy is made step by step in the table
+    `staged`, which any process drops if this one ends before it takes the place of the other; every release reads both.
+    Without room for a copy, all stays as it is until the next start. Raises StorageError.
+    """
+    if place.connection.execute(_FORMER).fetchone() is None or not _has_room(place):
+        return
+    copying = _Copying(place.connection, transactions)
+    try:
+        transactions.commit(copying.begin)
+        while not copying.is_complete:
+            transactions.commit(copying.go_on)
+        transactions.commit(copying.end)
+    except DiskFullError:
+        return
+
+
+def _has_room(place: Opened) -> bool:
+    size = (place.directory / DATABASE).stat().st_size
+    return shutil.disk_usage(place.directory).free >= size + ROOM_BYTES
+
+
+class _Copying:
+    """The steps, each a transaction."""
+
+    def __init__(self, connection: sqlite3.Connection, transactions: Transactions) -> None:
+        self._connection: Final = connection
+        self._transactions: Final = transactions
+        self._after: str | None = None
+        self.is_complete = False
+
+    def begin(self) -> tuple[State, int]:
+        """An earlier process may have come no further than this."""
+        self._connection.execute("DROP TABLE IF EXISTS staged")
+        self._connection.execute(STAGED)
+        return self._state, 0
+
+    def go_on(self) -> tuple[State, int]:
+        """Copy some records, in the order of their names."""
+        written = 0
+
+        def is_wanted(row: RecordRow) -> bool:
+            nonlocal written
+            is_room_left = written < CHECKPOINT_BYTES
+            written += len(row[1])
+            return is_room_left
+
+        with closing(record_rows(self._connection, self._after)) as rows:
+            some = list(takewhile(is_wanted, rows))
+        self._connection.executemany(
+            WRITE_STAGED, [(text_of(name), content, checksum) for name, content, checksum in some]
+        )
+        self.is_complete = not some
+        self._after = text_of(some[-1][0]) if some else self._after
+        return self._state, written
+
+    def end(self) -> tuple[State, int]:
+        """The copy is in the place of the others."""
+        self._connection.execute("DROP TABLE records")
+        self._connection.execute("ALTER TABLE staged RENAME TO records")
+        return self._state, 0
+
+    @property
+    def _state(self) -> State:
+        durable = self._transactions.durable
+        return replace(durable, transactions=durable.transactions + 1)

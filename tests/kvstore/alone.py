@@ -1,0 +1,90 @@
+"""A leader of a term, and a store, whose log, network and clients are stand-ins."""
+
+from actors.settings import CLUSTER
+from kvstore.store.actor import Store
+from kvstore.store.leader import LedTerm
+from kvstore.store.state import Records
+from messages.batch import Batch
+from messages.call import Call
+from messages.entry import Entry
+from messages.forwarding import Asked
+from messages.ids import Instant
+from messages.leadership import Confirm, Propose
+from messages.state_machine import Apply
+from messages.wire import Forward
+from tests.actors.probes import AuditProbe, FakeTimer, Probe, Wire
+
+NOW_MS = 5_000
+
+
+class Leader:
+    """Leads a term, in which the node `0002` asks; what it proposes is committed at once."""
+
+    def __init__(self, *changes: tuple[str, str]) -> None:
+        self.records, self.wire, self.entries, self.said = Records(), Wire(), [], []
+        self.records.apply(Entry(term=1, batch=Batch(changes=changes, answers=())))
+        self.consensus = Probe()
+        self._asked = 0
+        self.led = LedTerm(
+            me="0001",
+            term=1,
+            records=self.records,
+            audit=AuditProbe().log,
+            datagrams=self.wire,
+            consensus=self.consensus,
+            gateway=Probe(),
+            memory_max=None,
+        )
+
+    def ask(self, *calls: Call) -> list[str]:
+        """What one client is answered that asks all of this at once."""
+        first = self._asked + 1
+        self.take(*calls)
+        self.commit()
+        said = self.wire.take()
+        self.said += said
+        answers = dict(answer for message in said for answer in message.answers)
+        return [answers[number] for number in range(first, self._asked + 1)]
+
+    def take(self, *calls: Call) -> None:
+        """What one client asks at once."""
+        first, self._asked = self._asked + 1, self._asked + len(calls)
+        names = {"src": "0002", "dst": "0001", "leader": "0001", "asker": "p"}
+        asked = tuple(Asked(connection=1, call=call) for call in calls)
+        self.led.take([Forward(**names, term=1, first=first, settled=first - 1, asked=asked)], Instant(1.0), NOW_MS)
+
+    def commit(self) -> None:
+        """All that it proposes, and confirm that it leads."""
+        while told := self.consensus.take():
+            for message in told:
+                if isinstance(message, Confirm):
+                    self.led.confirmed(message.number)
+                else:
+                    assert isinstance(message, Propose)
+                    entry = Entry(term=1, batch=message.batch)
+                    self.entries.append(entry)
+                    self.records.apply(entry)
+                    self.led.applied(self.records.last_applied)
+
+
+def call(*words: str) -> Call:
+    return Call(db=0, protocol=2, arguments=words)
+
+
+def store_of(*changes: tuple[str, str]) -> tuple[Store, Probe]:
+    """A store that has applied one entry, if there are changes; and what it tells its gateway."""
+    gateway = Probe()
+    store = Store(
+        me="0000",
+        process="0000.1",
+        settings=CLUSTER,
+        audit=AuditProbe().log,
+        datagrams=Wire(),
+        consensus=Probe(),
+        log_store=Probe(),
+        gateway=gateway,
+        timer=FakeTimer(),
+    )
+    if changes:
+        store.on_receive(Apply(first=1, entries=(Entry(term=1, batch=Batch(changes=changes, answers=())),)))
+    return store, gateway

@@ -1,0 +1,108 @@
+"""What must be equal in the answers of two servers, and by how much times may differ."""
+
+import os
+import time
+from itertools import pairwise
+
+from tests.kvstore.commands.reference import Ours, Real, Reply, replies, request
+
+COMMANDS_IN_ALL = int(os.environ.get("REDIS_COMMANDS", "5000"))
+"""So many are drawn of all commands together, and at most as many of clients that wait, half in each protocol."""
+
+SCANS = {"SCAN": 1, "HSCAN": 2, "SSCAN": 2, "ZSCAN": 2}
+"""Commands that go through something, and which argument is the cursor."""
+UNORDERED = frozenset({"KEYS", "HKEYS", "HVALS", "SMEMBERS", "SINTER", "SUNION", "SDIFF", "SPOP", *SCANS})
+"""Commands whose answers have an order of their own on every server."""
+IN_PAIRS = frozenset({"HGETALL", "HSCAN", "ZSCAN"})
+"""Those of them whose parts are names, each with what belongs to it."""
+OF_TIME = {"TTL": 10, "PTTL": 10_000, "EXPIRETIME": 10, "PEXPIRETIME": 10_000}
+"""Commands whose answers depend on the moment, and by how much at most while a test runs."""
+DRAWN = frozenset({"HRANDFIELD", "SRANDMEMBER", "ZRANDMEMBER"})
+"""Commands of whose answers only the kind and the length are the same."""
+OF_CHANCE = frozenset({"RANDOMKEY", "TIME", "OBJECT"})
+"""Commands of whose answers only the kind is the same; how a string is kept has a test of its own.
+
+So it is with SCAN from anywhere but the beginning: cursors mean something only to the server that gave them.
+"""
+OF_THE_NODE = frozenset({"CLIENT", "COMMAND", "CONFIG", "HELLO", "INFO"})
+"""Commands that say what servers do not have in common; but what they refuse is the same."""
+
+
+def are_equal(words: tuple[str, ...], mine: Reply, theirs: Reply) -> bool:
+    """Whether both say the same to one command."""
+    return _differ_by_time_alone(words, mine, theirs) or _comparable(words, mine) == _comparable(words, theirs)
+
+
+def _comparable(words: tuple[str, ...], reply: Reply) -> Reply:
+    name, (kind, content) = words[0].upper(), reply
+    if kind in "-+_" or content is None:
+        return reply
+    if name in OF_THE_NODE | OF_CHANCE or (name in SCANS and words[SCANS[name]] != "0"):
+        return kind, b""
+    if name in DRAWN:
+        return kind, len(content) if kind == "*" else 0
+    if name in SCANS:
+        cursor, (inner_kind, found) = content
+        if name == "ZSCAN":
+            found = tuple(_with_exponent(part) if place % 2 else part for place, part in enumerate(found))
+        return kind, (cursor, (inner_kind, _in_any_order(name, found)))
+    return (kind, _in_any_order(name, content)) if name in UNORDERED | IN_PAIRS and kind in "*~%" else reply
+
+
+def _with_exponent(score: Reply) -> Reply:
+    """A very large one, however it was written; the table of differences has a line on that."""
+    kind, text = score
+    return (kind, b"%.17g" % float(text)) if abs(float(text)) >= 1e17 else score
+
+
+def _in_any_order(name: str, parts: tuple[Reply, ...]) -> list[object]:
+    """The parts of an answer, or pairs of them, as a set that may have some twice."""
+    return sorted(zip(parts[::2], parts[1::2], strict=True) if name in IN_PAIRS else parts)
+
+
+def _differ_by_time_alone(words: tuple[str, ...], mine: Reply, theirs: Reply) -> bool:
+    allowed = OF_TIME.get(words[0].upper())
+    if allowed is None or mine[0] != ":" or theirs[0] != ":" or min(int(mine[1]), int(theirs[1])) <= 0:
+        return False
+    return bool(abs(int(mine[1]) - int(theirs[1])) <= allowed)
+
+
+def compare(real: Real, calls: list[tuple[str, ...]], protocol: str, together: int = 25) -> None:
+    """Send both the same, and hold the answers against each other; ours works out so many calls `together` at most."""
+    ours = Ours(together=together)
+    real.reset()
+    data = b"".join(request(*words) for words in [("HELLO", protocol), *calls])
+    expected, answered = replies(real.ask(data))[1:], replies(ours.ask(data))[1:]
+    assert len(answered) == len(expected)
+    queued: list[tuple[str, ...]] = []
+    for number, (words, theirs, mine) in enumerate(zip(calls, expected, answered, strict=False)):
+        if theirs == ("+", b"QUEUED"):
+            queued.append(words)
+        if words[0].upper() != "EXEC" or theirs[0] != "*" or theirs[1] is None or mine[1] is None:
+            is_equal = are_equal(words, mine, theirs) or _counts_what_is_over(words, calls[:number])
+            if not is_equal and _came_and_went(calls[:number], protocol):
+                return
+            assert is_equal, (words, mine, theirs)
+        else:
+            assert len(mine[1]) == len(theirs[1]) == len(queued)
+            for part, my_part, their_part in zip(queued, mine[1], theirs[1], strict=True):
+                is_equal = are_equal(part, my_part, their_part) or _counts_what_is_over(part, calls[:number])
+                assert is_equal, (part, my_part, their_part)
+        if words[0].upper() in {"EXEC", "DISCARD", "RESET"} and theirs != ("+", b"QUEUED"):
+            queued = []
+
+
+def _counts_what_is_over(words: tuple[str, ...], before: list[tuple[str, ...]]) -> bool:
+    """Whether Redis counts a key that was over when it was set; the table of differences has a line on that."""
+    now_s = time.time()
+    now = {"EXAT": now_s, "PXAT": now_s * 1000}
+    ends = [option for each in before if each[0].upper() == "SET" for option in pairwise(each[3:])]
+    is_any_over = any(end.isdecimal() and int(end) < now.get(name.upper(), 0) for name, end in ends)
+    return words[0].upper() == "DBSIZE" and is_any_over
+
+
+def _came_and_went(calls: list[tuple[str, ...]], protocol: str) -> bool:
+    """Whether a key is watched that was not there; the table of differences has a line on that."""
+    ours = Ours(together=1)
+    ours.ask(b"".join(request(*words) for words in [("HELLO", protocol), *calls]))
+    return "0" in ours.watched

@@ -1,0 +1,17 @@
+"""The Redis that this one is compared with."""
+
+from collections.abc import Iterator
+from contextlib import closing
+
+import pytest
+
+from tests.kvstore.commands.reference import SERVER, Real, started
+
+
+@pytest.fixture(scope="session")
+def real(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Real]:
+    if SERVER is None:
+        pytest.skip("needs redis-server, to compare with")
+    for path in started(tmp_path_factory.mktemp("redis")):
+        with closing(Real(path)) as server:
+            yield server

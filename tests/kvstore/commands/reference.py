@@ -1,0 +1,130 @@
+"""A real Redis and ours, which are sent the same bytes."""
+
+import shutil
+import socket
+import subprocess
+import time
+from collections.abc import Collection, Iterator
+from pathlib import Path
+from typing import Any, TypeAlias
+
+from kvstore.executor import Batch
+from kvstore.keyspace.keyspace import Keyspace
+from kvstore.session.node_port import QuietNode
+from kvstore.session.session import Session
+
+SERVER = shutil.which("redis-server")
+_LIMIT_S = 60
+
+Reply: TypeAlias = tuple[str, Any]
+"""The first character says the type; parts of an aggregate are replies themselves, and None is nothing at all."""
+
+
+def request(*words: str | bytes) -> bytes:
+    """As client libraries write it."""
+    parts = [word.encode("latin-1") if isinstance(word, str) else word for word in words]
+    return b"*%d\r\n" % len(parts) + b"".join(b"$%d\r\n%s\r\n" % (len(part), part) for part in parts)
+
+
+def replies(data: bytes) -> list[Reply]:
+    """All that a server has sent, taken apart; two are equal only if their bytes are."""
+    found, at = [], 0
+    while at < len(data):
+        reply, at = _reply(data, at)
+        found.append(reply)
+    return found
+
+
+def _reply(data: bytes, at: int) -> tuple[Reply, int]:
+    end = data.index(b"\r\n", at)
+    kind, head, at = chr(data[at]), data[at + 1 : end], end + 2
+    if kind in "$=" and head != b"-1":
+        size = int(head)
+        assert data[at + size : at + size + 2] == b"\r\n"
+        return (kind, data[at : at + size]), at + size + 2
+    if kind in "*~>%" and head != b"-1":
+        parts = []
+        for _ in range(int(head) * (2 if kind == "%" else 1)):
+            part, at = _reply(data, at)
+            parts.append(part)
+        return (kind, tuple(parts)), at
+    assert kind in "+-:_,#($*"
+    return (kind, None if kind in "$*" else head), at
+
+
+class Real:
+    """One connection to a Redis that a test has started."""
+
+    def __init__(self, path: Path) -> None:
+        self._path = path
+        self._connect()
+
+    def _connect(self) -> None:
+        self._socket = socket.socket(socket.AF_UNIX)
+        self._socket.settimeout(_LIMIT_S)
+        self._socket.connect(str(self._path))
+
+    def close(self) -> None:
+        self._socket.close()
+
+    def reset(self) -> None:
+        """Empty the server."""
+        self.ask(request("FLUSHALL"))
+
+    def ask(self, data: bytes) -> bytes:
+        """All that comes back on a new connection; nothing follows, so the server closes it behind the last answer."""
+        self.close()
+        self._connect()
+        self._socket.sendall(data)
+        self._socket.shutdown(socket.SHUT_WR)
+        return b"".join(iter(lambda: self._socket.recv(2**20), b""))
+
+
+class Ours:
+    """The same, of the pieces that a node is made of."""
+
+    def __init__(self, *, together: int = 10_000) -> None:
+        self._together = together
+        self.reset()
+
+    def reset(self) -> None:
+        """A new connection to an empty keyspace."""
+        self.keyspace = Keyspace()
+        self.session = Session(id=1, node=QuietNode(), unanswered_max=self._together, together_max=self._together)
+        self._index = 0
+
+    @property
+    def watched(self) -> Collection[str]:
+        """The numbers of what is watched."""
+        return self.session._connection.watched.values()
+
+    def ask(self, data: bytes) -> bytes:
+        """What calls are given out together is one batch."""
+        self.session.receive(data)
+        while (calls := self.session.calls()) or self.session.is_busy:
+            if self.session.has_guessed:
+                self.session.look_again()
+            self._index += 1
+            now_ms = time.time_ns() // 1_000_000
+            batch = Batch(self.keyspace, index=self._index, now_ms=now_ms)
+            for number, call in calls:
+                self.session.answer(number, batch.execute(call))
+            assert batch.failures == []
+            self.keyspace.apply(batch.changes)
+        return self.session.outgoing()
+
+
+def started(folder: Path, *options: str) -> Iterator[Path]:
+    """A server on a socket in `folder`, without a port and without files, as long as it is needed."""
+    assert SERVER is not None
+    path = folder / "socket"
+    command = [SERVER, "--port", "0", "--unixsocket", str(path), "--save", "", "--dir", str(folder), *options]
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL) as server:
+        try:
+            deadline = time.monotonic() + _LIMIT_S
+            while not path.exists():
+                assert time.monotonic() < deadline, "redis-server did not open its socket"
+                time.sleep(0.01)
+            yield path
+        finally:
+            server.terminate()

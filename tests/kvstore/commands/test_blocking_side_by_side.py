@@ -1,0 +1,234 @@
+"""Who waits is served as by Redis: by the same push, in the same order, and with the same answer."""
+
+from __future__ import annotations
+
+import socket
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from kvstore.executor import Batch
+from kvstore.keyspace.keyspace import Keyspace
+from kvstore.session.node_port import QuietNode
+from kvstore.session.session import Session
+from kvstore.session.subscriptions import Subscriptions
+from kvstore.store.blocked_clients import Waiters
+from tests.kvstore.commands.comparing import COMMANDS_IN_ALL
+from tests.kvstore.commands.reference import Real, request
+from tests.kvstore.commands.strategies_lists import SIDES
+from tests.speed import WITH_FIXTURES
+
+CLIENTS = range(4)
+LENGTH = 12
+"""A dialogue of all clients has about so many commands."""
+Step = tuple[int, list[tuple[str, ...]]]
+
+
+class RealClients:
+    """Several connections to a Redis, of which some may wait."""
+
+    def __init__(self, path: Path) -> None:
+        self._path = path
+        self._sockets = [self._connected() for _ in (*CLIENTS, "control")]
+
+    def _connected(self) -> socket.socket:
+        made = socket.socket(socket.AF_UNIX)
+        made.connect(str(self._path))
+        made.setblocking(False)
+        return made
+
+    def close(self) -> None:
+        for each in self._sockets:
+            each.close()
+
+    def ask(self, client: int, data: bytes) -> dict[int, bytes]:
+        """Send something; what everybody has heard by the time that it is done."""
+        self._sockets[client].sendall(data)
+        return self._heard()
+
+    def leave(self, client: int) -> None:
+        """Go, and come back as somebody else."""
+        self._sockets[client].close()
+        self._sockets[client] = self._connected()
+        self._heard()
+
+    def _heard(self) -> dict[int, bytes]:
+        control = self._sockets[-1]
+        control.settimeout(60)
+        for _ in range(2):  # what the server has done before the second question has left it
+            control.sendall(request("PING"))
+            assert control.recv(100) == b"+PONG\r\n"
+        heard = {}
+        for client in CLIENTS:
+            try:
+                heard[client] = self._sockets[client].recv(2**16)
+            except BlockingIOError:
+                heard[client] = b""
+        return heard
+
+
+class OurClients:
+    """The same, of the pieces that a leader and its gateways are made of."""
+
+    def __init__(self) -> None:
+        self._keyspace = Keyspace()
+        self._waiters = Waiters[tuple[int, int]]()
+        self._subscriptions = Subscriptions()
+        self._index = 0
+        self._sessions = [self._session(client) for client in CLIENTS]
+
+    def _session(self, client: int) -> Session:
+        self._subscriptions.forget(client)
+        return Session(id=client, node=QuietNode(), subscriptions=self._subscriptions)
+
+    def ask(self, client: int, data: bytes) -> dict[int, bytes]:
+        """What a client asks at once is one batch, unless it has to wait."""
+        self._sessions[client].receive(data)
+        asking = {client}
+        while asking:
+            client = min(asking)
+            calls = self._sessions[client].calls()
+            if not calls:
+                asking.remove(client)
+                continue
+            self._index += 1
+            batch = Batch(self._keyspace, index=self._index, now_ms=time.time_ns() // 1_000_000)
+            for number, call in calls:
+                answer = batch.execute(call)
+                if call.arguments[0] == "PUBLISH":
+                    answer = self._published(call.arguments[1], call.arguments[2])
+                if batch.waits is None:
+                    self._sessions[client].answer(number, answer)
+                else:
+                    self._waiters.add((client, number), call, batch.waits)
+                for (who, awaited), text in self._waiters.serve(batch):
+                    self._sessions[who].answer(awaited, text)
+                    asking.add(who)
+            assert batch.failures == []
+            self._keyspace.apply(batch.changes)
+        return {each: self._sessions[each].outgoing() for each in CLIENTS}
+
+    def _published(self, channel: str, text: str) -> str:
+        messages = tuple(self._subscriptions.told([(channel, text)]))
+        for message in messages:
+            self._sessions[message.connection].tell(message)
+        return f":{len(messages)}\r\n"
+
+    def leave(self, client: int) -> None:
+        for number in range(100):
+            self._waiters.leave((client, number))
+        self._sessions[client] = self._session(client)
+
+
+KEYS = st.sampled_from(["a", "b", "c"])
+WORDS = st.sampled_from(["1", "2", "3"])
+TIMEOUTS = st.sampled_from(["0", "0", "0", "0.0", "100", "-1", "x"])
+FEW = st.lists(KEYS, min_size=1, max_size=2)
+
+
+def on(name: str, *parts: st.SearchStrategy[object]) -> st.SearchStrategy[tuple[str, ...]]:
+    def words(found: tuple[str | list[str], ...]) -> tuple[str, ...]:
+        return name, *(word for part in found for word in ([part] if isinstance(part, str) else part))
+
+    return st.tuples(*parts).map(words)
+
+
+WAITING = st.one_of(
+    on("BLPOP", FEW, TIMEOUTS),
+    on("BRPOP", FEW, TIMEOUTS),
+    on("BLMOVE", KEYS, KEYS, SIDES, SIDES, TIMEOUTS),
+    on("BRPOPLPUSH", KEYS, KEYS, TIMEOUTS),
+    on("BLMPOP", TIMEOUTS, FEW.map(lambda keys: [str(len(keys)), *keys]), SIDES),
+    on("BLMPOP", TIMEOUTS, KEYS.map(lambda key: ["1", key]), SIDES, st.just("COUNT"), WORDS),
+    on("BZPOPMIN", FEW, TIMEOUTS),
+    on("BZPOPMAX", FEW, TIMEOUTS),
+    on("BZMPOP", TIMEOUTS, KEYS.map(lambda key: ["1", key]), st.just("MIN"), st.just("COUNT"), WORDS),
+)
+GIVING = st.one_of(
+    on("RPUSH", KEYS, st.lists(WORDS, min_size=1, max_size=3)),
+    on("LPUSH", KEYS, WORDS),
+    on("ZADD", KEYS, WORDS, WORDS),
+    on("ZADD", KEYS, WORDS, WORDS, WORDS, WORDS),
+    on("RENAME", KEYS, KEYS),
+    on("COPY", KEYS, KEYS),
+    on("SET", KEYS, WORDS),
+    on("DEL", KEYS),
+    on("LPOP", KEYS),
+    on("LRANGE", KEYS, st.just(["0", "-1"])),
+)
+ANY = st.one_of(WAITING, GIVING, GIVING)
+CHANNELS = st.sampled_from(["a", "ab", "b"])
+LISTENING = st.one_of(
+    *(on(name, st.lists(CHANNELS, min_size=1, max_size=2)) for name in ("SUBSCRIBE", "subscribe", "UNSUBSCRIBE")),
+    *(on(name, st.sampled_from(["a*", "*", "?"])) for name in ("PSUBSCRIBE", "psubscribe", "PUNSUBSCRIBE")),
+    *[on("PUBLISH", CHANNELS, WORDS)] * 4,
+    st.sampled_from([("UNSUBSCRIBE",), ("PUNSUBSCRIBE",), ("PING",), ("PING", "x"), ("GET", "a"), ("RESET",)]),
+    st.sampled_from([("PUBSUB", "NUMPAT"), ("PUBSUB", "NUMSUB", "a", "b"), ("SUBSCRIBE",), ("PUBSUB",)]),
+)
+TOGETHER = st.lists(ANY, min_size=1, max_size=3).map(lambda calls: [("MULTI",), *calls, ("EXEC",)])
+STEPS: st.SearchStrategy[list[Step]] = st.lists(
+    st.tuples(st.sampled_from(CLIENTS), st.one_of(*[ANY.map(lambda call: [call])] * 5, TOGETHER, st.just([]))),
+    min_size=1,
+    max_size=25,
+)
+
+
+@pytest.mark.parametrize("protocol", ["2", "3"])
+@settings(
+    max_examples=max(COMMANDS_IN_ALL // 2 // LENGTH, 150),
+    deadline=None,
+    suppress_health_check=WITH_FIXTURES,
+)
+@given(steps=STEPS)
+def test_those_who_wait_are_answered_as_by_redis(real: Real, protocol: str, steps: list[Step]) -> None:
+    """Whoever has nothing to ask leaves, and another one comes."""
+    compare(real, protocol, steps)
+
+
+@pytest.mark.parametrize("protocol", ["2", "3"])
+@settings(max_examples=100, deadline=None, suppress_health_check=WITH_FIXTURES)
+@given(
+    steps=st.lists(st.tuples(st.sampled_from(CLIENTS), LISTENING.map(lambda call: [call]) | st.just([])), max_size=25)
+)
+def test_those_who_listen_hear_what_they_hear_from_redis(real: Real, protocol: str, steps: list[Step]) -> None:
+    compare(real, protocol, steps)
+
+
+UNORDERED = [[("UNSUBSCRIBE",)], [("PUNSUBSCRIBE",)]]
+"""Who names none leaves all of them, in an order that every server has for itself; so are patterns served."""
+
+
+def in_any_order(said: dict[int, bytes]) -> Iterator[tuple[int, list[bytes]]]:
+    """The lines that each client gets."""
+    return ((client, sorted(data.splitlines())) for client, data in said.items())
+
+
+def compare(real: Real, protocol: str, steps: list[Step]) -> None:
+    real.reset()
+    theirs, ours = RealClients(real._path), OurClients()
+    try:
+        waiting = set[int]()
+        for client in CLIENTS:
+            theirs.ask(client, request("HELLO", protocol))
+            ours.ask(client, request("HELLO", protocol))
+        for client, calls in steps:
+            if not calls:
+                theirs.leave(client)
+                ours.leave(client)
+                theirs.ask(client, request("HELLO", protocol))
+                ours.ask(client, request("HELLO", protocol))
+                waiting.discard(client)
+            elif client not in waiting:
+                data = b"".join(request(*words) for words in calls)
+                expected, answered = theirs.ask(client, data), ours.ask(client, data)
+                if any(words[0].upper() == "PUBLISH" for words in calls) or calls in UNORDERED:
+                    expected, answered = dict(in_any_order(expected)), dict(in_any_order(answered))
+                assert answered == expected, (client, calls)
+                waiting -= {each for each, said in expected.items() if said}
+                waiting |= set() if expected[client] else {client}
+    finally:
+        theirs.close()

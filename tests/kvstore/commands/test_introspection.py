@@ -1,0 +1,74 @@
+"""What clients are told of the commands is what Redis tells them."""
+
+import pytest
+
+from kvstore.commands.table import COMMANDS
+from tests.kvstore.commands.reference import Ours, Real, Reply, replies, request
+
+SINCE_7_2 = {"client|setinfo"}
+OURS = {"changes", "raft"}
+"""Commands that Redis does not have."""
+WITH_SCORE_SINCE_7_2 = {"zrank", "zrevrank"}
+IN_SCRIPTS_SINCE_7_2 = {"blmove", "blpop", "brpop", "brpoplpush", "bzpopmax", "bzpopmin"}
+WITH_NOTES = {"eval", "eval_ro", "getex", "set"}
+"""Commands whose keys Redis explains in a sentence."""
+
+
+def described(server: Real | Ours, *words: str) -> Reply:
+    [reply] = replies(server.ask(request("COMMAND", *words)))
+    return reply
+
+
+def in_any_order(reply: Reply) -> object:
+    """Flags, categories and specifications of keys are sets."""
+    kind, content = reply
+    return (kind, sorted(map(repr, map(in_any_order, content)))) if kind == "*" else reply
+
+
+@pytest.mark.parametrize("name", sorted(COMMANDS.keys() - OURS))
+def test_a_command_is_described_as_in_redis(real: Real, name: str) -> None:
+    """But for its tips, which are for proxies, and its subcommands, of which there are fewer."""
+    mine, theirs = (described(server, "INFO", name)[1][0][1] for server in (Ours(), real))
+    if name in WITH_SCORE_SINCE_7_2:
+        theirs = (theirs[0], (":", b"-3"), *theirs[2:])
+    if name in IN_SCRIPTS_SINCE_7_2:
+        flags = tuple(flag for flag in theirs[2][1] if flag != ("+", b"noscript"))
+        theirs = (*theirs[:2], ("*", flags), *theirs[3:])
+    assert [in_any_order(part) for part in mine[:7]] == [in_any_order(part) for part in theirs[:7]]
+    if name not in WITH_NOTES:
+        assert in_any_order(mine[8]) == in_any_order(theirs[8])
+
+
+def test_subcommands_are_described_as_in_redis(real: Real) -> None:
+    commands = [command for name, command in COMMANDS.items() if name not in OURS]
+    names = [row.name for command in commands for row in command.subcommands if row.name not in SINCE_7_2]
+    for name in names:
+        mine, theirs = (described(server, "INFO", name)[1][0][1] for server in (Ours(), real))
+        assert [in_any_order(part) for part in mine[:7]] == [in_any_order(part) for part in theirs[:7]], name
+
+
+@pytest.mark.parametrize(
+    "words",
+    [
+        *("COUNT x", "DOCS nothing", "GETKEYS get", "GETKEYS get a", "GETKEYS mset a 1 b 2", "GETKEYS rename a b"),
+        *(
+            "GETKEYS nothing a",
+            "GETKEYS ping a",
+            "GETKEYS sintercard 2 a b LIMIT 1",
+            "GETKEYS sintercard 3 a b",
+            "GETKEYS sintercard 0 a",
+            "GETKEYS sinterstore a b c",
+            "GETKEYS get a b",
+            "GETKEYS eval x 2 a b c",
+            "GETKEYS evalsha x 0 a",
+            "GETKEYS eval x 2 a",
+            "GETKEYS eval_ro x y",
+            "LIST x",
+            "LIST FILTERBY MODULE x",
+            "other",
+            "INFO no",
+        ),
+    ],
+)
+def test_questions_about_commands_are_answered_as_by_redis(real: Real, words: str) -> None:
+    assert described(Ours(), *words.split()) == described(real, *words.split())

@@ -1,0 +1,82 @@
+"""Keyspace events are those of Redis, in the same order."""
+
+import socket
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from kvstore.keyspace.records import MESSAGE
+from tests.kvstore.commands.reference import Ours, Real, replies, request
+from tests.kvstore.commands.strategies import DATA, KEYS, TEXTS, call
+from tests.kvstore.commands.strategies_collections import HASHES, SETS
+from tests.kvstore.commands.strategies_lists import LISTS
+from tests.kvstore.commands.strategies_sorted_sets import SORTED_SETS
+from tests.speed import WITH_FIXTURES
+
+LATER = st.sampled_from(["100000", "-1", "0"])
+ENDS = st.one_of(
+    call("SET", KEYS, TEXTS, st.just("EX"), st.just("100000")),
+    call("SETEX", KEYS, st.just("100000"), TEXTS),
+    call("GETEX", KEYS, st.just("EX"), st.just("100000")),
+    call("GETEX", KEYS, st.just("persist")),
+    call("EXPIRE", KEYS, LATER),
+    call("PEXPIREAT", KEYS, st.sampled_from(["4102444800000", "1"])),
+    *(call(name, KEYS) for name in ("PERSIST", "GETDEL")),
+    *(call(name, KEYS, TEXTS) for name in ("SETNX", "GETSET", "APPEND", "INCRBYFLOAT")),
+    *(call(name, KEYS, KEYS) for name in ("RENAME", "RENAMENX", "COPY")),
+    call("SETRANGE", KEYS, st.sampled_from(["0", "3"]), TEXTS),
+)
+"""None whose time is over when they are set: these have a line in the table of differences."""
+CALLS = st.lists(st.one_of(DATA, ENDS, HASHES, SETS, SORTED_SETS, LISTS), min_size=1, max_size=25)
+OF_CHANCE = {"SPOP", "SELECT", "FLUSHALL"}
+
+
+class Listening(Ours):
+    """Hears what the log says to those who listen."""
+
+    def __init__(self) -> None:
+        super().__init__(together=1)
+        self.heard: list[tuple[str, str]] = []
+        apply = self.keyspace.apply
+
+        def hear(changes) -> None:
+            self.heard += [(name.split("/", 2)[2], text) for name, text in changes if name.startswith(MESSAGE)]
+            apply(changes)
+
+        self.keyspace.apply = hear
+
+
+@settings(max_examples=250, deadline=None, suppress_health_check=WITH_FIXTURES)
+@given(calls=CALLS, flags=st.sampled_from(["KEA", "Kg", "Elh", "KE$sz"]))
+def test_events_are_told_as_by_redis(real: Real, calls: list[tuple[str, ...]], flags: str) -> None:
+    real.reset()
+    asked = [("CONFIG", "SET", "notify-keyspace-events", flags), *calls]
+    data = b"".join(request(*words) for words in asked if words[0].upper() not in OF_CHANCE)
+    with socket.socket(socket.AF_UNIX) as listener:
+        listener.settimeout(60)
+        listener.connect(str(real._path))
+        listener.sendall(request("PSUBSCRIBE", "__key*__:*"))
+        listener.recv(1000)
+        real.ask(data)
+        listener.sendall(request("PING", "end"))
+        said = b""
+        while not said.endswith(b"*2\r\n$4\r\npong\r\n$3\r\nend\r\n"):
+            said += listener.recv(2**20)
+    real.ask(request("CONFIG", "SET", "notify-keyspace-events", ""))
+    expected = [
+        tuple(part[1].decode("latin-1") for part in parts[2:]) for _, parts in replies(said)[:-1] if len(parts) == 4
+    ]
+    ours = Listening()
+    ours.ask(data)
+    assert ours.heard == expected
+
+
+@pytest.mark.parametrize("flags", ["", "KEA", "AKE", "KEg$lshzxetd", "Kx", "lgE", "KEmn", "AKEmn", "q"])
+def test_the_setting_is_taken_as_by_redis(real: Real, flags: str) -> None:
+    data = request("CONFIG", "SET", "notify-keyspace-events", flags)
+    ours = Ours()
+    assert ours.ask(data) == real.ask(data)
+    (_, (_, (_, kept))), *_ = replies(real.ask(request("CONFIG", "GET", "notify-keyspace-events")))
+    assert ours.keyspace.settings.get("o/notify-keyspace-events", "") == kept.decode()
+    real.ask(request("CONFIG", "SET", "notify-keyspace-events", ""))

@@ -1,0 +1,171 @@
+"""A script is one request: all of it takes effect, or nothing, and who leads next knows it."""
+
+import pytest
+
+from kvstore.commands import script_cache
+from kvstore.execution.errors import FULL
+from kvstore.executor import Batch
+from kvstore.keyspace.keyspace import Keyspace
+from kvstore.lua.engine import sha1hex
+from messages.call import Call, Transaction
+
+NOW_MS = 1_000_000
+WRITE = "redis.call('set', KEYS[1], ARGV[1]) "
+
+
+class Store:
+    """A keyspace, on which each entry has one batch."""
+
+    def __init__(self) -> None:
+        self.keyspace = Keyspace()
+        self.index = 0
+
+    def __call__(self, *calls: tuple[str, ...], **options) -> list[str]:
+        self.index += 1
+        batch = Batch(self.keyspace, index=self.index, now_ms=NOW_MS, **options)
+        answers = [batch.execute(Call(db=0, protocol=2, arguments=words)) for words in calls]
+        assert batch.failures == []
+        self.keyspace.apply(batch.changes)
+        self.changes = batch.changes
+        return answers
+
+    def ask(self, *words: str) -> str:
+        return self(words)[0]
+
+
+@pytest.fixture
+def store() -> Store:
+    return Store()
+
+
+def test_a_script_sees_what_it_has_written_and_the_commands_behind_it_do_too(store) -> None:
+    script = "redis.call('incr', 'n') redis.call('incr', 'n') return redis.call('get', 'n')"
+    assert store(("EVAL", script, "0"), ("INCR", "n")) == ["$1\r\n2\r\n", ":3\r\n"]
+
+
+@pytest.mark.parametrize(
+    "end",
+    [
+        *("error('x')", "return redis.error_reply('X no')", "redis.call('incr', 'word')", "while true do end"),
+        *("return {err = 'X no'}", "local t = 'x' while true do t = t .. t end", "redis.call('flushall') nothing()"),
+        "redis.call('flushdb') redis.call('set', 'other', '2') error('x')",
+    ],
+)
+def test_a_script_that_fails_changes_nothing(store, end) -> None:
+    store(("MSET", "word", "a", "other", "1"))
+    before = dict(store.keyspace.records())
+    _, failed, *rest = store(("SET", "new", "1"), ("EVAL", WRITE * 3 + end, "1", "word", "b"), ("MGET", "word", "new"))
+    assert failed[0] == "-"
+    assert rest == ["*2\r\n$1\r\na\r\n$1\r\n1\r\n"]
+    after = {name: content for name, content in store.keyspace.records() if name[0] != "l"}
+    assert after == before | {"k/0.0/new": "s2::1"}
+
+
+def test_members_that_a_failed_script_has_changed_are_what_they_were_for_what_comes_behind_it(store) -> None:
+    """Also those that the same entry has changed before, in another database, and in one that the script empties."""
+    store(("SADD", "old", "a", "b"), ("HSET", "hash", "f", "1"))
+    calls = ["'srem', 'old', 'a', 'b', 'c'", "'sadd', 'old', 'd'", "'hset', 'hash', 'f', '3', 'g', '4'", "'flushdb'"]
+    calls += ["'sadd', 'old', 'e'", "'select', '1'", "'sadd', 'old', 'x'"]
+    script = "".join(f"redis.call({words}) " for words in calls) + "error('x')"
+    _, failed, *rest = store(
+        *(("SADD", "old", "c"), ("EVAL", script, "0"), ("SCARD", "old"), ("SMISMEMBER", "old", *"abcde")),
+        *(("HGETALL", "hash"), ("SREM", "old", "c")),
+    )
+    assert failed.startswith("-ERR user_script:1: x")
+    assert rest == [":3\r\n", "*5\r\n:1\r\n:1\r\n:1\r\n:0\r\n:0\r\n", "*2\r\n$1\r\nf\r\n$1\r\n1\r\n", ":1\r\n"]
+    assert store(("SCARD", "old"), ("HLEN", "hash"), ("DBSIZE",)) == [":2\r\n", ":1\r\n", ":2\r\n"]
+
+
+def test_in_a_transaction_a_script_that_fails_takes_back_its_own_writes_alone(store) -> None:
+    words = [("SET", "a", "1"), ("EVAL", f"{WRITE} error('x')", "1", "a", "2"), ("EVAL", WRITE, "1", "b", "3")]
+    calls = tuple(Call(db=0, protocol=2, arguments=each) for each in words)
+    batch = Batch(store.keyspace, index=1, now_ms=NOW_MS)
+    answer = batch.execute(
+        Call(db=0, protocol=2, arguments=("EXEC",), transaction=Transaction(watched=(), calls=calls))
+    )
+    assert answer.startswith("*3\r\n+OK\r\n-ERR user_script:1: x")
+    store.keyspace.apply(batch.changes)
+    assert store(("MGET", "a", "b")) == ["*2\r\n$1\r\n1\r\n$1\r\n3\r\n"]
+
+
+def test_a_script_that_needs_much_memory_is_run_once(store) -> None:
+    """It begins anew with more, and nothing is left of the first time."""
+    script = "redis.call('incr', 'n') return #(string.rep('x', 3000000) .. redis.call('get', 'n'))"
+    assert store(("EVAL", script, "0"), ("GET", "n")) == [":3000001\r\n", "$1\r\n1\r\n"]
+
+
+def test_what_is_too_much_for_one_entry_is_refused_as_a_whole(store) -> None:
+    script = "for at = 1, 10 do redis.call('set', at, ARGV[1]) end"
+    answer = store.ask("EVAL", script, "0", "x" * 6_000_000)
+    assert "-ERR this would change more than" in answer
+    assert store.ask("DBSIZE") == ":0\r\n"
+
+
+def test_where_memory_is_full_scripts_may_read_and_remove(store) -> None:
+    store.ask("SET", "a", "1")
+    refused, removed = store(
+        ("EVAL", "return redis.call('set', 'b', '1')", "0"),
+        ("EVAL", "return redis.call('del', 'a')", "0"),
+        memory_max=1,
+    )
+    assert refused.startswith(f"-{FULL}")
+    assert removed == ":1\r\n"
+
+
+def test_time_in_a_script_is_that_of_its_entry(store) -> None:
+    assert store.ask("EVAL", "return redis.call('time')", "0") == "*2\r\n$4\r\n1000\r\n$1\r\n0\r\n"
+
+
+def test_a_script_that_was_run_or_loaded_is_known_to_whoever_has_the_records(store) -> None:
+    digest = sha1hex("return 1")
+    assert store.ask("EVALSHA", digest, "0") == "-NOSCRIPT No matching script. Please use EVAL.\r\n"
+    assert store.ask("SCRIPT", "LOAD", "return 1") == f"$40\r\n{digest}\r\n"
+    store.ask("EVAL", "return 2", "0")
+    other = Store()
+    other.keyspace.apply(sorted(store.keyspace.records()))
+    assert other.ask("EVALSHA", digest.upper(), "0") == ":1\r\n"
+    assert other.ask("SCRIPT", "EXISTS", digest, sha1hex("return 2"), "x") == "*3\r\n:1\r\n:1\r\n:0\r\n"
+    other.ask("FLUSHALL")
+    assert other.ask("EVALSHA", digest, "0") == ":1\r\n"
+    assert other.ask("SCRIPT", "FLUSH") == "+OK\r\n"
+    assert other.ask("EVALSHA", digest, "0")[:9] == "-NOSCRIPT"
+    assert dict(other.keyspace.records()) == {}
+
+
+def test_a_script_that_is_known_costs_no_entry(store) -> None:
+    store.ask("EVAL", "return 1", "0")
+    assert len(store.changes) == 1
+    store(("EVAL", "return 1", "0"), ("EVALSHA", sha1hex("return 1"), "0"))
+    assert store.changes == ()
+
+
+def test_beyond_the_limit_scripts_that_were_run_make_room_and_those_that_were_loaded_stay(store, monkeypatch) -> None:
+    monkeypatch.setattr(script_cache, "KNOWN_MAX", 3)
+    texts = [f"return {number}" for number in range(9)]
+    store.ask("SCRIPT", "LOAD", texts[0])
+    for text in texts[1:5]:
+        store.ask("EVAL", text, "0")
+    known = store.ask("SCRIPT", "EXISTS", *map(sha1hex, texts[:5]))
+    assert known == "*5\r\n:1\r\n:0\r\n:0\r\n:1\r\n:1\r\n"
+    store(("SCRIPT", "LOAD", texts[5]), ("SCRIPT", "LOAD", texts[6]))
+    assert store.ask("SCRIPT", "LOAD", texts[7]).startswith("-ERR 3 scripts")
+    assert store.ask("EVAL", texts[8], "0") == ":8\r\n"
+    known = store.ask("SCRIPT", "EXISTS", *map(sha1hex, texts[3:]))
+    assert known == "*6\r\n:0\r\n:0\r\n:1\r\n:1\r\n:0\r\n:0\r\n"
+
+
+@pytest.mark.parametrize(
+    "words",
+    [
+        *("BLPOP list 0", "BRPOP list 0", "BLMOVE list to LEFT LEFT 0", "BRPOPLPUSH list to 0", "BLMPOP 0 1 list LEFT"),
+        *("BZPOPMIN sorted 0", "BZPOPMAX sorted 0", "BZMPOP 0 1 sorted MIN"),
+    ],
+)
+def test_a_blocking_command_in_a_script_pops_or_replies_nil_at_once(store, words) -> None:
+    call = ("EVAL", "return redis.call(unpack(ARGV))", "0", *words.split())
+    batch = Batch(store.keyspace, index=1, now_ms=NOW_MS)
+    assert batch.execute(Call(db=0, protocol=2, arguments=call)) == "$-1\r\n"
+    assert batch.waits is None
+    store(("RPUSH", "list", "element"), ("ZADD", "sorted", "1", "element"))
+    assert "$7\r\nelement\r\n" in store.ask(*call)
+    assert store.ask("EXISTS", "list", "sorted") == ":1\r\n"

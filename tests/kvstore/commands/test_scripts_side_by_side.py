@@ -1,0 +1,100 @@
+"""Scripts answer and change what they answer and change in Redis, but for what the table of differences says."""
+
+import re
+
+import pytest
+from hypothesis import HealthCheck, given, settings
+from hypothesis import strategies as st
+
+from tests.kvstore.commands.comparing import are_equal
+from tests.kvstore.commands.reference import Ours, Real, Reply, replies, request
+from tests.kvstore.commands.strategies import TEXTS
+from tests.kvstore.commands.strategies_scripts import BEFORE, scripts
+
+EACH = 250
+"""So many scripts are drawn for each version of the protocol."""
+_NAME = re.compile(rb"(?<=Unknown Redis command )'.*?' (?=called)", re.DOTALL)
+_PLACE = re.compile(rb"user_script:\d+: | script: [0-9a-f]{40}, on @user_script:\d+\.")
+_POINTER = re.compile(rb"(table|function|userdata|thread): (0x[0-9a-f]+|\(nil\))")
+_REVERSED = re.compile(rb"([0-9a-f]+x0|\)lin\() :(elbat|noitcnuf|atadresu|daerht)")
+"""As `string.reverse` leaves it."""
+
+
+def told(reply: Reply) -> Reply:
+    """Without places in the script and in memory, and without the names of commands that there are not."""
+    kind, content = reply
+    if isinstance(content, bytes):
+        text = _NAME.sub(b"", _PLACE.sub(b"", content))
+        return kind, _REVERSED.sub(rb"\2", _POINTER.sub(rb"\1", text))
+    return kind, content if content is None else tuple(map(told, content))
+
+
+LOOK = [
+    ("DBSIZE",),
+    *((look, key) for key in ["a", "b", "c", "\xff\0", "k 1"] for look in ("GET", "HGETALL", "SMEMBERS")),
+]
+
+
+@pytest.mark.parametrize("protocol", ["2", "3"])
+@settings(
+    max_examples=EACH,
+    deadline=None,
+    suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow, HealthCheck.data_too_large],
+)
+@given(script=scripts(), before=st.lists(BEFORE, max_size=4), rest=st.lists(TEXTS, max_size=2))
+def test_scripts_answer_as_in_redis(
+    real: Real, protocol: str, script: str, before: list[tuple[str, ...]], rest: list[str]
+) -> None:
+    ours = Ours(together=1)
+    real.reset()
+    calls = [("HELLO", protocol), *before, *LOOK, ("EVAL", script, "1", "a", *rest), *LOOK]
+    data = b"".join(request(*words) for words in calls)
+    mine, theirs = replies(ours.ask(data))[1:], replies(real.ask(data))[1:]
+    answer = mine[-len(LOOK) - 1]
+    assert told(answer) == told(theirs[-len(LOOK) - 1])
+    if answer[0] == "-":
+        assert mine[-len(LOOK) :] == mine[-2 * len(LOOK) - 1 : -len(LOOK) - 1], "a script that fails changes nothing"
+    else:
+        assert all(map(are_equal, LOOK, mine[-len(LOOK) :], theirs[-len(LOOK) :]))
+
+
+VARARG_SCRIPTS = [
+    "local function f(a, b, c, d, ...) return {d, select('#', ...), ...} end return {f(1, 2, 3), f(1, 2, 3, 4, 5, 6)}",
+    "local function f(a, b, c, d, ...) return select('#', ...) end return f(1, 2, 3, 4, nil, nil)",
+    "local function f(a, b, c, d, ...) d = 9 return {d, (...), ...,...} end return f(1, 2, 3, 4, 5, 6)",
+    "local t = {n = 7} function t:g(a, b, c, ...) return {self.n, a, c, ...} end return t:g(1, 2, 3, 4, 5)",
+    "local function f(select, select_1, _G, d, ...) return {select, select_1, ...} end return f(1, 2, 3, 4, 5)",
+    "local function f(a, b, c, d, ...) return {type(arg), ...} end return f(1, 2, 3, 4, 5)",
+    "local function f(a, b, c, arg, ...) return {type(arg), ...} end return f(1, 2, 3, 4, 5)",
+    """local function f(a, b, c, d, ...)
+         local function few(x, ...) if x then for _ = 1, 2 do x = x + 1 end end return {x, ...} end
+         local function old(p, q, r, s, ...) repeat s = s + 1 until true return {s, arg.n} end
+         local function more(p, q, r, s, t, ...) while not t do end return {t, ...} end
+         return {few(...), old(0, 0, 0, ...), more(0, 0, 0, ...), ...}
+       end
+       return {f(1, 2, 3, 4, 5, 6, 7), select('#', ...)}""",
+    r"""local function f(a, -- end ...
+           b, --[==[ ]] ) ]==] c, d --[[ , ]], --
+           ... --[[ ( ]]) -- '
+         return {'... \' end', "\\", "' ...", [=[ ]] ... end ]=], [[function(]], 1.5e+1, 0xA, ...}
+       end
+       return f(1, 2, 3, 4, 5) -- ...""",
+    "local function f(a, b, c, d, ...) -- comment\r return.....'x'.. ... end return f(1, 2, 3, 4, 5)",
+    "local function f(a, b, c, d, ...) local x =\n...\n(function() d = 8 end)() return {x, d} end return f(1,2,3,4,5)",
+    "local function f(a, b, c, d, ...) local x = ... (function() d = 8 end)() return {x, d} end return f(1,2,3,4,5)",
+    "local function f(a,\nb,\nc,\nd,\n...\n)\nlocal x = ...\nreturn d + x end return {select(2, pcall(f, 1, 2, 3, 4))}",
+    "local function f(a, b, c, d, ...) error(..., 2) end\nreturn {select(2, pcall(function() f(1,2,3,4,'x') end))}",
+    "return loadstring('return (function(a, b, c, d, ...) return {d, ...} end)(...)')(1, 2, 3, 4, 5)",
+    "return {select(2, pcall(loadstring('(function(a, b, c, d, ...) error(...) end)(1, 2, 3, 4, [[x]])')))}",
+]
+
+
+def test_rewritten_vararg_functions_behave_as_in_redis(real: Real) -> None:
+    """The guard against CVE-2014-5461 rewrites these functions. Line numbers in error messages are compared too."""
+    ours = Ours(together=1)
+    real.reset()
+    for script in VARARG_SCRIPTS:
+        data = request("EVAL", script, "0")
+        [expected] = replies(real.ask(data))
+        assert expected[0] != "-", script
+        assert replies(ours.ask(data)) == [expected], script

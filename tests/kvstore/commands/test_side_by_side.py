@@ -1,0 +1,168 @@
+"""What clients are answered is what Redis answers, to the byte, in RESP2 and in RESP3."""
+
+import pytest
+from hypothesis import HealthCheck, given, settings
+from hypothesis import strategies as st
+
+from tests.kvstore.commands.comparing import COMMANDS_IN_ALL, compare
+from tests.kvstore.commands.reference import Ours, Real, request
+from tests.kvstore.commands.strategies import ANYHOW, DATA, ENDS, TOGETHER
+from tests.kvstore.commands.strategies_all import ALL
+from tests.kvstore.commands.strategies_collections import COLLECTIONS, ONE_TAKEN
+from tests.kvstore.commands.strategies_lists import LISTS
+from tests.kvstore.commands.strategies_sorted_sets import ALL_OF_ONE_SCORE, SORTED_SETS
+from tests.speed import WITH_FIXTURES
+
+LENGTH = 50
+PARTS = st.one_of(COLLECTIONS, COLLECTIONS, COLLECTIONS, DATA, ENDS).map(lambda words: [words]) | ONE_TAKEN
+"""Commands on hashes and sets, and now and then another, which may find one."""
+SORTED = st.one_of(*[SORTED_SETS] * 6, COLLECTIONS, ENDS).map(lambda words: [words]) | ALL_OF_ONE_SCORE
+"""The same for sorted sets."""
+LISTED = st.one_of(*[LISTS] * 6, COLLECTIONS, ENDS).map(lambda words: [words])
+"""The same for lists."""
+
+
+@pytest.mark.parametrize("protocol", ["2", "3"])
+@settings(max_examples=150, deadline=None, suppress_health_check=WITH_FIXTURES)
+@given(calls=st.lists(DATA, min_size=1, max_size=25), together=st.integers(1, 25))
+def test_commands_on_data_answer_as_redis_does(
+    real: Real, protocol: str, calls: list[tuple[str, ...]], together: int
+) -> None:
+    compare(real, calls, protocol, together)
+
+
+@pytest.mark.parametrize("protocol", ["2", "3"])
+@settings(max_examples=250, deadline=None, suppress_health_check=WITH_FIXTURES)
+@given(calls=st.lists(ENDS, min_size=1, max_size=25), together=st.integers(1, 25))
+def test_strings_and_keys_with_an_end_answer_as_redis_does(
+    real: Real, protocol: str, calls: list[tuple[str, ...]], together: int
+) -> None:
+    compare(real, calls, protocol, together)
+
+
+@pytest.mark.parametrize("protocol", ["2", "3"])
+@settings(max_examples=250, deadline=None, suppress_health_check=WITH_FIXTURES)
+@given(parts=st.lists(PARTS, min_size=1, max_size=25), together=st.integers(1, 25))
+def test_hashes_and_sets_answer_as_redis_does(
+    real: Real, protocol: str, parts: list[list[tuple[str, ...]]], together: int
+) -> None:
+    compare(real, [words for part in parts for words in part], protocol, together)
+
+
+@pytest.mark.parametrize("protocol", ["2", "3"])
+@settings(max_examples=250, deadline=None, suppress_health_check=WITH_FIXTURES)
+@given(parts=st.lists(SORTED, min_size=1, max_size=25), together=st.integers(1, 25))
+def test_sorted_sets_answer_as_redis_does(
+    real: Real, protocol: str, parts: list[list[tuple[str, ...]]], together: int
+) -> None:
+    compare(real, [words for part in parts for words in part], protocol, together)
+
+
+@pytest.mark.parametrize("protocol", ["2", "3"])
+@settings(max_examples=250, deadline=None, suppress_health_check=WITH_FIXTURES)
+@given(parts=st.lists(LISTED, min_size=1, max_size=25), together=st.integers(1, 25))
+def test_lists_answer_as_redis_does(
+    real: Real, protocol: str, parts: list[list[tuple[str, ...]]], together: int
+) -> None:
+    compare(real, [words for part in parts for words in part], protocol, together)
+
+
+@settings(max_examples=300, deadline=None, suppress_health_check=WITH_FIXTURES)
+@given(calls=st.lists(TOGETHER, min_size=1, max_size=25), together=st.integers(1, 25))
+def test_transactions_answer_as_redis_does(real: Real, calls: list[tuple[str, ...]], together: int) -> None:
+    compare(real, calls, "2", together)
+
+
+@settings(max_examples=300, deadline=None, suppress_health_check=WITH_FIXTURES)
+@given(calls=st.lists(ANYHOW, min_size=1, max_size=10))
+def test_what_makes_no_sense_is_refused_as_redis_refuses_it(real: Real, calls: list[tuple[str, ...]]) -> None:
+    compare(real, calls, "2")
+
+
+@pytest.mark.parametrize("protocol", ["2", "3"])
+@settings(
+    max_examples=max(COMMANDS_IN_ALL // 2 // LENGTH, 1),
+    deadline=None,
+    suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow, HealthCheck.data_too_large],
+)
+@given(parts=st.lists(ALL, min_size=LENGTH, max_size=2 * LENGTH), together=st.integers(1, LENGTH))
+def test_all_commands_together_answer_as_redis_does(
+    real: Real, protocol: str, parts: list[list[tuple[str, ...]]], together: int
+) -> None:
+    compare(real, [words for part in parts for words in part], protocol, together)
+
+
+@pytest.mark.parametrize("text", ["1", "-1", "01", "x" * 44, "x" * 45, "9223372036854775807", "9223372036854775808"])
+def test_a_string_that_was_set_is_kept_as_in_redis(real: Real, text: str) -> None:
+    data = request("SET", "a", text) + request("OBJECT", "ENCODING", "a")
+    assert Ours().ask(data) == real.ask(data)
+
+
+@pytest.mark.parametrize("score", ["1e16", "1e17", "-123456789012345678", "1e19", "-inf"])
+def test_large_scores_are_scanned_as_the_same_numbers(real: Real, score: str) -> None:
+    compare(real, [("ZADD", "a", score, "a"), ("ZSCAN", "a", "0"), ("ZSCORE", "a", "a")], "2")
+
+
+NUMBERED = tuple(str(number) for number in range(1026))
+
+
+@pytest.mark.parametrize(
+    "words",
+    [
+        ("HSET", "a", "f", "x" * 64),
+        ("HSET", "a", "f", "x" * 65),
+        ("HSET", "a", "x" * 65, ""),
+        ("HSET", "a", *NUMBERED[:1024]),
+        ("HSET", "a", *NUMBERED[:1026]),
+        ("SADD", "a", "1", "-2"),
+        ("SADD", "a", "1", "01"),
+        ("SADD", "a", *NUMBERED[:512]),
+        ("SADD", "a", *NUMBERED[:513]),
+    ],
+    ids=lambda words: f"{words[0]} {len(words)} {max(map(len, words))}",
+)
+def test_a_hash_or_a_set_that_was_made_is_kept_as_in_redis(real: Real, words: tuple[str, ...]) -> None:
+    real.reset()
+    data = request(*words) + request("OBJECT", "ENCODING", "a") + request("TYPE", "a")
+    assert Ours().ask(data) == real.ask(data)
+
+
+@pytest.mark.parametrize("protocol", ["2", "3"])
+def test_large_hashes_and_sets_are_gone_through_as_in_redis(real: Real, protocol: str) -> None:
+    """In one step, for cursors mean something only to the server that gave them."""
+    scans = [("HSCAN", "h", "0", "COUNT", "1000"), ("SSCAN", "s", "0", "COUNT", "1000", "MATCH", "*1")]
+    looks = [("HGETALL", "h"), ("SMEMBERS", "s"), ("SRANDMEMBER", "s", "550"), ("HRANDFIELD", "h", "-700")]
+    compare(real, [("HSET", "h", *NUMBERED[:600]), ("SADD", "s", *NUMBERED[:600]), *scans, *looks], protocol)
+
+
+@settings(max_examples=150, deadline=None, suppress_health_check=WITH_FIXTURES)
+@given(
+    numbers=st.lists(
+        st.decimals(-(10**9), 10**9, places=6).map(str)
+        | st.floats(allow_nan=False, allow_infinity=False).map(repr)
+        | st.from_regex(r"[+-]?[0-9]{0,3}\.?[0-9]{1,22}(e-?[0-9]{1,3})?", fullmatch=True, alphabet="+-.0123456789e"),
+        min_size=2,
+        max_size=12,
+    )
+)
+def test_sums_are_those_of_redis_to_the_last_digit(real: Real, numbers: list[str]) -> None:
+    compare(real, [("SET", "sum", numbers[0]), *(("INCRBYFLOAT", "sum", number) for number in numbers[1:])], "2")
+
+
+@settings(max_examples=150, deadline=None, suppress_health_check=WITH_FIXTURES)
+@given(
+    keys=st.lists(st.text("ab[]^-?*\\", min_size=1, max_size=6), min_size=1, max_size=12),
+    patterns=st.lists(st.text("ab[]^-?*\\", max_size=9), min_size=1, max_size=12),
+)
+def test_patterns_match_what_they_match_in_redis(real: Real, keys: list[str], patterns: list[str]) -> None:
+    compare(
+        real, [("MSET", *(word for key in keys for word in (key, ""))), *(("KEYS", each) for each in patterns)], "2"
+    )
+
+
+@pytest.mark.parametrize(
+    "change", [("DEL", "a"), ("FLUSHDB",), ("RENAME", "a", "b"), ("SET", "a", "1"), ("EXPIRE", "a", "9")]
+)
+@pytest.mark.parametrize("together", [1, 25])
+def test_a_watched_key_that_was_there_may_not_change(real: Real, change: tuple[str, ...], together: int) -> None:
+    compare(real, [("SET", "a", "1"), ("WATCH", "a"), change, ("MULTI",), ("PING",), ("EXEC",)], "3", together)

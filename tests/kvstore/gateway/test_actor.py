@@ -1,0 +1,151 @@
+"""What a gateway passes on to the leader of a term, and how it numbers that."""
+
+from kvstore.gateway.actor import ANSWER_WITHIN_S, Gateway
+from kvstore.gateway.x_serving_fates import LOST, NOT_DONE, UNKNOWN, UNREAD
+from kvstore.gateway.x_serving_inquiries import INQUIRE_AFTER_S
+from kvstore.resp import replies
+from kvstore.session.node_port import QuietNode
+from messages.batch import Answered
+from messages.gateway import Connected, Received, Serving, Settled, Traffic
+from messages.ids import Instant, NodeId, Term
+from messages.timer import Rang
+from messages.wire import Answers, Forward
+from tests.actors.probes import AuditProbe, FakeTimer, Probe, Wire
+
+ME, LEADER = NodeId("0001"), NodeId("0002")
+
+
+class Door:
+    """The port Connections: what each client was answered."""
+
+    def __init__(self) -> None:
+        self.sent: dict[int, bytes] = {}
+
+    def send(self, connection, data) -> None:
+        self.sent[connection] = self.sent.get(connection, b"") + data
+
+    def close(self, connection) -> None:
+        self.sent[connection] += b"closed"
+
+    def hold(self, connection, held) -> None:
+        pass
+
+
+def gateway_of(wire, timer, door, node=QuietNode()) -> Gateway:  # noqa: B008  # it cannot be changed
+    return Gateway(
+        me=ME,
+        process="p",
+        audit=AuditProbe().log,
+        datagrams=wire,
+        store=Probe(),
+        connections=door,
+        timer=timer,
+        node=node,
+        confirms_logins=False,
+    )
+
+
+def test_a_read_is_not_passed_on_again_behind_a_write_of_the_same_client() -> None:
+    """Else it would see what was asked for after it, though the write's answer is lost, too."""
+    wire, door = Wire(), Door()
+    gateway = gateway_of(wire, FakeTimer(), door)
+    gateway.on_receive(Serving(term=Term(1), leader=LEADER, is_certain=True))
+    greeting = (Connected(connection=1, address=""), Received(connection=1, data=b"PING\r\nPING\r\n"))
+    gateway.on_receive(Traffic(events=greeting, at=Instant(0.0)))
+    door.sent.clear()  # who was answered briefly may ask several things at once
+    data = b"GET one\r\nCOPY two one\r\nGET one\r\n"
+    gateway.on_receive(Traffic(events=(Received(connection=1, data=data),), at=Instant(0.0)))
+    gateway.on_receive(Settled(term=Term(1), answered=(Answered(asker="p", number=2, answer=None),)))
+    wire.take()
+    gateway.on_receive(Serving(term=Term(2), leader=LEADER, is_certain=True))
+    (again,) = wire.only(Forward)
+    assert [asked.call.arguments for asked in again.asked] == [("GET", "one")]
+    assert door.sent == {1: f"{replies.error(UNREAD)}{replies.error(LOST)}".encode()}
+    assert gateway.tally.counts().failed == {"UNAVAILABLE": 1, "UNKNOWN": 1}
+    assert (gateway.tally.counts().answered, gateway.tally.counts().waiting) == (4, 1)
+
+
+def test_what_the_log_has_answered_is_no_gap_when_the_rest_is_passed_on_again() -> None:
+    """Else the leader would take the second request for the first, and answer one client what another one asked."""
+    wire, timer, door = Wire(), FakeTimer(), Door()
+    gateway = gateway_of(wire, timer, door)
+    gateway.on_receive(Serving(term=Term(1), leader=LEADER, is_certain=True))
+    for client, word in enumerate((b"one", b"two", b"three"), 1):
+        events = (Connected(connection=client, address=""), Received(connection=client, data=b"INCR %b\r\n" % word))
+        gateway.on_receive(Traffic(events=events, at=Instant(0.0)))
+    assert [forward.first for forward in wire.only(Forward)] == [1, 2, 3]
+    wire.take()
+    answered = Answered(asker="p", number=1, answer=replies.integer(1))
+    gateway.on_receive(Settled(term=Term(1), answered=(answered,)))
+    gateway.on_receive(Rang(epoch=timer.epoch, at=Instant(INQUIRE_AFTER_S)))
+    (again,) = [forward for forward in wire.only(Forward) if forward.asked]
+    assert again.first == 2
+    assert [asked.call.arguments[1] for asked in again.asked] == ["two", "three"]
+    assert door.sent == {1: b":1\r\n"}
+
+
+def test_what_nobody_waits_for_any_more_is_not_done_when_a_cut_is_over() -> None:
+    """Its client was told long ago that nobody knows, and somebody may have written since."""
+    wire, timer, door = Wire(), FakeTimer(), Door()
+    gateway = gateway_of(wire, timer, door)
+    gateway.on_receive(Serving(term=Term(1), leader=LEADER, is_certain=True))
+    events = (Connected(connection=1, address=""), Received(connection=1, data=b"SET one old\r\n"))
+    gateway.on_receive(Traffic(events=events, at=Instant(0.0)))
+    wire.take()
+    gateway.on_receive(Rang(epoch=timer.epoch, at=Instant(ANSWER_WITHIN_S)))
+    assert door.sent == {1: replies.error(UNKNOWN).encode()}
+    gateway.on_receive(Rang(epoch=timer.epoch, at=Instant(10.0)))
+    (again, *_) = [forward for forward in wire.only(Forward) if forward.asked]
+    assert (again.first, [asked.call.arguments for asked in again.asked]) == (1, [("TIME",)])
+
+
+def test_who_is_told_an_error_hears_which_nodes_are_missing() -> None:
+    class Lonely(QuietNode):
+        def missing(self) -> str:
+            return "nothing is heard of 0002"
+
+    timer, door = FakeTimer(), Door()
+    gateway = gateway_of(Wire(), timer, door, Lonely())
+    events = (Connected(connection=1, address=""), Received(connection=1, data=b"GET one\r\n"))
+    gateway.on_receive(Traffic(events=events, at=Instant(0.0)))
+    gateway.on_receive(Rang(epoch=timer.epoch, at=Instant(ANSWER_WITHIN_S)))
+    assert door.sent == {1: replies.error(f"{NOT_DONE}; nothing is heard of 0002").encode()}
+    assert gateway.tally.counts().failed == {"UNAVAILABLE": 1, "UNKNOWN": 0}
+
+
+def test_a_read_whose_answer_is_lost_can_be_asked_again() -> None:
+    """It stood in an entry, behind a write of the same client."""
+    door = Door()
+    gateway = gateway_of(Wire(), FakeTimer(), door)
+    gateway.on_receive(Serving(term=Term(1), leader=LEADER, is_certain=True))
+    events = (Connected(connection=1, address=""), Received(connection=1, data=b"GET one\r\n"))
+    gateway.on_receive(Traffic(events=events, at=Instant(0.0)))
+    gateway.on_receive(Settled(term=Term(1), answered=(Answered(asker="p", number=1, answer=None),)))
+    gateway.on_receive(Serving(term=Term(2), leader=LEADER, is_certain=True))
+    assert door.sent == {1: replies.error(UNREAD).encode()}
+
+
+def test_an_answer_to_the_process_that_a_node_was_before_is_nobodys() -> None:
+    """Its requests had the same numbers, in the same term."""
+    door = Door()
+    gateway = gateway_of(Wire(), FakeTimer(), door)
+    gateway.on_receive(Serving(term=Term(1), leader=LEADER, is_certain=True))
+    events = (Connected(connection=1, address=""), Received(connection=1, data=b"GET one\r\n"))
+    gateway.on_receive(Traffic(events=events, at=Instant(0.0)))
+    for asker, number in (("former", 1), ("p", 2)):
+        said = ((1, replies.integer(number)),)
+        gateway.on_receive(Answers(src=LEADER, dst=ME, leader=LEADER, term=Term(1), asker=asker, taken=1, answers=said))
+    assert door.sent == {1: b":2\r\n"}
+
+
+def test_who_says_goodbye_is_forgotten_and_what_he_was_answered_counts() -> None:
+    door = Door()
+    gateway = gateway_of(Wire(), FakeTimer(), door)
+    events = (Connected(connection=1, address=""), Received(connection=1, data=b"PING\r\nQUIT\r\n"))
+    gateway.on_receive(Traffic(events=events, at=Instant(0.0)))
+    assert door.sent == {1: b"+PONG\r\n+OK\r\nclosed"}
+    assert (gateway.tally.counts().clients, gateway.tally.counts().answered, tuple(gateway.tally.clients())) == (
+        0,
+        2,
+        (),
+    )

@@ -1,0 +1,146 @@
+"""While no leader is heard, nothing is passed on to it: clients are told that nothing was done."""
+
+from itertools import pairwise
+
+import pytest
+
+from kvstore.gateway.actor import ANSWER_WITHIN_S
+from kvstore.gateway.x_serving_fates import NOT_DONE
+from kvstore.resp import replies
+from messages.gateway import Connected, Disconnected, LeaderHeard, Received, Serving, Traffic
+from messages.ids import Instant, NodeId, Term
+from messages.leadership import Leadership
+from messages.members import Configuration, Founded, Member
+from messages.versions import NEWEST
+from messages.wire import Forward
+from tests.kvstore.alone import store_of
+from tests.kvstore.gateway.test_actor import LEADER
+from tests.kvstore.gateway.test_stale_reads import Talker, counting, followers
+from tests.kvstore.stage import Stage
+from tests.kvstore.store.test_blocked_clients import OneNode
+
+NOTICED_S = 2.0
+"""A node knows by then that it hears no leader."""
+
+
+def hear(node: OneNode, leader: NodeId | None) -> None:
+    node.gateway.on_receive(LeaderHeard(leader=leader))
+
+
+@pytest.mark.parametrize("survivor", ["leader", "follower"])
+def test_without_a_majority_clients_hear_that_nothing_was_done(survivor: str) -> None:
+    stage = Stage(1)
+    cluster = stage.cluster
+    cluster.run(3.0)
+    alive = stage.leader().name if survivor == "leader" else followers(stage)[0]
+    for node in cluster.nodes.values():
+        node.is_dead = node.name != alive
+    cluster.run(NOTICED_S)
+    writer = Talker(stage, alive, counting)
+    writer.begin()
+    cluster.run(10.0)
+    assert [str(asked.answer) for asked in writer.done] == [NOT_DONE] * 2
+    assert all(asked.returned_at - asked.at < 4 for asked in writer.done)
+
+
+class WithLearner(Stage):
+    """Three vote, and the node 0003 does not."""
+
+    def _wire(self, node, replica, *, started_at):
+        consensus = super()._wire(node, replica, started_at=started_at)
+        members = tuple(
+            Member(node=name, disk=f"disk of {name}", standing="learner" if name == "0003" else "voter")
+            for name in sorted((replica.me, *replica.peers))
+        )
+        consensus.tell(Founded(configuration=Configuration(members=members, next=9), knows=NEWEST))
+        return consensus
+
+
+def test_a_node_without_a_vote_misses_the_leader_too() -> None:
+    stage = WithLearner(1, size=4)
+    cluster = stage.cluster
+    cluster.run(4.0)
+    for node in cluster.nodes.values():
+        node.is_dead = node.name != "0003"
+    cluster.run(NOTICED_S)
+    writer = Talker(stage, "0003", counting)
+    writer.begin()
+    cluster.run(10.0)
+    assert [str(asked.answer) for asked in writer.done] == [NOT_DONE] * 2
+
+
+def test_a_node_that_was_cut_off_for_a_moment_goes_on_in_the_same_term() -> None:
+    stage = Stage(2)
+    cluster = stage.cluster
+    cluster.run(3.0)
+    lonely, term = followers(stage)[0], stage.leader().consensus._core.term
+    writer = Talker(stage, lonely, counting)
+    writer.begin()
+    cluster.run(1.0)
+    for _ in range(5):
+        cluster.cut = {pair for other in cluster.nodes for pair in ((lonely, other), (other, lonely))}
+        cluster.run(NOTICED_S)
+        cluster.cut = set()
+        cluster.run(1.0)
+    assert stage.leader().consensus._core.term == term
+    assert [later.number - earlier.number for earlier, later in pairwise(writer.done)] == [1] * (len(writer.done) - 1)
+    assert max(asked.returned_at - asked.at for asked in writer.done) > NOTICED_S / 2
+    assert len(writer.done) > 100
+
+
+def test_what_waited_has_the_next_numbers_of_the_term_when_its_leader_is_heard_again() -> None:
+    node = OneNode()
+    node.receive(b"INCR one\r\n")
+    node.answer(1, replies.integer(1))
+    node.wire.take()
+    hear(node, None)
+    node.receive(b"INCR two\r\n", at=1.0)
+    node.ring(2.0)
+    assert node.wire.take() == []
+    hear(node, LEADER)
+    (forward,) = node.wire.only(Forward)
+    assert (forward.first, [asked.call.arguments for asked in forward.asked]) == (2, [("INCR", "two")])
+
+
+def test_who_has_stopped_waiting_meanwhile_takes_nothing_when_the_leader_is_back() -> None:
+    """However long it was away: it may still have him among those who wait."""
+    node = OneNode()
+    node.receive(b"BLPOP l 0\r\n")
+    node.answer(1, "")
+    node.wire.take()
+    hear(node, None)
+    node.gateway.on_receive(Traffic(events=(Disconnected(connection=1),), at=Instant(1.0)))
+    node.ring(1.0 + 2 * ANSWER_WITHIN_S)
+    assert node.asked == []
+    assert not any(node.gateway.tally.counts().failed.values())
+    hear(node, LEADER)
+    assert [ends for _, ends in node.asked] == [1]
+
+
+def test_a_newer_leader_is_not_told_who_has_stopped_waiting_for_the_old_one() -> None:
+    """That number is somebody else's in the new term."""
+    node = OneNode()
+    node.receive(b"BLPOP l 0\r\n")
+    node.answer(1, "")
+    node.wire.take()
+    hear(node, None)
+    events = (
+        Disconnected(connection=1),
+        Connected(connection=2, address=""),
+        Received(connection=2, data=b"BLPOP l 0\r\n"),
+    )
+    node.gateway.on_receive(Traffic(events=events, at=Instant(1.0)))
+    node.lead(2)
+    assert [arguments for arguments, _ in node.asked] == [("BLPOP", "l", "0")]
+
+
+def test_a_store_tells_its_gateway_whether_the_leader_that_serves_is_heard() -> None:
+    store, gateway = store_of(("k/0.0/one", "s::1"))
+    for term, leader in ((1, LEADER), (1, None), (1, None), (1, LEADER), (2, LEADER)):
+        store.on_receive(Leadership(term=Term(term), leader=leader))
+    assert gateway.told == [
+        Serving(term=Term(1), leader=LEADER, is_certain=True),
+        LeaderHeard(leader=None),
+        LeaderHeard(leader=LEADER),
+        LeaderHeard(leader=None),
+    ]

@@ -1,0 +1,205 @@
+"""After READONLY a node answers reads by itself, never older than it says, and never older than what it has shown."""
+
+from bisect import bisect_left
+from dataclasses import dataclass, field
+from itertools import accumulate
+
+import hiredis
+import pytest
+
+from actors.settings import CLUSTER
+from messages.call import OLD_MAX_S
+from messages.gateway import Received
+from tests.kvstore.stage import Stage
+
+CLOCKS = 1 + CLUSTER.clock_error_percent / 100
+"""So much longer a node may take a second for."""
+
+
+@dataclass
+class Asked:
+    words: tuple[str, ...]
+    at: float
+    returned_at: float = 0.0
+    answer: object = None
+
+    @property
+    def number(self) -> int:
+        return int(self.answer or 0)
+
+
+@dataclass(eq=False)
+class Talker:
+    """Asks one thing after another at one node, over one connection; `next_words` says what."""
+
+    stage: Stage
+    name: str
+    next_words: object
+    pause_s: float = 0.02
+    latest: float = 0.0
+    node: object = None
+    done: list[Asked] = field(default_factory=list)
+
+    def begin(self) -> None:
+        self._reader = hiredis.Reader(encoding="latin-1")
+        self._connection = self.stage.connect(self, self.name)
+        self._ask()
+
+    def _ask(self) -> None:
+        self._asked = [Asked(words, self.stage.cluster.now) for words in self.next_words()]
+        data = b"".join(hiredis.pack_command(each.words) for each in self._asked)
+        self.stage.tell(self.name, Received(connection=self._connection, data=data))
+
+    def hears(self, connection, data) -> None:
+        self._reader.feed(data)
+        while (answer := self._reader.gets()) is not False:
+            asked = self._asked.pop(0)
+            asked.answer, asked.returned_at = answer, self.stage.cluster.now
+            self.done.append(asked)
+        if not self._asked:
+            self.stage.cluster.at(self.stage.cluster.now + self.stage.random.uniform(0, self.pause_s), self._ask)
+
+    def answered(self, name: str) -> list[Asked]:
+        """What was done of that command."""
+        return [asked for asked in self.done if asked.words[0] == name and not isinstance(asked.answer, Exception)]
+
+
+def counting():
+    return [("INCR", "count")]
+
+
+def reading(stage: Stage, *, writes: float = 0.0):
+    """READONLY first; then reads, several at a time, and now and then a write behind or before them."""
+    begun = iter([[("READONLY",)]])
+
+    def words():
+        reads = [("GET", "count")] * stage.random.randint(1, 3)
+        if stage.random.random() < writes:
+            reads.insert(stage.random.randrange(len(reads) + 1), ("INCR", "count"))
+        return next(begun, reads)
+
+    return words
+
+
+def judged(writers: list[Talker], readers: list[Talker]) -> None:
+    """No answer is older than allowed, and none goes back behind what its connection has seen."""
+    writes = sorted(
+        (asked.returned_at, asked.number) for each in (*writers, *readers) for asked in each.answered("INCR")
+    )
+    highest = list(accumulate((number for _, number in writes), max, initial=0))
+    for reader in readers:
+        seen = 0
+        for asked in reader.done:
+            if asked.words[0] == "READONLY" or isinstance(asked.answer, Exception):
+                continue
+            known = highest[bisect_left(writes, (asked.at - OLD_MAX_S * CLOCKS, 0))]
+            assert asked.number >= known, "too old"
+            assert asked.number >= seen, "older than what this connection has seen"
+            seen = asked.number
+
+
+def followers(stage: Stage) -> list:
+    leader = stage.leader().name
+    return [name for name in stage.cluster.nodes if name != leader]
+
+
+def test_a_follower_answers_without_asking_anybody() -> None:
+    stage = Stage(1)
+    stage.cluster.run(3.0)
+    writer = Talker(stage, stage.leader().name, counting)
+    reader = Talker(stage, followers(stage)[0], reading(stage))
+    writer.begin()
+    reader.begin()
+    sent = []
+    stage.cluster.watch = lambda node, message: sent.append(message) if message.type == "forward" else None
+    stage.cluster.run(4.0)
+    judged([writer], [reader])
+    assert len(reader.answered("GET")) > 500
+    assert len(sent) < 10, "the leader is only asked how far it is"
+
+
+def test_a_follower_that_is_cut_off_answers_until_it_could_be_too_old_and_then_refuses() -> None:
+    stage = Stage(2)
+    cluster = stage.cluster
+    cluster.run(3.0)
+    lonely = followers(stage)[0]
+    writer, reader = Talker(stage, stage.leader().name, counting), Talker(stage, lonely, reading(stage))
+    writer.begin()
+    reader.begin()
+    cluster.run(2.0)
+    cut_at = cluster.now
+    cluster.cut = {pair for other in cluster.nodes for pair in ((lonely, other), (other, lonely))}
+    cluster.run(12.0)
+    judged([writer], [reader])
+    last = reader.answered("GET")[-1].returned_at
+    assert cut_at + OLD_MAX_S - 1.2 < last < cut_at + OLD_MAX_S * CLOCKS
+    assert str(reader.done[-1].answer).startswith("UNAVAILABLE")
+    cluster.cut = set()
+    cluster.run(4.0)
+    judged([writer], [reader])
+    assert reader.answered("GET")[-1].number > 300, "it goes on when it is back"
+
+
+def test_readwrite_ends_it() -> None:
+    stage = Stage(3)
+    cluster = stage.cluster
+    cluster.run(3.0)
+    writer = Talker(stage, stage.leader().name, counting)
+    once = iter([[("READONLY",)], [("GET", "count")], [("GET", "count")], [("READWRITE",)]])
+    reader = Talker(stage, followers(stage)[0], lambda: next(once, [("GET", "count")]), pause_s=0.1)
+    writer.begin()
+    reader.begin()
+    cluster.run(3.0)
+    reads = reader.done[4:]
+    assert len(reads) > 20
+    for asked in reads:
+        assert asked.number >= max(write.number for write in writer.done if write.returned_at < asked.at)
+
+
+@pytest.mark.parametrize("seed", range(6))
+def test_answers_are_never_too_old_whatever_happens_to_nodes_and_network(seed) -> None:
+    stage = Stage(seed)
+    cluster, random = stage.cluster, stage.random
+    cluster.delay_max_s = 0.02
+    cluster.run(3.0)
+    names = list(cluster.nodes)
+    writers = [Talker(stage, name, counting, pause_s=0.1) for name in names]
+    kinds = [(name, writes) for name in names for writes in (0.0, 0.2)]
+    readers = [Talker(stage, name, reading(stage, writes=writes), pause_s=0.1) for name, writes in kinds]
+    for talker in (*writers, *readers):
+        talker.begin()
+
+    def trouble() -> None:
+        name = random.choice(names)
+        kind = random.choice(("cut", "cut one way", "pause", "lose", "heal", "heal"))
+        others = [other for other in names if other != name]
+        cluster.loss = 0.2 if kind == "lose" else 0.0
+        cluster.cut = {(name, other) for other in others} if kind.startswith("cut") else set()
+        if kind == "cut":
+            cluster.cut |= {(other, name) for other in others}
+        if kind == "pause":
+            cluster.nodes[name].paused_until = cluster.now + random.uniform(0.2, 7)
+
+    for number in range(8):
+        cluster.at(cluster.now + 2 + number * 2.5, trouble)
+    cluster.run(24.0)
+    judged(writers, readers)
+    assert sum(len(reader.answered("GET")) for reader in readers) > 1000
+
+
+def test_a_client_that_goes_while_its_node_looks_harms_nobody() -> None:
+    stage = Stage(4)
+    cluster = stage.cluster
+    cluster.run(3.0)
+    node = followers(stage)[0]
+    steady = Talker(stage, node, reading(stage))
+    steady.begin()
+    cluster.run(0.5)
+    for _ in range(50):
+        hasty = Talker(stage, node, reading(stage))
+        hasty.begin()
+        cluster.run(0.01)
+        stage.tell(node, Received(connection=hasty._connection, data=b"GET count\r\n"))
+        stage.disconnect(hasty._connection)
+    cluster.run(0.5)
+    assert steady.answered("GET")[-1].returned_at > cluster.now - 0.1

@@ -1,0 +1,137 @@
+"""What one key has: the same as a dictionary, however it grows and shrinks, and nobody in it is passed over."""
+
+from collections import Counter
+from random import Random
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from kvstore.keyspace import collection
+from kvstore.keyspace.collection import Members
+from kvstore.keyspace.collection_view import AT_ONCE, Collection
+
+NAMES = st.integers(0, 60).map(str)
+CHANGES = st.lists(st.tuples(NAMES, st.none() | st.sampled_from(["", "x"])), max_size=150)
+
+
+@pytest.fixture(autouse=True)
+def small_dictionaries(monkeypatch: pytest.MonkeyPatch) -> None:
+    """So that a few members make a tree with several floors."""
+    monkeypatch.setattr(collection, "_LEAF_MAX", 4)
+    monkeypatch.setattr(collection, "_LEAF_AGAIN", 2)
+
+
+def made(changes: list[tuple[str, str | None]]) -> tuple[Members, dict[str, str]]:
+    """The same changes to both."""
+    tree, known = Members(), {}
+    for name, content in changes:
+        tree.put(name, content)
+        if content is None:
+            known.pop(name, None)
+        else:
+            known[name] = content
+    return tree, known
+
+
+@settings(max_examples=200, deadline=None)
+@given(changes=CHANGES)
+def test_members_are_those_of_a_dictionary(changes: list[tuple[str, str | None]]) -> None:
+    tree, known = made(changes)
+    assert dict(tree.items()) == known
+    assert tree.count == len(known)
+    assert {tree.at(number) for number in range(tree.count)} == set(known)
+    assert all(tree.get(str(number)) == known.get(str(number)) for number in range(61))
+    size = sum(len(name) + len(text) + collection.MEMBER_BYTES for name, text in known.items())
+    assert tree.bytes == collection.MEMBERS_BYTES + size
+    left_over = tree.left_over("m/")
+    pieces = [left_over.take(7) for _ in range(len(known) // 7 + 1)]
+    assert [len(piece) for piece in pieces[:-1]] == [7] * (len(pieces) - 1)
+    assert sorted(name for piece in pieces for name in piece) == sorted(f"m/{name}" for name in known)
+    assert left_over.take(1) == []
+
+
+def test_names_of_one_place_lie_together_however_many_they_are(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Nothing tells them apart: `plumless` and `buckeroo` have the same hash."""
+    monkeypatch.setattr(collection, "_LEAF_MAX", 1)
+    tree, known = made([("plumless", ""), ("buckeroo", ""), ("other", "")])
+    assert dict(tree.items()) == known
+    cursor, steps = 0, []
+    while cursor < 2**32:
+        found, cursor = tree.some(cursor, 1)
+        steps.append(set(found))
+    assert {"plumless", "buckeroo"} in steps
+
+
+@settings(max_examples=100, deadline=None)
+@given(before=CHANGES, meanwhile=st.lists(CHANGES, min_size=1, max_size=8), count=st.integers(1, 9))
+def test_whoever_goes_through_them_meets_all_that_stay(
+    before: list[tuple[str, str | None]], meanwhile: list[list[tuple[str, str | None]]], count: int
+) -> None:
+    tree, steady = made([(f"steady{name}", content) for name, content in before])
+    found, cursor, turn = set[str](), 0, 0
+    while cursor < 2**32:
+        names, cursor = tree.some(cursor, count)
+        found.update(names)
+        for name, content in meanwhile[turn % len(meanwhile)]:
+            tree.put(name, content)
+        turn += 1
+    assert set(steady) <= found
+
+
+@settings(max_examples=200, deadline=None)
+@given(committed=CHANGES, changes=CHANGES, seed=st.integers(0, 9))
+def test_a_command_sees_what_its_batch_has_changed(
+    committed: list[tuple[str, str | None]], changes: list[tuple[str, str | None]], seed: int
+) -> None:
+    tree, known = made(committed)
+    seen = Collection(tree)
+    for name, content in changes:
+        seen.change(name, content)
+        known[name] = content
+    known = {name: content for name, content in known.items() if content is not None}
+    assert dict(seen.items()) == known
+    assert seen.count == len(known)
+    random = Random(seed)
+    for size in (0, 1, 3, len(known), 99):
+        drawn = seen.sample(random, size)
+        assert len(drawn) == len(set(drawn)) == min(size, len(known))
+        assert set(drawn) <= set(known)
+    if known:
+        assert set(seen.draws(random, 5)) <= set(known)
+
+
+def test_each_member_is_drawn_as_often_as_any_other() -> None:
+    """Whether it was there before the batch, or is new in it; and none that is gone."""
+    tree, _ = made([(str(number), "") for number in range(20)])
+    seen = Collection(tree)
+    for number in range(10):
+        seen.change(str(number), None)
+        seen.change(f"new{number}", "")
+    random = Random(1)
+    drawn = Counter(seen.draw(random) for _ in range(20_000))
+    assert len(drawn) == 20
+    assert all(850 < count < 1150 for count in drawn.values())
+
+
+def test_the_last_of_many_is_found_when_all_others_have_just_gone() -> None:
+    tree, _ = made([(str(number), "") for number in range(1000)])
+    seen = Collection(tree)
+    for number in range(999):
+        seen.change(str(number), None)
+    assert seen.draw(Random(1)) == "999"
+
+
+def test_few_are_gone_through_at_once_and_many_in_steps() -> None:
+    few, _ = made([(str(number), "") for number in range(AT_ONCE)])
+    assert Collection(few).some(0, 1)[1] == 0
+    few.put("one more", "")
+    names, cursor = Collection(few).some(0, 1)
+    assert len(names) < AT_ONCE
+    assert cursor
+
+
+def test_few_that_hold_long_texts_are_gone_through_in_steps() -> None:
+    """Or no answer could hold them."""
+    long, _ = made([(str(number), "x" * 50_000) for number in range(10)])
+    assert len(Collection(long).some(0, 2)[0]) == 2

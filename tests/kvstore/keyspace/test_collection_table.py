@@ -1,0 +1,166 @@
+"""What a key has goes with the key, at once for clients, and in pieces for whoever has to remove it."""
+
+import pytest
+
+from kvstore.commands import hashes
+from kvstore.executor import Batch
+from kvstore.keyspace.keyspace import Keyspace
+from messages.call import Call, Transaction
+from tests.kvstore.keyspace.test_keyspace import NOW_MS, work
+
+MANY = 1_000
+
+
+def with_large_hash() -> Keyspace:
+    keyspace = Keyspace()
+    work(keyspace, 1, "HSET h " + " ".join(f"{number} x" for number in range(MANY)))
+    return keyspace
+
+
+def changes_of(keyspace: Keyspace, *commands: str) -> tuple[tuple[str, str | None], ...]:
+    """What an entry says of these; it is committed then."""
+    batch = Batch(keyspace, index=9, now_ms=NOW_MS)
+    for command in commands:
+        batch.execute(Call(db=0, protocol=2, arguments=tuple(command.split())))
+    keyspace.apply(batch.changes)
+    return batch.changes
+
+
+@pytest.mark.parametrize(
+    ("command", "changes"),
+    [
+        ("DEL h", (("k/0.0/h", None),)),
+        ("SET h text", (("k/0.0/h", "s9::text"),)),
+        ("PEXPIRE h -1", (("k/0.0/h", None),)),
+        ("PEXPIREAT h 2000000", (("k/0.0/h", "h9:2000000:1.0"),)),
+        ("RENAME h other", (("k/0.0/h", None), ("k/0.0/other", "h9::1.0"))),
+        ("SDIFFSTORE h nothing", (("k/0.0/h", None),)),
+        ("HSET h 5 y", (("k/0.0/h", "h9::1.0"), ("m/0.0/1.0/5", "y"))),
+        ("SADD new a", (("k/0.0/new", "u9::9.0"), ("m/0.0/9.0/a", ""))),
+        ("ZADD new 1.5 a", (("k/0.0/new", "z9::z9.0"), ("m/0.0/z9.0/a", "1.5"))),
+        ("RPUSH new a", (("k/0.0/new", "l9::l9.0"), ("m/0.0/l9.0/8000000000000000", "a"))),
+        ("FLUSHDB", (("g/0", "1"),)),
+    ],
+)
+def test_a_change_says_no_more_than_what_is_different(
+    command: str, changes: tuple[tuple[str, str | None], ...]
+) -> None:
+    assert changes_of(with_large_hash(), command) == changes
+
+
+@pytest.mark.parametrize("command", ["DEL h", "SET h text", "PEXPIRE h -1", "FLUSHDB", "RENAME other h"])
+def test_what_belonged_to_a_key_that_is_gone_is_given_out_once_and_in_pieces(command: str) -> None:
+    keyspace = with_large_hash()
+    work(keyspace, 2, "SET other x")
+    size = keyspace.bytes
+    work(keyspace, 3, command)
+    assert keyspace.bytes < size - MANY * 100
+    pieces = [keyspace.take_left_over(400) for _ in range(4)]
+    assert [len(piece) for piece in pieces[:2]] == [400, 400]
+    gone = {name for piece in pieces for name in piece} - {"k/0.0/h", "k/0.0/other"}
+    assert gone == {f"m/0.0/1.0/{number}" for number in range(MANY)}
+    assert keyspace.take_left_over(400) == []
+
+
+def test_a_key_that_comes_again_has_nothing_of_what_it_had() -> None:
+    keyspace = with_large_hash()
+    assert work(keyspace, 2, "DEL h", "HSET h new 1", "HGETALL h", "HLEN h")[2:] == [
+        "*2\r\n$3\r\nnew\r\n$1\r\n1\r\n",
+        ":1\r\n",
+    ]
+    assert work(keyspace, 3, "HGET h 5", "HLEN h") == ["$-1\r\n", ":1\r\n"]
+
+
+def test_what_has_another_name_keeps_all_that_it_has_whatever_was_there_before() -> None:
+    keyspace = with_large_hash()
+    work(keyspace, 2, "HSET other a b")
+    assert work(keyspace, 3, "SET x 1", "RENAME h x", "RENAME x other", "HSET h new 1", "HLEN other", "HLEN h")[4:] == [
+        f":{MANY}\r\n",
+        ":1\r\n",
+    ]
+    assert work(keyspace, 4, "HLEN other", "HLEN h", "EXISTS x") == [f":{MANY}\r\n", ":1\r\n", ":0\r\n"]
+    assert keyspace.take_left_over(10) == ["m/0.0/2.0/a"]
+
+
+def test_a_copy_is_changed_by_itself_and_in_its_own_database() -> None:
+    keyspace = with_large_hash()
+    assert work(keyspace, 2, "COPY h other", "COPY h h DB 3", "HSET h 5 changed", "HDEL other 6") == [":1\r\n"] * 2 + [
+        ":0\r\n",
+        ":1\r\n",
+    ]
+    texts = work(keyspace, 3, "HGET h 5", "HGET other 5", "3:HGET h 5", "HLEN h", "HLEN other", "3:HLEN h")
+    assert texts == ["$7\r\nchanged\r\n", "$1\r\nx\r\n", "$1\r\nx\r\n", ":1000\r\n", ":999\r\n", ":1000\r\n"]
+
+
+def test_the_key_goes_with_the_last_that_it_has() -> None:
+    keyspace = Keyspace()
+    work(keyspace, 1, "SADD s a b", "HSET h a 1")
+    assert work(keyspace, 2, "SREM s a b", "HDEL h a", "EXISTS s h", "DBSIZE")[2:] == [":0\r\n"] * 2
+    assert dict(keyspace.records()) == {}
+
+
+def test_a_keyspace_made_of_a_snapshot_has_what_belongs_to_keys_and_gives_out_the_rest() -> None:
+    keyspace = with_large_hash()
+    work(keyspace, 2, "HSET gone a 1", "5:SADD s a b", "ZADD z 2 a 1 b", "RENAME z y")
+    on_disk = dict(keyspace.records())
+    work(keyspace, 3, "DEL gone", "HSET h 5 changed")
+    on_disk |= dict(keyspace.records())
+    del on_disk["k/0.0/gone"]
+    restored, records = Keyspace(), sorted(on_disk.items())
+    for start in range(0, len(records), 7):
+        restored.apply(records[start : start + 7])
+    assert dict(restored.records()) == dict(keyspace.records())
+    assert work(restored, 4, "ZRANGE y 0 0", "ZRANK y a") == ["*1\r\n$1\r\nb\r\n", ":1\r\n"]
+    assert restored.bytes == keyspace.bytes
+    assert restored.take_left_over(10) == ["m/0.0/2.0/a"]
+
+
+def test_what_stays_of_very_many_is_written_anew_when_most_of_them_go() -> None:
+    """Or more would change than one request may change."""
+    keyspace = Keyspace()
+    work(keyspace, 1, "ZADD z " + " ".join(f"{number} {number}" for number in range(2 * MANY)), "PEXPIREAT z 2000000")
+    assert set(changes_of(keyspace, f"ZREMRANGEBYRANK z 1 {2 * MANY - 2}")) == {
+        ("k/0.0/z", "z9:2000000:z9.0"),
+        ("m/0.0/z9.0/0", "0"),
+        (f"m/0.0/z9.0/{2 * MANY - 1}", f"{2 * MANY - 1}"),
+    }
+    assert work(keyspace, 10, "ZCARD z") == [":2\r\n"]
+
+
+def test_what_a_transaction_with_a_bug_has_changed_in_a_hash_is_undone(monkeypatch: pytest.MonkeyPatch) -> None:
+    def broken(*_: object) -> int:
+        raise ZeroDivisionError
+
+    keyspace = with_large_hash()
+    batch = Batch(keyspace, index=2, now_ms=NOW_MS)
+
+    def ask(*words: str) -> str:
+        return batch.execute(Call(db=0, protocol=2, arguments=words))
+
+    ask("HSET", "h", "5", "before")
+    calls = (("HDEL", "h", "5"), ("HSET", "h", "new", "1"), ("SADD", "s", "a"), ("HINCRBY", "h", "n", "1"))
+    monkeypatch.setattr(hashes, "whole", broken)
+    parts = tuple(Call(db=0, protocol=2, arguments=words) for words in calls)
+    said = batch.execute(Call(db=3, protocol=2, arguments=("EXEC",), transaction=Transaction(watched=(), calls=parts)))
+    assert "internal error" in said
+    assert ask("HGET", "h", "5") == "$6\r\nbefore\r\n"
+    assert ask("HLEN", "h") == f":{MANY}\r\n"
+    assert ask("EXISTS", "s") == ":0\r\n"
+
+
+def test_names_that_are_too_long_are_refused() -> None:
+    assert work(Keyspace(), 1, "SADD s " + "x" * 65_537, "HSET h " + "x" * 65_536 + " 1") == [
+        "-ERR field or member exceeds maximum allowed size (65536 bytes)\r\n",
+        ":1\r\n",
+    ]
+
+
+def test_what_chance_decides_follows_from_the_seed_of_a_batch() -> None:
+    keyspace = with_large_hash()
+
+    def drawn(seed: object) -> str:
+        batch = Batch(keyspace, index=2, now_ms=NOW_MS, seed=seed)
+        return batch.execute(Call(db=0, protocol=2, arguments=("HRANDFIELD", "h", "5")))
+
+    assert drawn(1) == drawn(1)
+    assert drawn(1) != drawn(2)

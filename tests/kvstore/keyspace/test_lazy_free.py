@@ -1,0 +1,27 @@
+"""Names of what is gone are given out in order, a few at a time, and nothing takes long however many there are."""
+
+from random import Random
+
+import pytest
+
+from kvstore.keyspace import lazy_free
+from kvstore.keyspace.lazy_free import InOrder
+
+
+@pytest.mark.parametrize("count", [0, 1, 99, 100, 101, 1_000])
+def test_all_names_come_once_and_in_order(count: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(lazy_free, "SORTED_AT_ONCE", 100)
+    names = [f"{number:04}" for number in range(count)]
+    parts: list[dict[str, str]] = [{} for _ in range(50)]
+    random = Random(count)
+    for name in names:
+        random.choice(parts)[name] = "x"
+    taken_apart, found, emptied = InOrder(parts), [], []
+    while not taken_apart.is_over:
+        before = sum(map(len, parts))
+        piece = taken_apart.take(30)
+        assert len(piece) <= 30
+        found += piece
+        emptied.append(before - sum(map(len, parts)))
+    assert found == names
+    assert max(emptied) < 200, "few are put in order at once"

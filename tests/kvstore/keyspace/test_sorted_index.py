@@ -1,0 +1,102 @@
+"""An order is that of a sorted list, however it grows and shrinks, and a view of it changes by itself."""
+
+import math
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from kvstore.execution.scores import written
+from kvstore.keyspace import sorted_index
+from kvstore.keyspace.collection import Members
+from kvstore.keyspace.collection_view import Collection
+from kvstore.keyspace.records import SORTED_SET
+from kvstore.keyspace.sorted_index import Order
+from kvstore.keyspace.x_commands_ranks import BEHIND, rank_of, score_rank
+
+TEXTS = st.lists(st.text("ab\xff", max_size=4), max_size=60)
+
+
+@pytest.fixture(autouse=True)
+def small_pieces(monkeypatch: pytest.MonkeyPatch) -> None:
+    """So that a few texts make several."""
+    monkeypatch.setattr(sorted_index, "_PIECE_MAX", 6)
+    monkeypatch.setattr(sorted_index, "_PIECE_MIN", 3)
+
+
+def toggled(made: Order, known: set[str], texts: list[str]) -> None:
+    """Put in what is not there, and take out what is."""
+    for text in texts:
+        (made.remove if text in known else made.add)(text)
+        known ^= {text}
+
+
+def is_in_order(made: Order, known: set[str]) -> bool:
+    """Whether an order says of all that is known where it is."""
+    texts = sorted(known)
+    return (
+        made.count == len(texts)
+        and made.between(0, len(texts)) == texts
+        and all(made.between(at, at + 2) == texts[at : at + 2] for at in range(len(texts) + 1))
+        and all(made.before(text) == at for at, text in enumerate(texts))
+        and made.before(BEHIND) == len(texts)
+    )
+
+
+@given(texts=TEXTS, tried=TEXTS)
+def test_all_are_found_where_they_are_in_a_sorted_list(texts: list[str], tried: list[str]) -> None:
+    made, known = Order(), set[str]()
+    toggled(made, known, texts)
+    assert is_in_order(made, known)
+    view, seen = made.view(), set(known)
+    toggled(view, seen, tried)
+    assert is_in_order(view, seen)
+    assert is_in_order(made, known)
+
+
+@given(scores=st.lists(st.floats(allow_nan=False), min_size=2, max_size=20))
+def test_ranks_are_in_the_order_of_scores(scores: list[float]) -> None:
+    by_rank = sorted({score + 0.0 for score in scores}, key=score_rank)
+    assert by_rank == sorted({score + 0.0 for score in scores})
+    assert score_rank(-math.inf) < score_rank(-1e-300) < score_rank(0.0) < score_rank(5e-324) < score_rank(math.inf)
+
+
+MEMBERS = st.lists(st.tuples(st.sampled_from("abcdefgh"), st.none() | st.sampled_from([-1.5, 0.0, 1.0, 3.0])))
+
+
+@given(committed=MEMBERS, changes=MEMBERS)
+def test_a_command_sees_the_order_that_its_batch_has_made(
+    committed: list[tuple[str, float | None]], changes: list[tuple[str, float | None]]
+) -> None:
+    rank = rank_of(SORTED_SET)
+    members, known = Members(rank), dict[str, float]()
+
+    def change(place: Members | Collection, name: str, score: float | None) -> None:
+        put = place.put if isinstance(place, Members) else place.change
+        put(name, None if score is None else written(score))
+        known.pop(name, None)
+        if score is not None:
+            known[name] = score
+
+    def ordered() -> list[str]:
+        return sorted(known, key=lambda name: (known[name], name))
+
+    for name, score in committed:
+        change(members, name, score)
+    before = ordered()
+    there = Collection(members, rank)
+    for name, score in changes:
+        change(there, name, score)
+    assert [text[8:] for text in there.order.between(0, 99)] == ordered()
+    assert [text[8:] for text in members.order.between(0, 99)] == before
+
+
+def test_what_is_forgotten_goes_in_pieces() -> None:
+    made = Order()
+    for number in range(100):
+        made.add(f"{number:03}")
+    pieces = len(made._pieces)
+    made.forget(10)
+    assert 0 < len(made._pieces) < pieces
+    made.forget(100)
+    assert made._pieces == []

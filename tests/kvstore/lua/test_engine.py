@@ -1,0 +1,268 @@
+"""A script sees nothing but its sandbox, leaves nothing behind, and is ended when it takes too much."""
+
+import pytest
+
+from kvstore.lua.bit import FUNCTIONS
+from kvstore.lua.engine import STEPS_MAX, Ended, Engine, cpu_time_limit, sha1hex
+from kvstore.resp.replies import Protocol
+
+ENGINE = Engine("7.2.4")
+
+
+def answered(protocol: Protocol, arguments: tuple[str, ...]) -> str:
+    """Commands that do nothing, but for one that is long."""
+    if arguments[0] == "long":
+        return f"$1000000\r\n{int(arguments[1]):01000000}\r\n"
+    return "*2\r\n+OK\r\n$-1\r\n" if arguments[0] == "two" else "-ERR no\r\n"
+
+
+def run(script: str, *arguments: str, is_roomy: bool = False, work_out=answered, engine: Engine = ENGINE) -> Ended:
+    digest = sha1hex(script)
+    assert engine.compile(digest, script) is None
+    return engine.run(digest, (), arguments, work_out=work_out, protocol=2, seed=1, is_roomy=is_roomy)
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        "debug",
+        "dofile",
+        "getfenv",
+        "io",
+        "loadfile",
+        "module",
+        "newproxy",
+        "os",
+        "package",
+        "print",
+        "python",
+        "require",
+        "setfenv",
+    ],
+)
+def test_what_leads_out_of_the_sandbox_is_not_there(name: str) -> None:
+    assert run(f"return rawget(_G, '{name}') == nil").answer == ":1\r\n"
+    assert f"nonexistent global variable '{name}'" in run(f"return {name}").answer
+
+
+def test_no_function_that_a_script_sees_belongs_to_python() -> None:
+    """Those of lupa are userdata, and would show attributes of Python's objects."""
+    script = """
+        local seen, found = {}, 0
+        local function look(value)
+          if type(value) == 'userdata' and value ~= cjson.null then found = found + 1 end
+          if type(value) == 'table' and not seen[value] then
+            seen[value] = true
+            for key, each in pairs(value) do look(key) look(each) end
+            local about = getmetatable(value)
+            if about then look(about) end
+          end
+        end
+        look(_G) look(getmetatable(''))
+        local count = 0
+        for _ in pairs(seen) do count = count + 1 end
+        return {found, count}
+    """
+    answer = run(script).answer
+    assert answer.startswith("*2\r\n:0\r\n:1"), answer
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        *("left = 1", "string.left = 1", "rawset(string, 'left', 1)", "table.insert(string, 1)", "KEYS = {}"),
+        *("getmetatable('').__index = nil", "setmetatable(_G, {})", "getmetatable('').__index.left = 1"),
+        *("ARGV[5] = 1", "table.insert(_G, 1)", "redis.call = nil", "math.randomseed(7)", "redis.setresp(3)"),
+        *("rawset(cmsgpack, 'left', 1)", "table.insert(struct, 1)", "for at = 1, 1000 do table.insert(string, at) end"),
+    ],
+)
+def test_a_script_leaves_nothing_to_the_next(change: str) -> None:
+    look = "return {#string, #_G, #ARGV, ('x'):rep(2), type(redis.call), tostring(math.random()), string.left == nil, "
+    look += "#struct, rawget(cmsgpack, 'left') == nil}"
+    before = run(look)
+    run(f"pcall(function() {change} end)")
+    run(change)
+    assert run(look) == before
+
+
+@pytest.mark.parametrize(
+    "script",
+    [
+        "while true do end",
+        "while true do pcall(function() while true do end end) end",
+        "repeat until not xpcall(function() while true do end end, function() while true do end end)",
+        "coroutine.wrap(function() while true do end end)()",
+        "while true do coroutine.resume(coroutine.create(function() while true do end end)) end",
+        "while true do redis.pcall('nothing') end",
+        "local function again() return again() end again()",
+        "return string.find(('a'):rep(30), ('a?'):rep(30) .. ('a'):rep(30) .. 'b')",
+        "return string.match(('a'):rep(3000), '.-.-.-.-b')",
+        "return string.rep('a', 200000):find(string.rep('a', 100000) .. 'b', 1, true)",
+        "local text = ('x'):rep(1000) while true do text:gsub('x', 'y') end",
+        "while true do loadstring(('local a = 1 '):rep(1000)) end",
+        "while true do cjson.decode(cjson.encode({1, 2, {3}})) end",
+    ],
+)
+def test_a_script_without_end_is_ended_soon(script: str) -> None:
+    ended = run(script)
+    assert (ended.answer, ended.stopped) == (None, "steps")
+    assert STEPS_MAX <= ended.steps < 2 * STEPS_MAX
+
+
+@pytest.mark.parametrize("script", ["for _ = 1, 10000 do end return 1", "redis.pcall('nothing') return 1"])
+def test_a_script_is_ended_when_its_cpu_time_is_used_up(script: str) -> None:
+    with cpu_time_limit(-1):
+        assert run(script).stopped == "steps"
+    assert run(script).answer == ":1\r\n"
+
+
+@pytest.mark.parametrize(
+    "script",
+    [
+        "local text = 'x' while true do text = text .. text end",
+        "local text = 'x' while true do pcall(function() text = text .. text end) end",
+        "local text, found = ('x'):rep(1000), {} for at = 1, 1e9 do found[at] = {text:byte(1, -1)} end",
+        "return ('x'):rep(1e9)",
+        "local text, found = ('x'):rep(1e5), {} for at = 1, 1000 do found[at] = text end return found",
+        "return (('x'):rep(1000):gsub('x', ('y'):rep(1e6)))",
+        "coroutine.wrap(function() local text = 'x' while true do text = text .. text end end)()",
+    ],
+)
+@pytest.mark.parametrize("is_roomy", [False, True])
+def test_a_script_that_needs_too_much_memory_is_ended(script: str, is_roomy: bool) -> None:
+    ended = run(script, is_roomy=is_roomy)
+    assert ended.answer is None
+    assert ended.stopped == "memory"
+    assert run("return 1").answer == ":1\r\n"
+
+
+def test_long_replies_count_as_memory_and_as_steps() -> None:
+    script = "local found = {} for at = 1, 1e9 do found[at] = redis.call('long', at) end"
+    assert run(script).stopped == "memory"
+    assert run(script, is_roomy=True).stopped == "steps"
+
+
+def test_a_script_with_much_memory_may_hold_long_texts() -> None:
+    script = "local text = redis.call('long', 7) return #(text .. text .. text .. text)"
+    assert run(script).stopped == "memory"
+    assert run(script, is_roomy=True).answer == ":4000000\r\n"
+
+
+def test_what_a_command_raises_ends_the_script_and_comes_out() -> None:
+    def fails(protocol: Protocol, arguments: tuple[str, ...]) -> str:
+        raise ValueError(arguments[0])
+
+    with pytest.raises(ValueError, match="get"):
+        run("pcall(redis.call, 'get') return redis.pcall('set')", work_out=fails)
+    assert run("return 1").answer == ":1\r\n"
+
+
+@pytest.mark.parametrize("name", ["tobit", "bnot", "band", "bswap", "tohex", "lshift", "arshift", "rol", "ror"])
+def test_whatever_numbers_there_are_python_raises_nothing(name: str) -> None:
+    """Else a script could catch an object of Python's."""
+    for numbers in ("1, 2, 3, 4", "1 / 0, -1 / 0", "0 / 0, 0 / 0", "-1e300, 1e300", "2 ^ 31, 31"):
+        assert run(f"return type(bit.{name}({numbers}))").answer in {"$6\r\nnumber\r\n", "$6\r\nstring\r\n"}
+
+
+@pytest.mark.parametrize(
+    ("call", "answer"),
+    [
+        ("bxor(1, nil)", "-ERR bad argument #2 to 'bxor' (number expected, got nil)\r\n"),
+        ("tohex(1, nil, 3)", "-ERR bad argument #2 to 'tohex' (number expected, got nil)\r\n"),
+        ("lshift(1)", "-ERR bad argument #2 to 'lshift' (number expected, got no value)\r\n"),
+        ("bnot(1, nil, 'x')", ":-2\r\n"),
+    ],
+)
+def test_each_argument_that_is_looked_at_must_be_a_number(call: str, answer: str) -> None:
+    """As in Redis, `nil` at the end is one, too; what a function does not take is ignored."""
+    assert run(f"return bit.{call}").answer == answer
+
+
+def test_random_numbers_depend_on_the_seed_alone() -> None:
+    script = "return {math.random(1000), math.random(5, 6), math.random() < 1}"
+    digest = sha1hex(script)
+    ENGINE.compile(digest, script)
+    drawn = {
+        seed: {
+            ENGINE.run(digest, (), (), work_out=answered, protocol=2, seed=seed, is_roomy=False).answer
+            for _ in range(3)
+        }
+        for seed in range(1, 9)
+    }
+    assert {len(each) for each in drawn.values()} == {1}
+    assert len({answer for each in drawn.values() for answer in each}) > 4
+
+
+def test_bytecode_is_not_loaded() -> None:
+    """It could do anything: nothing checks it."""
+    assert run("return loadstring(string.dump(function() return 1 end)) == nil").answer == ":1\r\n"
+    assert ENGINE.compile("x", "\x1bLua") is not None
+
+
+@pytest.mark.parametrize("name", ["cmsgpack", "struct"])
+def test_a_library_that_is_not_there_is_refused_by_its_name(name: str) -> None:
+    assert f"'{name}' is not there" in run(f"return {name}.pack(1)").answer
+
+
+def test_more_scripts_than_are_kept_can_be_run() -> None:
+    for number in range(1100):
+        assert run(f"return {number}").answer == f":{number}\r\n"
+    assert run("return 5").answer == ":5\r\n"
+
+
+@pytest.mark.parametrize(
+    "script",
+    [
+        *("error({})", "error({err = {}})", "error({err = 5})", "error(setmetatable({}, {__index = error}))"),
+        *("error(redis)", "return setmetatable({}, {__index = error})"),
+        "return setmetatable({}, {__index = function() error({}) end})",
+        "error(setmetatable({}, {__newindex = error, __tostring = error, __concat = error}))",
+        "local deep = {} for _ = 1, 5000 do deep = {deep} end return deep",
+        "local function again() return 1 + again() end return again()",
+        "xpcall(error, error) error(cjson.null)",
+    ],
+)
+def test_whatever_a_script_raises_or_returns_is_answered(script: str) -> None:
+    ended = run(script)
+    assert ended.stopped is None
+    assert ended.answer[0] in "-*"
+    assert run("return 1").answer == ":1\r\n"
+
+
+def test_bits_of_what_is_too_large_for_them_are_those_that_redis_finds() -> None:
+    """The answer was looked up in Redis 7.0.15."""
+    assert FUNCTIONS["band"](1e300, 255) == 156
+
+
+@pytest.mark.parametrize(
+    ("returned", "reply"),
+    [
+        ("_G", "*0\r\n"),
+        ("{cmsgpack}", "*1\r\n*0\r\n"),
+        ("setmetatable({}, calls)", "*0\r\n"),
+        ("{setmetatable({7}, calls)}", "*1\r\n*1\r\n:7\r\n"),
+        ("{verbatim_string = setmetatable({}, calls)}", "*0\r\n"),
+        ("setmetatable({}, {__index = {1, err = 'X no'}})", "*0\r\n"),
+        ("{set = getmetatable('')}", "*1\r\n$7\r\n__index\r\n"),
+        ("cjson.encode(setmetatable({1, nil, 3}, calls))", "$10\r\n[1,null,3]\r\n"),
+    ],
+)
+def test_tables_are_converted_without_their_metamethods(returned: str, reply: str) -> None:
+    called = []
+    script = f"local calls = {{__index = function() redis.call('incr', 'x') end}} return {returned}"
+    assert run(script, work_out=lambda _, arguments: called.append(arguments) or ":1\r\n").answer == reply
+    assert called == []
+
+
+@pytest.mark.parametrize("count", [3998, 3999, 7998, 7999])
+def test_a_command_takes_all_that_unpack_returns(count: int) -> None:
+    called = []
+    script = f"local t = {{}} for at = 1, {count} do t[at] = at end redis.call('lpush', 'l', unpack(t)) redis.call('x')"
+    run(script, work_out=lambda _, arguments: called.append(arguments) or ":1\r\n")
+    assert called == [("lpush", "l", *map(str, range(1, count + 1))), ("x",)]
+
+
+def test_a_chunk_that_needs_much_memory_to_compile_is_not_taken_for_a_wrong_one() -> None:
+    script, chunk = "return loadstring(ARGV[1])()", "local a " + "a={} " * 190_000 + "return 1"
+    assert run(script, chunk).stopped == "memory"
+    assert run(script, chunk, is_roomy=True).answer == ":1\r\n"

@@ -1,0 +1,111 @@
+"""Requests are the same in whatever pieces their bytes come, and nothing that a client announces costs memory."""
+
+import tracemalloc
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from kvstore.resp.parser import STRANGERS, Limits, ProtocolError, Request, Requests
+from tests.kvstore.commands.reference import request
+
+LIMITS = Limits()
+ARGUMENT = st.binary(max_size=12) | st.sampled_from(
+    [b"\r\n*1\r\n$4\r\nPING\r\n", b"*99999", b"~123456", b"\r\n$3\r\n", b"+"]
+)
+MANY = b"".join(
+    [request("GET", "a"), b"get 'b c'\r\n", request("SET", "\r\n*2\r\n", "~99999"), b"*0\r\n\r\n", request("PING")]
+)
+
+
+def read(pieces: list[bytes], limits: Limits = LIMITS) -> tuple[list[Request], str]:
+    """What was asked for, and what was wrong behind that."""
+    requests, found = Requests(), []
+    try:
+        for piece in pieces:
+            found += requests.receive(piece, limits)
+    except ProtocolError as error:
+        return found + error.found, str(error)
+    return found, ""
+
+
+@given(st.lists(st.lists(ARGUMENT, min_size=1, max_size=4), max_size=5), st.data())
+def test_what_was_sent_is_read_in_whatever_pieces_it_comes(sent: list[list[bytes]], data: st.DataObject) -> None:
+    whole = b"".join(request(*words) for words in sent)
+    cuts = sorted(data.draw(st.lists(st.integers(0, len(whole)), max_size=4)))
+    pieces = [whole[start:end] for start, end in zip([0, *cuts], [*cuts, len(whole)], strict=True)]
+    assert read(pieces) == ([[word.decode("latin-1") for word in words] for words in sent], "")
+
+
+@pytest.mark.parametrize("byte", b"01239*$-\r\n \0\xc3\xff")
+def test_a_request_with_another_byte_is_the_same_whole_as_byte_by_byte(byte):
+    whole = request("SET", "", "$1")
+    for place in range(len(whole)):
+        data = whole[:place] + bytes([byte]) + whole[place + 1 :]
+        assert read([data], STRANGERS) == read([bytes([each]) for each in data], STRANGERS)
+
+
+def test_a_short_request_that_comes_alone_has_the_same_limits():
+    assert read([request(*"abcdefghijk")], STRANGERS) == ([], "unauthenticated multibulk length")
+
+
+@pytest.mark.parametrize("size", range(1, len(MANY) + 1))
+def test_typed_lines_and_requests_may_be_cut_anywhere(size: int) -> None:
+    pieces = [MANY[start : start + size] for start in range(0, len(MANY), size)]
+    assert read(pieces) == ([["GET", "a"], ["get", "b c"], ["SET", "\r\n*2\r\n", "~99999"], ["PING"]], "")
+
+
+@pytest.mark.parametrize(
+    ("data", "wrong"),
+    [
+        (b"*2000000000\r\n", "invalid multibulk length"),
+        (b"*99999999999999999999\r\n", "invalid multibulk length"),
+        (b"*1\r\n~500000000\r\n", "expected '$', got '~'"),
+        (b"*1\r\n*500000000\r\n", "expected '$', got '*'"),
+        pytest.param(b"*9999\r\n" * 9000, "expected '$', got '*'", id="nested arrays"),
+        pytest.param(b"*9999\r\n$0\r\n\r\n" * 4000, "expected '$', got '*'", id="nested after arguments"),
+        pytest.param(b"*1\r\n" + b"%9\r\n" * 9000, "expected '$', got '%'", id="nested maps"),
+        (b"*2\r\n$0\r\nXX*20000000\r\n", "expected '$', got '*'"),
+        (b"*2\r\n$3\r\nGET\r\n$8388609\r\n", "invalid bulk length (an argument has at most 8388608 bytes)"),
+        (b"*2\r\n$3\r\nGET\r\n$-5\r\n", "invalid bulk length"),
+        (b"*5" + b"0" * 70_000, "too big mbulk count string"),
+        (b"*1\r\n$5" + b"0" * 70_000, "too big bulk count string"),
+        (b"a" * 70_000, "too big inline request"),
+    ],
+)
+def test_what_is_too_much_is_refused_before_it_costs_memory(data: bytes, wrong: str) -> None:
+    tracemalloc.start()
+    try:
+        assert read([data]) == ([], wrong)
+        assert tracemalloc.get_traced_memory()[1] < 1_000_000
+    finally:
+        tracemalloc.stop()
+
+
+def test_announced_items_are_not_paid_for_before_they_come() -> None:
+    tracemalloc.start()
+    try:
+        assert read([b"*1000000\r\n$4\r\nMGET\r\n"]) == ([], "")
+        assert tracemalloc.get_traced_memory()[1] < 100_000
+    finally:
+        tracemalloc.stop()
+
+
+def test_the_sum_of_all_arguments_is_bounded() -> None:
+    small = Limits(argument_bytes_max=100, request_bytes_max=250)
+    assert read([request("a" * 100, "b" * 100, "c" * 50)], small) == ([["a" * 100, "b" * 100, "c" * 50]], "")
+    assert read([request("a" * 100, "b" * 100, "c" * 51)], small) == ([], "a request of more than 250 bytes")
+
+
+def test_strangers_may_say_little() -> None:
+    assert read([request(*"abcdefghijk")], STRANGERS) == ([], "unauthenticated multibulk length")
+    assert read([request("a", "b" * 20_000)], STRANGERS) == ([], "unauthenticated bulk length")
+
+
+def test_a_long_value_in_small_pieces_is_not_read_again_and_again() -> None:
+    value = "v" * 8 * 2**20
+    whole = request("SET", "key", value)
+    assert read([whole[start : start + 65536] for start in range(0, len(whole), 65536)]) == (
+        [["SET", "key", value]],
+        "",
+    )

@@ -1,0 +1,81 @@
+"""What a client sends at once is asked for together, and answered as if it had asked for each by itself."""
+
+import pytest
+
+from kvstore.executor import Batch
+from kvstore.keyspace.keyspace import Keyspace
+from kvstore.resp import replies
+from kvstore.session.node_port import QuietNode
+from kvstore.session.session import Session
+from messages.call import Call
+from tests.kvstore.commands.reference import request
+
+
+def connected() -> Session:
+    return Session(id=1, node=QuietNode(), together_max=100)
+
+
+def answer_to(call: Call, keyspace: Keyspace, memory_max: int | None = None) -> str:
+    batch = Batch(keyspace, index=2, now_ms=1, memory_max=memory_max)
+    answer = batch.execute(call)
+    keyspace.apply(batch.changes)
+    return answer
+
+
+def test_simple_commands_are_one_call_and_each_has_its_answer() -> None:
+    session, keyspace = connected(), Keyspace()
+    session.receive(
+        request("SET", "a", "1") + request("INCR", "a") + request("HSET", "a", "b", "c") + request("GET", "a")
+    )
+    ((number, call),) = session.calls()
+    assert call.transaction is not None
+    assert len(call.transaction.calls) == 4
+    assert session.calls() == []  # what comes next waits for the answer
+    session.answer(number, answer_to(call, keyspace))
+    said = session.outgoing().split(b"\r\n")
+    assert said[:2] == [b"+OK", b":2"]
+    assert said[2].startswith(b"-WRONGTYPE")
+    assert said[3:] == [b"$1", b"2", b""]
+    assert session.answered == 4
+
+
+@pytest.mark.parametrize(
+    "other",
+    [
+        ("LPUSH", "a", "b"),
+        ("PING",),
+        ("MULTI",),
+        ("GET",),
+        ("BLPOP", "a", "1"),
+        ("nonsense",),
+        ("EVAL", "return 1", "0"),
+    ],
+)
+def test_where_anything_else_is_among_them_all_are_asked_for_one_by_one(other: tuple[str, ...]) -> None:
+    session = connected()
+    session.receive(request("SET", "a", "1") + request("SET", "b", "1") + request(*other))
+    assert [call.arguments[0] for _, call in session.calls()][:2] == ["SET", "SET"]
+
+
+def test_what_is_refused_together_is_asked_for_one_by_one() -> None:
+    """There is no room: what a transaction would not do, each command by itself still does."""
+    session, keyspace = connected(), Keyspace()
+    answer_to(Call(db=0, protocol=2, arguments=("SET", "full", "v" * 1000)), keyspace)
+    session.receive(request("GET", "none") + request("SET", "a", "1") + request("DEL", "full"))
+    session.receive(request("GET", "none"))
+    asked = []
+    while calls := session.calls():
+        for number, call in calls:
+            asked.append(call.arguments[0])
+            session.answer(number, answer_to(call, keyspace, memory_max=100))
+    said = session.outgoing().split(b"\r\n")
+    assert (said[0], said[1][:4], said[2:]) == (b"$-1", b"-OOM", [b":1", b"$-1", b""])
+    assert asked == ["EXEC", "GET", "SET", "DEL", "GET"]
+
+
+def test_what_becomes_of_all_is_said_of_each() -> None:
+    session = connected()
+    session.receive(request("INCR", "a") * 3)
+    ((number, _),) = session.calls()
+    session.answer(number, replies.error("UNKNOWN this may have been done"))
+    assert session.outgoing() == b"-UNKNOWN this may have been done\r\n" * 3

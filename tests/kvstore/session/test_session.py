@@ -1,0 +1,150 @@
+"""A connection's requests take effect, and are answered, in their order, whatever the order of the work."""
+
+from random import Random
+
+import pytest
+from msgspec import UNSET
+
+from kvstore.session.node_port import QuietNode
+from kvstore.session.session import UNREAD_MAX, Session
+from messages.call import Call
+from tests.kvstore.commands.reference import request
+
+
+def session(**options: object) -> Session:
+    return Session(id=7, node=QuietNode(), **options)  # type: ignore[arg-type]  # each test names what it needs
+
+
+def talk(connection: Session, *words: str) -> bytes:
+    """What the node answers by itself."""
+    connection.receive(request(*words) if words else b"")
+    assert connection.calls() == []
+    return connection.outgoing()
+
+
+def test_answers_leave_in_the_order_of_requests() -> None:
+    connection = session()
+    connection.receive(b"".join(request("GET", str(number)) + request("ECHO", str(number)) for number in range(50)))
+    calls = connection.calls()
+    assert [call.arguments[1] for _, call in calls] == [str(number) for number in range(50)]
+    Random(1).shuffle(calls)
+    sent = b""
+    for number, call in calls:
+        connection.answer(number, f"+{call.arguments[1]}\r\n")
+        sent += connection.outgoing()
+    assert sent == b"".join(b"+%d\r\n$%d\r\n%d\r\n" % (number, len(str(number)), number) for number in range(50))
+
+
+def test_a_call_says_what_the_connection_had_chosen_before_it() -> None:
+    connection = session()
+    connection.receive(b"GET a\r\nSELECT 3\r\nGET a\r\nHELLO 3\r\nGET a\r\nRESET\r\nGET a\r\n")
+    chosen = [(call.db, call.protocol) for _, call in connection.calls()]
+    assert chosen == [(0, 2), (3, 2), (3, 3), (0, 2)]
+
+
+def test_a_client_that_does_not_wait_is_not_read_on() -> None:
+    connection = session(unanswered_max=2)
+    connection.receive(request("GET", "a") * 5)
+    first = connection.calls()
+    assert (len(first), connection.is_busy) == (2, True)
+    assert connection.calls() == []
+    connection.answer(first[1][0], "+2\r\n")
+    assert connection.calls() == []
+    connection.answer(first[0][0], "+1\r\n")
+    assert [number for number, _ in connection.calls()] == [2, 3]
+    assert connection.is_busy
+
+
+def test_nothing_is_said_to_a_stranger() -> None:
+    connection = session(password=b"s\xe9cret")
+    for words in (["GET", "a"], ["PING"], ["CONFIG", "GET", "*"]):
+        assert talk(connection, *words) == b"-NOAUTH Authentication required.\r\n"
+    assert talk(connection, "HELLO", "3").startswith(b"-NOAUTH HELLO must be called")
+    for guess in (["secret"], ["other", "s\xe9cret"]):
+        assert talk(connection, "AUTH", *guess) == b"", "who guesses has to wait"
+        connection.look_again()
+        assert talk(connection) == b"-WRONGPASS invalid username-password pair or user is disabled.\r\n"
+    assert talk(connection, "AUTH", "s\xe9cret") == b"+OK\r\n"
+    assert talk(connection, "PING") == b"+PONG\r\n"
+    assert talk(connection, "RESET") == b"+RESET\r\n"
+    assert talk(connection, "PING") == b"-NOAUTH Authentication required.\r\n"
+
+
+def test_hello_lets_in_and_names_in_one_request() -> None:
+    connection = session(password=b"secret")
+    assert talk(connection, "HELLO", "3", "AUTH", "default", "secret", "SETNAME", "me").startswith(b"%7\r\n")
+    assert talk(connection, "CLIENT", "GETNAME") == b"$2\r\nme\r\n"
+    assert talk(connection, "GET") == b"-ERR wrong number of arguments for 'get' command\r\n"
+
+
+@pytest.mark.parametrize("first", [b"POST / HTTP/1.1\r\n", b"GET / HTTP/1.1\r\nHost: 127.0.0.1\r\n"])
+def test_a_browser_is_left_without_doing_what_it_says(first: bytes) -> None:
+    connection = session()
+    connection.receive(first + b"Content-Length: 9\r\n\r\nFLUSHALL\r\n")
+    assert connection.calls() == []
+    assert b"FLUSHALL" not in connection.outgoing()
+    assert connection.is_over
+    connection.receive(b"FLUSHALL\r\n")
+    assert connection.calls() == []
+
+
+def test_a_connection_ends_when_all_before_its_end_is_answered() -> None:
+    connection = session()
+    connection.receive(b"GET a\r\nQUIT\r\nGET b\r\n")
+    [(number, call)] = connection.calls()
+    assert call == Call(db=0, protocol=2, arguments=("GET", "a"))
+    ends = [connection.is_over]
+    connection.answer(number, "$-1\r\n")
+    assert [*ends, connection.is_over] == [False, True]
+    assert connection.outgoing() == b"$-1\r\n+OK\r\n"
+
+
+def test_what_was_whole_before_an_error_is_still_done() -> None:
+    connection = session()
+    connection.receive(b"GET a\r\n*x\r\nGET b\r\n")
+    [(number, _)] = connection.calls()
+    connection.answer(number, "$-1\r\n")
+    assert connection.outgoing() == b"$-1\r\n-ERR Protocol error: invalid multibulk length\r\n"
+    assert connection.is_over
+
+
+def test_a_library_says_what_it_is() -> None:
+    connection = session(address="10.0.0.1:5000")
+    assert talk(connection, "CLIENT", "SETINFO", "LIB-NAME", "redis-py") == b"+OK\r\n"
+    assert talk(connection, "CLIENT", "SETINFO", "LIB-VER", "8.0 1").startswith(b"-ERR lib-ver cannot contain spaces")
+    assert "addr=10.0.0.1:5000" in connection.description
+    assert "lib-name=redis-py lib-ver=\n" in connection.description
+
+
+def test_a_large_answer_stops_the_work_until_it_was_read() -> None:
+    """What the client asks is taken meanwhile: many send all that they want before they read anything."""
+    connection = session()
+    connection.receive(request("GET", "a"))
+    assert len(connection.calls()) == 1
+    connection.answer(0, "v" * UNREAD_MAX)
+    assert len(connection.outgoing()) == UNREAD_MAX
+    connection.receive(request("GET", "b") * 3)
+    assert (connection.calls(), connection.is_busy) == ([], False)
+    connection.receive(b"")
+    ((number, _),) = connection.calls()
+    connection.answer(number, "+short\r\n")
+    assert len(connection.calls()) == 2
+
+
+def test_until_the_first_answer_little_is_asked_for_at_once() -> None:
+    """Nobody knows how long the answers are; each short one doubles what may be open."""
+    connection = session(open_at_first=1, unanswered_max=5)
+    connection.receive(request("GET", "a") * 20)
+    open_requests, sizes = [], []
+    while calls := connection.calls():
+        sizes.append(len(calls))
+        open_requests += calls
+        connection.answer(open_requests.pop(0)[0], "+short\r\n")
+    assert sizes[:5] == [1, 2, 3, 2, 1]
+    assert sum(sizes) == 20
+
+
+def test_scripts_are_for_the_leader_also_where_reads_may_be_old() -> None:
+    connection = session()
+    connection.receive(b'READONLY\r\nGET a\r\nEVAL_RO "return 1" 0\r\n')
+    assert [call.may_be_old for _, call in connection.calls()] == [True, UNSET]

@@ -1,0 +1,175 @@
+"""Whole clusters that serve clients of the Redis protocol, in virtual time: real actors, a network that loses, cuts and
+repeats, and clients that speak over connections which may break at any moment."""
+
+from collections import Counter
+from dataclasses import replace
+from typing import Final
+
+import hiredis
+
+from actors.settings import CLUSTER
+from actors.wiring import wire
+from kvstore.session.node_port import QuietNode
+from kvstore.wiring import ServingActors
+from linearizability import Operation
+from messages.framing import Framing
+from messages.gateway import Connected, Disconnected, Received, Traffic
+from messages.store import TimeOfDay
+from tests.actors.cluster import Cluster
+
+PAUSE_S: Final = 0.05
+"""A client thinks for so long at most before it asks again."""
+
+FRAMING: Final = Framing(frame_bytes_max=64_000_000)
+UNIX_MS: Final = 1_767_225_600_000
+
+
+class Door:
+    """The port Connections of one node: what it sends arrives at its client a little later."""
+
+    def __init__(self, stage, node) -> None:
+        self._stage = stage
+        self._node = node
+
+    def send(self, connection, data) -> None:
+        client = self._stage.clients.get(connection)
+        if client is not None and client.node is self._node:
+            at = max(self._stage.cluster.now + self._stage.random.uniform(0, 0.001), client.latest)
+            client.latest = at
+            self._stage.cluster.at(at, lambda: client.hears(connection, data))
+
+    def close(self, connection) -> None:
+        self._stage.clients.pop(connection, None)
+
+    def hold(self, connection, held) -> None:
+        pass
+
+
+class Stage:
+    """A cluster, and the clients that are connected to its nodes."""
+
+    def __init__(self, seed: int, size: int = 3, settings=CLUSTER) -> None:
+        self.clients: dict[int, Client] = {}
+        self.gateways = {}
+        self.stores = {}
+        self._connections = 0
+        self.cluster = Cluster(size, seed, settings, wiring=self._wire)
+        self.random = self.cluster.random
+
+    def _wire(self, node, replica, *, started_at):
+        application = ServingActors(process=f"{replica.me}.1", connections=Door(self, node), node=QuietNode())
+
+        def build(runtime, replica, to) -> None:
+            application(runtime, replica, to)
+            self.gateways[node.name], self.stores[node.name] = to.gateway, to.store
+
+        consensus = wire(node, replace(replica, framing=FRAMING), started_at=started_at, application=build)
+        self.stores[node.name].tell(TimeOfDay(at=started_at, unix_ms=UNIX_MS))
+        return consensus
+
+    def connect(self, client, name) -> int:
+        """A connection of its own for each time."""
+        self._connections += 1
+        self.clients[self._connections] = client
+        client.node = self.cluster.nodes[name]
+        self.tell(name, Connected(connection=self._connections, address="client"))
+        return self._connections
+
+    def disconnect(self, connection) -> None:
+        client = self.clients.pop(connection, None)
+        if client is not None:
+            self.tell(client.node.name, Disconnected(connection=connection))
+
+    def tell(self, name, event) -> None:
+        node = self.cluster.nodes[name]
+        if not node.is_dead:
+            self.gateways[name].tell(Traffic(events=(event,), at=node.now()))
+
+    def leader(self):
+        """Who leads the newest term."""
+        alive = [node for node in self.cluster.nodes.values() if not node.is_dead]
+        return max(alive, key=lambda node: (node.consensus._core.role == "leader", node.consensus._core.term))
+
+
+class Client:
+    """Asks one thing after another, notes when it asked and was answered, and goes elsewhere when its node is gone.
+
+    What it asks is drawn from `commands`; it never asks again what it has no answer to.
+    """
+
+    def __init__(self, stage: Stage, name: str, *, until_s: float, gives_up_s: float = 6.0) -> None:
+        self.node = None
+        self.latest = 0.0
+        self.history: list[Operation] = []
+        self.counts: Counter[str] = Counter()
+        """Increments that were acknowledged, and those of which nobody knows."""
+        self._stage = stage
+        self._name = name
+        self._until_s = until_s
+        self._gives_up_s = gives_up_s
+        self._asked = None
+        self._number = 0
+        self._connection = 0
+        self._reader = hiredis.Reader(encoding="latin-1")
+
+    def begin(self, name=None) -> None:
+        """Connect to that node, or to any that lives, and ask."""
+        self._stage.disconnect(self._connection)
+        alive = [name for name, node in self._stage.cluster.nodes.items() if not node.is_dead]
+        self._connection = self._stage.connect(self, name or self._stage.random.choice(alive))
+        self._reader = hiredis.Reader(encoding="latin-1")
+        self._ask()
+
+    def _ask(self) -> None:
+        cluster = self._stage.cluster
+        if cluster.now >= self._until_s or self._asked is not None:
+            return
+        self._number += 1
+        number, random = self._number, self._stage.random
+        mid, key = f"{self._name}.{number}", f"k{random.randrange(3)}"
+        kind = random.choice(("set", "get", "get", "incr"))
+        words = {"set": ("SET", key, mid), "get": ("GET", key), "incr": ("INCR", "count")}[kind]
+        self._asked = (number, kind, mid, key, cluster.now)
+        data = b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word.encode()) for word in words)
+        cut = random.randrange(len(data) + 1)
+        for piece in (data[:cut], data[cut:]):
+            self._stage.tell(self.node.name, Received(connection=self._connection, data=piece))
+        cluster.at(cluster.now + self._gives_up_s, lambda: self._gives_up(number))
+
+    def breaks(self) -> None:
+        """Its connection breaks, whatever it waits for."""
+        if self._asked is not None:
+            self._gives_up(self._asked[0])
+
+    def _gives_up(self, number: int) -> None:
+        if self._asked is not None and self._asked[0] == number:
+            self.counts["given up"] += 1
+            self._note(None, "UNKNOWN")
+            self.begin()
+
+    def hears(self, connection: int, data: bytes) -> None:
+        if connection != self._connection:
+            return
+        self._reader.feed(data)
+        while (answer := self._reader.gets()) is not False:
+            self._note(self._stage.cluster.now, answer)
+            self._stage.cluster.at(self._stage.cluster.now + self._stage.random.uniform(0, PAUSE_S), self._ask)
+
+    def _note(self, returned_at, answer) -> None:
+        _, kind, mid, key, asked_at = self._asked
+        self._asked = None
+        word = str(answer).partition(" ")[0] if isinstance(answer, Exception) or answer == "UNKNOWN" else "OK"
+        self.counts[f"{kind} {word}"] += 1
+        if word == "UNAVAILABLE" or kind == "incr" or (kind == "get" and word != "OK"):
+            return
+        self.history.append(
+            Operation(
+                client=self._name,
+                mid=mid,
+                kind="put" if kind == "set" else "get",
+                key=key,
+                value=mid if kind == "set" else answer or "",
+                invoked_at=asked_at,
+                returned_at=returned_at if word == "OK" else None,
+            )
+        )

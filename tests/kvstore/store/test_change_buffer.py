@@ -1,0 +1,115 @@
+"""Who follows the changes hears of each once, in the order of the log, or that some are not kept any more."""
+
+import hiredis
+import pytest
+
+from kvstore.store import change_buffer
+from kvstore.store.actor import Store
+from messages.batch import Batch
+from messages.entry import Entry
+from messages.gateway import Followed
+from messages.snapshot import Chunk
+from messages.state_machine import Apply, TakeChunk
+from messages.store import Follow
+from tests.actors.probes import Probe
+from tests.kvstore.alone import store_of
+
+
+def wish(**more) -> Follow:
+    asked = {"connection": 1, "number": 5, "db": 0, "protocol": 2, "since": 0, "prefix": "", "waits": False}
+    return Follow(**{**asked, **more})
+
+
+def read(answer: str) -> object:
+    reader = hiredis.Reader(encoding="latin-1")
+    reader.feed(answer.encode("latin-1"))
+    return reader.gets()
+
+
+def of(*entries: dict[str, str | None]) -> tuple[Store, Probe]:
+    store, gateway = store_of()
+    batches = (Batch(changes=tuple(changes.items()), answers=()) for changes in entries)
+    store.on_receive(Apply(first=1, entries=tuple(Entry(term=1, batch=batch) for batch in batches)))
+    return store, gateway
+
+
+def told(made: tuple[Store, Probe], **more) -> object:
+    store, gateway = made
+    store.on_receive(wish(**more))
+    return read(gateway.take()[-1].answer)
+
+
+def test_each_type_is_told_with_what_has_changed() -> None:
+    made = of(
+        {"k/0.0/text": "s1::hello", "k/3.0/other": "s1::no"},
+        {"k/0.0/hash": "h2:5000:2.0", "m/0.0/2.0/a": "1", "m/0.0/2.0/b/c": None},
+        {},
+        {"k/0.0/scores": "z4::z4.0", "m/0.0/z4.0/m": "1.5", "k/0.0/text": None},
+        {"g/0": "1", "k/0.1/new": "s5::x"},
+    )
+    assert told(made) == [
+        5,
+        [
+            [1, "text", "string", -1, "hello"],
+            [2, "hash", "hash", 5000, ["a", "1", "b/c", None]],
+            [4, "scores", "zset", -1, ["m", "1.5"]],
+            [4, "text", "none", -1, None],
+            [5, None, "none", -1, None],
+            [5, "new", "string", -1, "x"],
+        ],
+    ]
+    assert told(made, since=3, prefix="te") == [
+        5,
+        [[4, "text", "none", -1, None], [5, None, "none", -1, None]],
+    ]
+
+
+def test_what_is_not_kept_any_more_is_said_with_the_first_that_is(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(change_buffer, "CHANGED_ENTRIES_MAX", 3)
+    made = of(*({"k/0.0/a": f"s{number}::x"} for number in range(1, 6)))
+    assert str(told(made, since=1)) == "ERR changes up to 2 are not kept: the first is 3"
+    assert [each[0] for each in told(made, since=2)[1]] == [3, 4, 5]
+    chunk = Chunk(last_included_index=9, last_included_term=1, offset=0, records=(), done=True)
+    made[0].on_receive(TakeChunk(chunk=chunk))
+    assert str(told(made, since=8)) == "ERR changes up to 9 are not kept: the first is 10"
+    assert told(made, since=9) == [9, []]
+
+
+def test_long_answers_end_with_a_whole_entry_from_which_one_can_go_on(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(change_buffer, "TOLD_CHARACTERS", 60)
+    made = of(*({f"k/0.0/{key}{number}": "s1::x" for key in "ab"} for number in range(1, 6)))
+    since, heard = 0, []
+    while since < 5:
+        since, found = told(made, since=since)
+        heard += [(index, key) for index, key, *_ in found]
+    assert heard == [(number, f"{key}{number}") for number in range(1, 6) for key in "ab"]
+
+
+def test_who_waits_is_told_of_the_next_change_that_concerns_him_or_how_far_nothing_did() -> None:
+    store, gateway = store_of(("k/0.0/a", "s1::x"))
+
+    def apply(index: int, key: str) -> None:
+        batch = Batch(changes=((f"k/0.0/{key}", "s1::x"),), answers=())
+        store.on_receive(Apply(first=index, entries=(Entry(term=1, batch=batch),)))
+
+    def told() -> list[object]:
+        return [read(each.answer) for each in gateway.take() if isinstance(each, Followed)]
+
+    gateway.take()
+    store.on_receive(wish(since=None, prefix="b", waits=True))
+    apply(2, "c")
+    assert told() == []
+    apply(3, "b")
+    assert told() == [[3, [[3, "b", "string", -1, "x"]]]]
+    store.on_receive(wish(since=3, prefix="b", waits=True))
+    apply(4, "c")
+    store.on_receive(wish(since=3, prefix="b", waits=False))
+    assert told() == [[4, []]]
+
+
+def test_a_renamed_collection_is_told_with_its_members() -> None:
+    made = of(
+        {"k/0.0/old": "h1::1.0", "m/0.0/1.0/a": "1", "m/0.0/1.0/b": "2"},
+        {"k/0.0/old": None, "k/0.0/new": "h2::1.0", "m/0.0/1.0/b": "3"},
+    )
+    assert told(made, since=1, prefix="new") == [2, [[2, "new", "hash", -1, ["a", "1", "b", "3"]]]]

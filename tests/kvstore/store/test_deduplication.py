@@ -1,0 +1,44 @@
+"""A leader takes the requests of a node in their order, each once, in whatever portions they come."""
+
+from kvstore.store.deduplication import EARLY_MAX, Asker
+from messages.call import Call
+from messages.forwarding import Asked
+from messages.ids import LogIndex, NodeId, Term
+from messages.wire import Forward
+
+NODE = NodeId("0002")
+
+
+def forward(first: int, last: int) -> Forward:
+    calls = [Call(db=0, protocol=2, arguments=("INCR", str(number))) for number in range(first, last + 1)]
+    return Forward(
+        src=NODE,
+        dst=NODE,
+        leader=NODE,
+        term=Term(1),
+        asker="p",
+        first=LogIndex(first),
+        settled=LogIndex(0),
+        asked=tuple(Asked(connection=1, call=call) for call in calls),
+    )
+
+
+def taken(asker: Asker, message: Forward) -> list[int]:
+    return [number for number, _ in asker.take(message)]
+
+
+def test_what_came_early_is_taken_when_other_portions_have_filled_the_gap() -> None:
+    asker = Asker("p", NODE)
+    assert taken(asker, forward(3, 4)) == taken(asker, forward(5, 8)) == []
+    assert taken(asker, forward(1, 6)) == [1, 2, 3, 4, 5, 6, 7, 8]
+
+
+def test_what_was_overtaken_makes_room_for_what_comes_early_later() -> None:
+    asker = Asker("p", NODE)
+    for _ in range(3):
+        first = asker.taken + 2
+        for number in range(first, first + EARLY_MAX):
+            assert taken(asker, forward(number, number)) == []
+        assert len(taken(asker, forward(first - 1, first + EARLY_MAX))) == EARLY_MAX + 2
+    assert taken(asker, forward(asker.taken + 2, asker.taken + 2)) == []
+    assert len(taken(asker, forward(asker.taken + 1, asker.taken + 1))) == 2

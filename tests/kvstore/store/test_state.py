@@ -1,0 +1,59 @@
+"""What is told of changes to the log store is, all together, a snapshot of the records."""
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from kvstore.executor import Batch
+from kvstore.store.actor import SNAPSHOT_RECORDS
+from kvstore.store.state import Records
+from messages import batch as entries
+from messages.call import Call
+from messages.entry import Entry
+
+COMMANDS = st.sampled_from(
+    [
+        *("SET a 1", "SET b 2", "SET c 3 PXAT 5", "DEL a", "DEL b c", "RENAME a b", "FLUSHDB", "FLUSHALL", "INCR a"),
+        *(
+            "HSET a x 1 y 2",
+            "HSET b x 3",
+            "HDEL a x",
+            "SADD c x y",
+            "SADD a z",
+            "SPOP c",
+            "SUNIONSTORE a c c",
+            "COPY a c",
+        ),
+    ]
+)
+
+
+@settings(max_examples=200, deadline=None)
+@given(batches=st.lists(st.lists(COMMANDS, max_size=4), min_size=1, max_size=12), every=st.integers(1, 4))
+def test_changes_add_up_to_a_snapshot_of_all_records(batches: list[list[str]], every: int) -> None:
+    records, saved = Records(), {}
+    for index, commands in enumerate(batches, 1):
+        batch = Batch(records.keyspace, index=index, now_ms=index)
+        for command in commands:
+            batch.execute(Call(db=index % 2, protocol=2, arguments=tuple(command.split())))
+        records.apply(Entry(term=1, batch=entries.Batch(changes=batch.changes, answers=())))
+        if index % every == 0 or index == len(batches):
+            saved.update(records.take_changes())
+    restored = Records()
+    restored.add(sorted((name, content) for name, content in saved.items() if content is not None))
+    assert dict(restored.keyspace.records()) == dict(records.keyspace.records())
+    assert restored.keyspace.take_left_over(10) == [], "nothing is kept that no database has"
+
+
+@pytest.mark.parametrize("forget", ["DEL h", "FLUSHALL"])
+def test_what_is_filled_and_emptied_again_and_again_does_not_pile_up_on_the_disk(forget: str) -> None:
+    """It would fill the disk and, until it is removed there, the memory."""
+    fill = ["HSET", "h", *(text for number in range(SNAPSHOT_RECORDS) for text in (f"field{number}", "x"))]
+    records, saved = Records(), {}
+    for index in range(1, 41):
+        batch = Batch(records.keyspace, index=index, now_ms=index)
+        batch.execute(Call(db=0, protocol=2, arguments=tuple(fill if index % 2 else forget.split())))
+        records.apply(Entry(term=1, batch=entries.Batch(changes=batch.changes, answers=())))
+        if records.changed_records >= SNAPSHOT_RECORDS:
+            saved.update(records.take_changes())
+    assert sum(content is not None for content in saved.values()) < 3 * SNAPSHOT_RECORDS

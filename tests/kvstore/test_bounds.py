@@ -1,0 +1,22 @@
+"""What is refused for its size leaves nothing behind, and what is left over does not pile up."""
+
+from tests.kvstore.alone import Leader, call
+
+
+def test_a_command_whose_events_are_too_much_changes_nothing(monkeypatch) -> None:
+    monkeypatch.setattr("kvstore.execution.context.PART_BYTES_MAX", 5_000)
+    leader = Leader()
+    leader.ask(call("CONFIG", "SET", "notify-keyspace-events", "KEA"))
+    before, refused, count = leader.ask(call("SET", "a", "1"), call("SET", "k" * 3_000, "v"), call("DBSIZE"))
+    assert "nothing was changed" in refused
+    assert (before, count) == ("+OK\r\n", ":1\r\n")
+
+
+def test_a_large_set_that_is_replaced_again_and_again_leaves_the_disk_as_fast(monkeypatch) -> None:
+    monkeypatch.setattr("kvstore.keyspace.lazy_free.SORTED_AT_ONCE", 100)
+    leader, disk = Leader(), {}
+    leader.ask(call("SADD", "source", *map(str, range(3_000))))
+    for _ in range(10):
+        leader.ask(call("SUNIONSTORE", "copy", "source"))
+        disk.update(leader.records.take_changes())
+        assert sum(content is not None for content in disk.values()) < 3 * 3_000

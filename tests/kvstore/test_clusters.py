@@ -1,0 +1,137 @@
+"""Clients of the Redis protocol see one copy of the data, and nothing happens twice, whatever happens to the nodes."""
+
+from collections import Counter
+from itertools import cycle
+
+import pytest
+
+from linearizability import check
+from messages.wire import Answers
+from tests.kvstore.stage import Client, Stage
+
+CLIENTS = 6
+UNTIL_S = 12.0
+
+
+def played(stage: Stage) -> tuple[Counter[str], list]:
+    """Let clients ask, and then the cluster come to rest."""
+    clients = [Client(stage, f"c{number}", until_s=UNTIL_S) for number in range(CLIENTS)]
+    for client, name in zip(clients, cycle(stage.cluster.nodes)):
+        stage.cluster.at(3.0, lambda client=client, name=name: client.begin(name))
+    stage.clients_to_break = clients
+    stage.cluster.run(UNTIL_S + 8)
+    counts = sum((client.counts for client in clients), Counter())
+    return counts, [operation for client in clients for operation in client.history]
+
+
+def judged(stage: Stage, counts: Counter[str], history: list) -> None:
+    assert check(history) is None
+    done, unknown = counts["incr OK"], counts["incr UNKNOWN"]
+    records = [store_of(node).records for node in stage.cluster.nodes.values() if not node.is_dead]
+    values = {records.keyspace.content("k/0.0/count") for records in records}
+    assert len(values) == 1, "all that live have the same"
+    value = int(str(values.pop()).rpartition(":")[2])
+    assert done <= value <= done + unknown
+
+
+def store_of(node):
+    return node.store
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_a_cluster_serves_at_any_node(seed) -> None:
+    stage = Stage(seed)
+    counts, history = played(stage)
+    judged(stage, counts, history)
+    assert set(counts) == {"set OK", "get OK", "incr OK"}
+    assert counts.total() > 1500
+
+
+@pytest.mark.parametrize("seed", range(8))
+def test_when_the_leader_dies_nothing_is_lost_or_done_twice(seed) -> None:
+    stage = Stage(seed)
+
+    def kill() -> None:
+        stage.leader().is_dead = True
+
+    stage.cluster.at(6.0, kill)
+    counts, history = played(stage)
+    judged(stage, counts, history)
+    assert counts["set OK"] > 300
+
+
+@pytest.mark.parametrize("seed", range(8))
+def test_over_a_network_that_loses_repeats_and_cuts(seed) -> None:
+    stage = Stage(seed)
+    cluster = stage.cluster
+    cluster.loss, cluster.duplication, cluster.delay_max_s = 0.05, 0.05, 0.02
+
+    def cut() -> None:
+        name = stage.leader().name
+        cluster.cut = {pair for other in cluster.nodes if other != name for pair in ((name, other), (other, name))}
+
+    def heal() -> None:
+        cluster.cut, cluster.loss, cluster.duplication = set(), 0.0, 0.0
+
+    for second in (4.0, 8.0):
+        cluster.at(second, cut)
+        cluster.at(second + 2.5, heal)
+    for number in range(20):
+        cluster.at(4 + number * 0.37, lambda: stage.random.choice(stage.clients_to_break).breaks())
+    counts, history = played(stage)
+    judged(stage, counts, history)
+    assert counts["set OK"] > 50
+
+
+@pytest.mark.parametrize("seed", range(8))
+def test_when_leaders_stand_still_and_go_on_nothing_is_done_twice(seed) -> None:
+    """Who led hears at once that his last entry was committed, and that somebody else leads."""
+    stage = Stage(seed)
+    stage.cluster.delay_max_s = 0.02
+
+    def stop() -> None:
+        stage.leader().paused_until = stage.cluster.now + stage.random.uniform(0.3, 2.0)
+
+    for number in range(5):
+        stage.cluster.at(4 + 1.6 * number, stop)
+    counts, history = played(stage)
+    judged(stage, counts, history)
+    assert counts["set OK"] > 150
+
+
+def test_what_is_lost_on_its_way_to_the_leader_is_sent_again() -> None:
+    """Else the leader would wait for it, and take nothing more from that node in its term."""
+    stage = Stage(1)
+    cluster = stage.cluster
+    client = Client(stage, "c", until_s=8.0)
+
+    def begin() -> None:
+        leader = stage.leader().name
+        cluster.cut = {(other, leader) for other in cluster.nodes if other != leader}
+        cluster.at(cluster.now + 0.1, cluster.cut.clear)
+        stage.cluster.nodes[leader].is_dead = True  # for a moment, so that the client goes elsewhere
+        client.begin()
+        stage.cluster.nodes[leader].is_dead = False
+
+    cluster.at(3.0, begin)
+    cluster.run(10.0)
+    assert client.counts["get OK"] > 20
+    assert not [name for name in client.counts if name.endswith("UNKNOWN")]
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_an_answer_that_is_lost_is_given_again_though_others_arrive(seed) -> None:
+    stage = Stage(seed)
+    cluster, sent, lost = stage.cluster, stage.cluster.sent, []
+
+    def lose(node, message, datagram) -> None:
+        if isinstance(message, Answers) and message.answers and cluster.now > 5 and len(lost) < 5:
+            lost.append(message)
+        else:
+            sent(node, message, datagram)
+
+    cluster.sent = lose
+    counts, history = played(stage)
+    judged(stage, counts, history)
+    assert len(lost) == 5
+    assert set(counts) == {"set OK", "get OK", "incr OK"}

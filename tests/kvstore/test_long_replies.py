@@ -1,0 +1,56 @@
+"""A client that asks for much at once gets no more than it can be sent; nobody else is refused anything."""
+
+from actors.settings import CLUSTER
+from kvstore.store.x_serving_taken import SAID_AT_ONCE_MAX, TOO_MUCH
+from messages.gateway import Received
+from tests.kvstore.commands.reference import request
+from tests.kvstore.stage import Stage
+
+
+class Reader:
+    """Keeps what it is sent."""
+
+    def __init__(self) -> None:
+        self.node = None
+        self.latest = 0.0
+        self.size = 0
+        self.refusals = 0
+
+    def hears(self, connection, data) -> None:
+        del connection
+        self.size += len(data)
+        self.refusals += data.count(TOO_MUCH.encode())
+
+
+def prepare(stage: Stage, reader: Reader, connection: int, *words: str) -> None:
+    """Let it write, and then hear so many short answers that it may ask several things at once."""
+    for data in (request(*words), request("GET", "none") * 100):
+        stage.tell("0000", Received(connection=connection, data=data))
+        stage.cluster.run(3)
+    reader.size = 0
+
+
+def test_a_client_that_reads_much_at_once_is_given_all_of_it_one_after_the_other() -> None:
+    """Together it is too long an answer, so it is asked for one by one."""
+    stage, greedy = Stage(1, 1, CLUSTER), Reader()
+    connection, value = stage.connect(greedy, "0000"), "v" * 8_000_000
+    prepare(stage, greedy, connection, "SET", "large", value)
+    stage.tell("0000", Received(connection=connection, data=request("GET", "large") * 7 + request("GET", "none")))
+    for _ in range(8):
+        stage.cluster.run(1)
+        stage.tell("0000", Received(connection=connection, data=b""))  # it has read all
+    frame = len(b"$8000000\r\n\r\n")
+    assert (greedy.size, greedy.refusals) == (7 * (len(value) + frame) + len(b"$-1\r\n"), 0)
+
+
+def test_a_client_that_asks_for_much_at_once_is_refused_the_rest() -> None:
+    stage, greedy, other = Stage(1, 1, CLUSTER), Reader(), Reader()
+    connection, another = stage.connect(greedy, "0000"), stage.connect(other, "0000")
+    value = "v" * 8_000_000
+    prepare(stage, greedy, connection, "RPUSH", "large", value)
+    stage.tell("0000", Received(connection=connection, data=request("LRANGE", "large", "0", "0") * 1000))
+    stage.tell("0000", Received(connection=another, data=request("GET", "none") * 3))
+    stage.cluster.run(3)
+    assert SAID_AT_ONCE_MAX < greedy.size < SAID_AT_ONCE_MAX + 2 * len(value)
+    assert greedy.refusals == 1000 - (greedy.size // len(value))
+    assert (other.size, other.refusals) == (3 * len(b"$-1\r\n"), 0)

@@ -1,0 +1,23 @@
+"""What a backup holds, as a node would serve it."""
+
+from pathlib import Path
+
+from kvstore.executor import Batch
+from kvstore.store.state import Records
+from messages.call import Call
+from server.backup.format import Reader
+
+
+def records_in(path: Path) -> Records:
+    records = Records()
+    with path.open("rb") as file:
+        reader = Reader(file, path.name)
+        rows = sorted((name.decode("latin-1"), content.decode("latin-1")) for name, content in reader.rows())
+    records.add(rows)
+    records.include(reader.head.index)
+    return records
+
+
+def ask(records: Records, *words: str, db: int = 0) -> str:
+    batch = Batch(records.keyspace, index=records.last_applied + 1, now_ms=0)
+    return batch.execute(Call(db=db, protocol=2, arguments=words))

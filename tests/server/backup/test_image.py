@@ -1,0 +1,95 @@
+"""What a replica has stored, read while it goes on."""
+
+from contextlib import closing
+
+import pytest
+
+from messages.batch import Batch
+from messages.entry import Entry
+from server.backup import image
+from server.backup.format import BackupError
+from server.backup.image import Place, image_of
+from storage import SqliteStorage
+from storage.schema import VERSION_OF_CLUSTERS
+
+LONG = "\xff" * 2000
+
+
+def entry(term: int, **changes: str | None) -> Entry:
+    return Entry(term=term, batch=Batch(changes=tuple(changes.items()), answers=()))
+
+
+@pytest.fixture
+def storage(tmp_path):
+    """A snapshot of three entries, and three more behind it."""
+    with closing(SqliteStorage.open(tmp_path, me="0001", cluster=(), version=VERSION_OF_CLUSTERS)) as storage:
+        storage.save_hard_state(2, None)
+        storage.append((entry(1, a="1"), entry(1, b="ü", long=LONG), entry(1, c="3")))
+        storage.save_snapshot(3, (("a", "1"), ("b", "ü"), ("c", "3"), ("long", LONG), ("ö", "name")), 1)
+        storage.append((entry(1, a="4"), entry(2, b=None, d="5"), entry(2, a="6")))
+        storage.sync()
+        yield storage
+
+
+def seen(directory, until: Place | None = None) -> dict[str, str]:
+    with image_of(directory / "0001", until) as found:
+        rows = list(found.rows)
+    records = {name.decode("latin-1"): content.decode("latin-1") for name, content in rows}
+    assert len(records) == len(rows)
+    return records
+
+
+SNAPSHOT = {"c": "3", "long": LONG, "ö": "name"}
+
+
+def test_the_log_stands_above_the_snapshot_up_to_what_is_committed(storage, tmp_path) -> None:
+    assert seen(tmp_path, Place(index=3, term=1)) == {**SNAPSHOT, "a": "1", "b": "ü"}
+    assert seen(tmp_path, Place(index=1, term=1)) == {**SNAPSHOT, "a": "1", "b": "ü"}, "the snapshot is committed"
+    assert seen(tmp_path, Place(index=4, term=1)) == {**SNAPSHOT, "a": "4", "b": "ü"}
+    assert seen(tmp_path) == {**SNAPSHOT, "a": "6", "d": "5", "t/0000000000000005": "2"}
+
+
+def test_what_is_written_while_it_is_read_is_not_in_it(storage, tmp_path) -> None:
+    with image_of(tmp_path / "0001") as found:
+        first = next(found.rows)
+        storage.append((entry(2, c="7", e="8"),))
+        storage.save_snapshot(7, (("c", "7"), ("e", "8")), 8)
+        storage.sync()
+        rest = dict(found.rows)
+    assert first == (b"c", b"3")
+    assert b"e" not in rest
+    assert seen(tmp_path)["c"] == "7"
+
+
+def test_an_entry_that_was_not_committed_is_waited_for_to_go(storage, tmp_path, monkeypatch) -> None:
+    """The disk may still have what another leader has replaced."""
+    looks = []
+
+    def replace(_pause) -> None:
+        looks.append(1)
+        storage.truncate(5)
+        storage.append((entry(3, a="new"),))
+        storage.sync()
+
+    monkeypatch.setattr(image.time, "sleep", replace)
+    assert seen(tmp_path, Place(index=6, term=3))["a"] == "new"
+    assert looks == [1]
+    monkeypatch.setattr(image, "PATIENCE_S", -1)
+    with pytest.raises(BackupError, match="lacks entry 9: its disk is full, or too slow"):
+        seen(tmp_path, Place(index=9, term=3))
+
+
+@pytest.mark.parametrize(
+    ("damage", "fault"),
+    [
+        ("UPDATE records SET content = '4' WHERE name = 'c'", 'the checksum of record "c" does not fit'),
+        ("DELETE FROM records WHERE name = 'c'", "it has 4 records, and had 5"),
+        ("UPDATE entries SET term = 9 WHERE log_index = 5", "entry 5 is missing, or not as it was written"),
+        ("DELETE FROM entries WHERE log_index = 4", "entry 4 is missing"),
+        ("DELETE FROM state", "it does not say where its log ends"),
+    ],
+)
+def test_nothing_damaged_is_passed_on(storage, damage, fault, tmp_path) -> None:
+    storage._connection.execute(damage)
+    with pytest.raises(BackupError, match=fault):
+        seen(tmp_path)

@@ -1,0 +1,129 @@
+"""What stopped replicas have stored becomes the beginning of a new cluster."""
+
+from contextlib import closing
+
+import pytest
+
+from actors.snapshot import configuration_record
+from kvstore.store.state import Records
+from messages.entry import Entry, Write
+from messages.members import Configuration, Member
+from server.backup.image import image_of
+from server.backup.restore import begin_with, made
+from storage import SqliteStorage
+from storage.schema import VERSION_OF_CLUSTERS
+from tests.released.test_released import CLUSTERS, REPLICAS, holds, records_of_replica, scripts, unpacked
+from tests.server.backup.reading import ask
+from typed_raft.cli.restore import main
+
+MEMBERS = ("0001", "0002", "0003")
+
+
+def wrote(directory, me: str, term: int, *values: str) -> None:
+    """A replica of three whose log says these."""
+    with closing(SqliteStorage.open(directory, me=me, cluster=MEMBERS)) as storage:
+        storage.save_hard_state(term, None)
+        entries = (Entry(term=1, write=Write(client="0015", MID=value, key="k", value=value)) for value in values)
+        storage.append((*entries, Entry(term=term)))
+        storage.sync()
+
+
+def began(directory) -> Records:
+    begin_with(directory, "0001", ("0002",))
+    return records_of_replica(directory, "0001", ("0002",))
+
+
+def test_the_log_that_could_lead_a_majority_is_taken(tmp_path, capsys) -> None:
+    wrote(tmp_path / "old", "0001", 2, "a", "b", "c", "d")
+    wrote(tmp_path / "old", "0002", 3, "a", "é")
+    assert main(["--from", str(tmp_path / "old"), str(tmp_path / "new")]) == 0
+    assert "new begins with 1 key of 0002" in capsys.readouterr().out
+    assert ask(began(tmp_path / "new"), "GET", "k") == "$2\r\nÃ©\r\n"
+
+
+def test_less_than_a_majority_is_taken_only_by_who_says_so(tmp_path, capsys) -> None:
+    wrote(tmp_path / "old", "0001", 2, "a")
+    assert main(["--from", str(tmp_path / "old"), str(tmp_path / "new")]) == 2
+    assert "Only 0001 of the cluster 0001, 0002, 0003 can be found there" in capsys.readouterr().err
+    assert main(["--incomplete", "--from", str(tmp_path / "old"), str(tmp_path / "new")]) == 0
+
+
+def changed(directory, me: str, founders: tuple[str, ...], *standings: str) -> None:
+    """A node whose log says that the members have these standings."""
+    members = tuple(Member(node=f"{number:04}", standing=each) for number, each in enumerate(standings, 1))
+    entry = Entry(term=2, configuration=Configuration(members=members, next=len(members) + 1))
+    with closing(SqliteStorage.open(directory, me=me, cluster=founders, version=VERSION_OF_CLUSTERS)) as storage:
+        storage.save_hard_state(2, None)
+        storage.append((entry,))
+        storage.sync()
+
+
+def test_a_majority_is_one_of_the_latest_members_and_the_new_cluster_has_its_own(tmp_path, capsys) -> None:
+    changed(tmp_path / "1", "0001", ("0001",), "voter", "voter", "voter", "learner")
+    arguments = ["--from", str(tmp_path / "1"), str(tmp_path / "new")]
+    assert main(arguments) == 2
+    assert "Only 0001 of the cluster 0001, 0002, 0003 can be found there" in capsys.readouterr().err
+    changed(tmp_path / "4", "0004", ("0001", "0004"), "voter", "voter", "voter", "learner")
+    assert main(["--from", str(tmp_path / "4"), *arguments]) == 2
+    changed(tmp_path / "2", "0002", ("0001", "0002"), "voter", "voter", "voter", "learner")
+    assert main(["--from", str(tmp_path / "2"), *arguments]) == 0
+    with image_of(tmp_path / "new" / "restored" / "0000") as image:
+        assert image.configuration is None
+
+
+def test_a_snapshot_that_knows_the_members_tells_no_new_cluster_of_them(tmp_path) -> None:
+    configuration = Configuration(members=(Member(node="0001"), Member(node="0002")), next=3)
+    records = (configuration_record(configuration), ("t/0000000000000001", "1"))
+    with closing(SqliteStorage.open(tmp_path, me="0001", cluster=("0001",), version=VERSION_OF_CLUSTERS)) as storage:
+        storage.save_hard_state(1, None)
+        storage.stage_records(0, records)
+        storage.install_snapshot(5, 1, records)
+        storage.sync()
+    with image_of(tmp_path / "0001") as image:
+        assert image.voters == ("0001", "0002")
+        assert [name for name, _ in image.rows] == [b"t/0000000000000001"]
+
+
+def test_replicas_of_two_clusters_are_refused(tmp_path, capsys) -> None:
+    wrote(tmp_path / "old", "0001", 2, "a")
+    with closing(SqliteStorage.open(tmp_path / "other", me="0002", cluster=("0002",))):
+        pass
+    assert main(["--from", str(tmp_path / "old"), "--from", str(tmp_path / "other"), str(tmp_path / "new")]) == 2
+    assert "belong to different clusters" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("arguments", "sentence"),
+    [
+        (["nothing", "new"], "nothing cannot be read: no such file or directory."),
+        (["--from", "nothing", "new"], "nothing holds nothing that a replica has stored."),
+        (["a file", "new"], "a file is no backup of Typed Raft."),
+        (["a file", "a file"], "a file is not empty; name a new directory."),
+        (["a file", "a node"], "a node belongs to a node already; name a new directory."),
+    ],
+)
+def test_what_cannot_be_restored_is_refused_by_name(arguments, sentence, tmp_path, monkeypatch, capsys) -> None:
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "a file").write_text("REDIS0011 and more")
+    (tmp_path / "a node").mkdir()
+    (tmp_path / "a node" / "node.json").write_text("{}")
+    assert main(arguments) == 2
+    assert capsys.readouterr().err == f"{sentence}\n"
+    assert not (tmp_path / "new").exists()
+
+
+@pytest.mark.parametrize("archive", [*CLUSTERS, *REPLICAS], ids=lambda archive: archive.name)
+def test_whatever_was_ever_stored_can_be_taken_over(archive, tmp_path) -> None:
+    values = unpacked(archive, tmp_path)
+    old = tmp_path / "node" / "data" if archive in REPLICAS else tmp_path / "node"
+    assert main(["--incomplete", "--from", str(old), str(tmp_path / "new")]) == 0
+    if archive in REPLICAS:  # its clients had text
+        values = [[db, *(text.encode().decode("latin-1") for text in texts), -1] for db, *texts, _ in values]
+    holds(began(tmp_path / "new"), values, scripts(tmp_path))
+
+
+def test_directories_with_the_same_backup_know_it(tmp_path) -> None:
+    wrote(tmp_path / "old", "0001", 2, "a")
+    for name in ("one", "two"):
+        assert main(["--incomplete", "--from", str(tmp_path / "old"), str(tmp_path / name)]) == 0
+    assert made(tmp_path / "one") == made(tmp_path / "two") != made(tmp_path / "none") == ""

@@ -1,0 +1,59 @@
+"""A process that writes a file while it holds a lock, as docs/clients.md has it; now and then it sleeps for too long.
+
+    python -m tests.server.lock_holder PORT PATH SEED {numbered,blind}
+
+Each line of the file is `HOLDER ROUNDS`: the number of who has written it, and how often the file was written by then.
+A blind one writes whatever the file says.
+"""
+
+import re
+import sys
+import time
+from pathlib import Path
+from random import Random
+
+import redis
+
+ROOT = Path(__file__).resolve().parents[2]
+LASTS_S = 0.1
+TOO_LONG = 0.1
+
+
+def recipe(port: int) -> dict:
+    """What the page defines, without its example."""
+    page = (ROOT / "docs" / "clients.md").read_text("utf-8")
+    (code,) = (each for each in re.findall(r"```python\n(.*?)```", page, re.DOTALL) if "number_of" in each)
+    names = {"store": redis.Redis(port=port, decode_responses=True, retry=None, socket_timeout=6)}
+    exec(code.partition("\nwith store.lock")[0], names)
+    return names
+
+
+def blindly(path: str, number: int, text: str | None = None) -> str:
+    """What the page warns of."""
+    with Path(path).open("a+") as file:
+        file.seek(0)
+        *_, last = "0 \n", *file
+        if text is not None:
+            file.write(f"{number} {text}\n")
+        return last[:-1].split(" ", 1)[1]
+
+
+def main(port: int, path: str, seed: str, how: str) -> None:
+    """Go on until somebody ends it."""
+    names, random = recipe(port), Random(seed)
+    guarded = names["guarded"] if how == "numbered" else blindly
+    while True:
+        lock = names["store"].lock("file", timeout=LASTS_S, sleep=0.002)
+        try:
+            with lock:
+                number = names["holder"](lock)
+                rounds = int(guarded(path, number) or 0)
+                if random.random() < TOO_LONG:
+                    time.sleep(LASTS_S * random.uniform(0.5, 2))
+                guarded(path, number, str(rounds + 1))
+        except (TimeoutError, redis.RedisError):
+            pass  # the lock has run out, or a node is gone
+
+
+if __name__ == "__main__":
+    main(int(sys.argv[1]), *sys.argv[2:])

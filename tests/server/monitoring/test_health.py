@@ -1,0 +1,73 @@
+"""When a node says that it is ready, and why not."""
+
+import time
+from dataclasses import replace
+
+import pytest
+
+from actors.consensus.role import Role
+from actors.consensus.standing import Standing
+from server.monitoring.core_query import Looking
+from server.monitoring.health import BEHIND_MAX, Condition, as_text, liveness, readiness
+
+FOLLOWS = Condition(
+    at=100.0,
+    standing=Standing(
+        role=Role.FOLLOWER,
+        term=3,
+        leader="0002",
+        heard_at=99.5,
+        last_index=9,
+        commit_index=9,
+        lags={},
+        disk_stands_still=False,
+    ),
+    serves=3,
+    applied=9,
+    patience_s=1.0,
+)
+
+
+def test_a_follower_that_hears_its_leader_is_ready() -> None:
+    assert as_text(readiness(FOLLOWS)).splitlines() == [
+        "[+] leader: 0002 leads term 3",
+        "[+] log: 0 committed entries are not applied",
+        "[+] disk: it takes what is written",
+        "ok",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("condition", "standing", "reason"),
+    [
+        ({}, {"leader": None}, "[-] leader: nobody is known to lead term 3"),
+        ({"at": 101.0}, {}, "[-] leader: 0002 was not heard for 1.5 s"),
+        ({"serves": 2}, {}, "[-] log: what older leaders have committed is not all applied"),
+        ({}, {"commit_index": 10 + BEHIND_MAX}, f"[-] log: {BEHIND_MAX + 1} committed entries are not applied"),
+        ({}, {"disk_stands_still": True}, "[-] disk: nothing becomes durable: it is full, or hangs"),
+    ],
+)
+def test_what_keeps_clients_waiting_is_named(condition, standing, reason) -> None:
+    said = as_text(readiness(replace(FOLLOWS, **condition, standing=replace(FOLLOWS.standing, **standing))))
+    assert [line for line in said.splitlines() if line.startswith("[-]")] == [reason]
+    assert said.endswith("\nnot ok\n")
+
+
+def test_a_core_that_stands_still_is_not_alive(monkeypatch) -> None:
+    monkeypatch.setattr("server.monitoring.core_query.PATIENCE_S", 0.01)
+    asked = []
+
+    def ask() -> float:
+        begun = time.monotonic()
+        Looking(asked.append).at(lambda: None)
+        return time.monotonic() - begun
+
+    assert as_text(liveness(ask)) == "[-] core: the core has not answered for 0 s\nnot ok\n"
+    assert len(asked) == 1
+
+
+def test_what_fails_while_it_looks_fails_for_who_asks_and_not_for_the_core() -> None:
+    looking = Looking(lambda do: do())
+    assert looking.at(lambda: 5) == 5
+    with pytest.raises(ZeroDivisionError):
+        looking.at(lambda: 1 // 0)

@@ -1,0 +1,171 @@
+"""The address of `--metrics`: who is answered there, and who is not."""
+
+import base64
+import http.client
+import socket
+import ssl
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+
+import pytest
+
+from kvstore.commands.acl_users import password_hash
+from kvstore.session.auth import Users
+from server.monitoring import auth, http_server, x_monitoring_visitors
+from server.monitoring.auth import Guard
+from server.monitoring.http_server import Answer, MetricsServer
+from server.net.tls import tls_from
+from tests.server.certificates import Authority
+from tests.server.stage import listening
+
+
+class Served:
+    """A server with one page, as long as a test needs it."""
+
+    def __init__(self, routes=None, **protection) -> None:
+        listener = listening()
+        self.port = listener.getsockname()[1]
+        self.server = MetricsServer(listener, routes or {"/page": lambda _: Answer(body=b"seen")}, **protection)
+        self.server.start()
+
+    def ask(self, path="/page", method="GET", context=None, **headers) -> tuple[int, bytes]:
+        way = (
+            http.client.HTTPConnection("127.0.0.1", self.port, timeout=10)
+            if context is None
+            else http.client.HTTPSConnection("127.0.0.1", self.port, timeout=10, context=context)
+        )
+        try:
+            way.request(method, path, headers=headers)
+            answer = way.getresponse()
+            return answer.status, answer.read()
+        finally:
+            way.close()
+
+
+@pytest.fixture
+def serve(request, monkeypatch):
+    monkeypatch.setattr(http_server, "CLOSES_WITHIN_S", 0.01)
+
+    def begin(**protection) -> Served:
+        served = Served(**protection)
+        request.addfinalizer(served.server.close)
+        return served
+
+    return begin
+
+
+def test_what_is_there_can_be_looked_at_and_not_changed(serve) -> None:
+    served = serve()
+    assert served.ask() == (200, b"seen")
+    assert served.ask(method="HEAD") == (200, b"")
+    assert served.ask("/page?since=1") == (200, b"seen")
+    assert served.ask("/etc/passwd") == (404, b"There is nothing here, but at /page\n")
+    assert served.ask(method="POST")[0] == 501
+
+
+def test_a_page_from_elsewhere_cannot_have_a_browser_look_by_a_name_of_its_own(serve) -> None:
+    served = serve()
+    assert served.ask(Host="evil.example:80")[0] == 403
+    assert served.ask(Host=f"localhost:{served.port}")[0] == 200
+    assert served.ask(Host="[::1]:1")[0] == 200
+
+
+def basic(given: str) -> str:
+    return f"Basic {base64.b64encode(given.encode()).decode()}"
+
+
+def test_a_password_is_asked_for_and_who_guesses_waits(serve, monkeypatch) -> None:
+    waits = []
+    monkeypatch.setattr(auth.time, "sleep", waits.append)
+    served = serve(guard=Guard(lambda user, password: (user, password) == ("ann", "a:b")))
+
+    def with_(given: str) -> int:
+        return served.ask(Host="db1", Authorization=basic(given))[0]
+
+    assert served.ask()[0] == 401
+    assert (with_("ann:a:b"), waits) == (200, [])
+    assert (with_("ann:a"), waits) == (401, [auth.GUESS_S])
+    assert served.ask(Authorization="Basic ?")[0] == served.ask(Authorization="Bearer x")[0] == 401
+
+
+def test_while_many_guess_those_look_who_did_before(serve, monkeypatch) -> None:
+    """And nobody else hears whether his password is right, or guessing would be as fast as anybody asks."""
+    right, guess = {"Authorization": basic("ann:right")}, {"Authorization": basic("ann:guess")}
+    passwords, over, guessing = ["right", "new"], threading.Event(), threading.Semaphore(0)
+    monkeypatch.setattr(auth.time, "sleep", lambda _: (guessing.release(), over.wait(30)))
+    served = serve(guard=Guard(lambda _, password: password in passwords))
+    assert served.ask(**right)[0] == 200
+    with ThreadPoolExecutor(auth.GUESSES_MAX) as pool:
+        guesses = [pool.submit(served.ask, **guess) for _ in range(auth.GUESSES_MAX)]
+        for _ in guesses:
+            assert guessing.acquire(timeout=30)
+        assert served.ask(**right) == (200, b"seen")
+        assert served.ask(**guess)[0] == served.ask(Authorization=basic("ann:new"))[0] == 429
+        passwords.remove("right")
+        assert served.ask(**right)[0] == 429
+        over.set()
+        assert {each.result()[0] for each in guesses} == {401}
+    assert served.ask(Authorization=basic("ann:new"))[0] == 200
+
+
+def test_as_soon_as_a_password_is_needed_it_is_asked_for(serve) -> None:
+    users = Users()
+    served = serve(guard=Guard(users.admits), is_open=lambda: users.are_let_in)
+    assert served.ask()[0] == 200
+    users.records = {"default": f"on #{password_hash('secret')} ~* &* +@all"}
+    assert (served.ask()[0], served.ask(Authorization=basic("default:secret"))[0]) == (401, 200)
+
+
+def test_whoever_speaks_no_tls_where_it_is_needed_disturbs_nobody(serve, tmp_path) -> None:
+    tls = tls_from(Authority().directory(tmp_path / "tls"))
+    served = serve(context=tls.accepting)
+    with pytest.raises(ConnectionError):
+        served.ask()
+    context = ssl.create_default_context(cafile=tmp_path / "tls" / "authority.pem")
+    context.check_hostname = False
+    assert served.ask(context=context) == (200, b"seen")
+
+
+@pytest.mark.parametrize("is_safe", [False, True])
+def test_whoever_only_holds_a_place_makes_room(serve, monkeypatch, tmp_path, is_safe) -> None:
+    monkeypatch.setattr(x_monitoring_visitors, "VISITORS_MAX", 2)
+    tls = tls_from(Authority().directory(tmp_path / "tls"))
+    served = serve(context=tls.accepting if is_safe else None)
+    context = ssl.create_default_context(cafile=tmp_path / "tls" / "authority.pem") if is_safe else None
+    if context is not None:
+        context.check_hostname = False
+    with ExitStack() as stack:
+        silent = [stack.enter_context(socket.create_connection(("127.0.0.1", served.port))) for _ in range(3)]
+        for _ in range(3):
+            assert served.ask(context=context) == (200, b"seen")
+        assert silent[0].recv(1) == b""
+
+
+def test_who_comes_while_no_file_can_be_opened_takes_no_place_for_ever(monkeypatch) -> None:
+    monkeypatch.setattr(x_monitoring_visitors, "VISITORS_MAX", 1)
+    places, (one, other) = x_monitoring_visitors.Visitors(), socket.socketpair()
+    with one, other:
+        closed = socket.socket()
+        closed.close()  # the system has no second handle for this one, either
+        assert [places.enter(1, closed), places.enter(2, closed), places.enter(3, one)] == [False, False, True]
+        places.leave(3)
+
+
+def test_who_is_being_answered_stays_and_the_next_one_is_closed(serve, monkeypatch) -> None:
+    monkeypatch.setattr(x_monitoring_visitors, "VISITORS_MAX", 1)
+    begun, over = threading.Event(), threading.Event()
+
+    def slow(_) -> Answer:
+        begun.set()
+        over.wait(30)
+        return Answer(body=b"at last")
+
+    served = serve(routes={"/page": slow})
+    with ThreadPoolExecutor(1) as pool:
+        first = pool.submit(served.ask)
+        assert begun.wait(30)
+        with pytest.raises(ConnectionError):
+            served.ask()
+        over.set()
+        assert first.result() == (200, b"at last")

@@ -1,0 +1,87 @@
+"""What is measured between actors, and between clients and their gateway."""
+
+from actors.wiring import Addresses
+from messages.batch import Batch
+from messages.entry import Entry
+from messages.gateway import Connected, Disconnected, Received, Traffic
+from messages.leadership import Leadership, Propose
+from messages.state_machine import Apply
+from server.monitoring.histogram import BOUNDS_S, Durations
+from server.monitoring.probes import Commits, Turns
+from tests.actors.probes import Probe
+
+
+def test_each_duration_is_within_all_bounds_that_are_no_less() -> None:
+    durations = Durations()
+    for seconds in (0.001, 0.0011, 99.0):
+        durations.took(seconds)
+    within = dict(zip((*BOUNDS_S, None), durations.within(), strict=True))
+    assert (within[0.0005], within[0.001], within[0.002], within[5.0], within[None]) == (0, 1, 2, 2, 3)
+    assert (durations.count, durations.total_s) == (3, 99.0021)
+
+
+class Measured:
+    """A store and a Consensus that are stand-ins, with the seam between them."""
+
+    def __init__(self) -> None:
+        self.commits, self.to = Commits(), Addresses()
+        self.store, self.consensus = Probe(), Probe()
+        self.to.consensus.bind(self.consensus)
+
+        def application(_runtime, _replica, to) -> None:
+            self.says = to.consensus.tell
+            to.store.bind(self.store)
+
+        self.commits.around(application)(None, None, self.to)
+
+    def propose(self, term: int, after: int) -> None:
+        self.says(Propose(term=term, after=after, batch=Batch(changes=(), answers=())))
+
+    def commit(self, first: int, *terms: int) -> None:
+        self.to.store.tell(Apply(first=first, entries=tuple(Entry(term=term) for term in terms)))
+
+
+def test_an_entry_counts_when_it_is_committed_and_not_when_another_took_its_place() -> None:
+    measured = Measured()
+    measured.propose(term=1, after=4)
+    measured.commit(4, 1)
+    assert measured.commits.durations.count == 0
+    measured.commit(5, 1)
+    assert measured.commits.durations.count == 1
+    measured.propose(term=1, after=5)
+    measured.commit(6, 2, 2)
+    measured.commit(8, 2)
+    assert measured.commits.durations.count == 1
+    assert (len(measured.consensus.told), len(measured.store.told)) == (2, 4), "all of it has arrived"
+
+
+def test_each_leader_is_counted_once() -> None:
+    measured = Measured()
+    for term, leader in ((1, None), (1, "0001"), (2, None), (2, "0001")):
+        measured.to.store.tell(Leadership(term=term, leader=leader))
+    assert measured.commits.leaders_seen == 2
+
+
+def test_a_client_waits_from_what_it_sends_until_it_is_answered() -> None:
+    sent, gateway = [], Probe()
+
+    class Door:
+        def send(self, connection, data) -> None:
+            sent.append((connection, data))
+
+        def close(self, connection) -> None:
+            sent.append((connection, None))
+
+    turns = Turns(Door()).to(gateway)
+    events = (Connected(connection=1, address=""), Received(connection=1, data=b"a"), Received(connection=2, data=b"b"))
+    turns.tell(Traffic(events=events, at=0.0))
+    turns.tell(Traffic(events=(Received(connection=1, data=b"c"), Disconnected(connection=2)), at=0.0))
+    turns.send(1, b"x")
+    turns.send(1, b"y")
+    turns.send(2, b"z")
+    turns.tell(Traffic(events=(Received(connection=1, data=b""),), at=0.0))  # it has read what it was sent
+    turns.send(1, b"w")
+    turns.close(1)
+    assert (turns.durations.count, turns.connected) == (1, 1)
+    assert sent == [(1, b"x"), (1, b"y"), (2, b"z"), (1, b"w"), (1, None)]
+    assert len(gateway.told) == 3

@@ -1,0 +1,48 @@
+"""The dashboard and the alarms, against a real Prometheus."""
+
+import json
+import re
+import subprocess
+import time
+
+import pytest
+
+from benchmarks.support.nodes import READY_TIMEOUT_S, ROOT
+from benchmarks.support.prometheus import JOB, Prometheus, is_installed
+from tests.server.monitoring.conftest import metrics_of
+
+
+def expressions() -> dict[str, str]:
+    dashboard = json.loads((ROOT / "docs" / "grafana.json").read_text(encoding="utf-8"))
+    return {
+        f"{panel['title']} {target['refId']}": target["expr"].replace("$job", JOB)
+        for panel in dashboard["panels"]
+        for target in panel.get("targets", ())
+    }
+
+
+@pytest.mark.skipif(not is_installed(), reason="needs prometheus")
+def test_every_panel_of_the_dashboard_and_every_alarm_finds_its_figures(nodes, tmp_path) -> None:
+    targets = [metrics_of(node) for node in nodes.all]
+    alarms = (ROOT / "docs" / "alerts.yml").read_text(encoding="utf-8")
+    missing = {**expressions(), **{name: name for name in re.findall(r"typed_raft_\w+", alarms)}}
+    with Prometheus(tmp_path / "prometheus", targets, every="100ms") as prometheus:
+        until = time.monotonic() + READY_TIMEOUT_S
+        while missing:
+            assert time.monotonic() < until, missing
+            with nodes.all[0].endpoint.connect() as client:
+                client.set("a", 1)
+            missing = {panel: asked for panel, asked in missing.items() if not prometheus.query(asked)}
+        assert prometheus.query(f'sum(typed_raft_server_is_leader{{job="{JOB}"}})') == {"": 1.0}
+        assert len(set(prometheus.query("typed_raft_keys").values())) == 1, "all nodes have the same keys"
+
+
+@pytest.mark.skipif(not is_installed(), reason="needs promtool")
+def test_the_alarms_are_rules_of_prometheus_and_it_is_said_what_to_do() -> None:
+    checked = subprocess.run(
+        ["promtool", "check", "rules", ROOT / "docs" / "alerts.yml"], capture_output=True, check=False
+    )
+    assert checked.returncode == 0, checked.stderr
+    page = (ROOT / "docs" / "operations.md").read_text(encoding="utf-8")
+    named = re.findall(r"- alert: (\w+)", (ROOT / "docs" / "alerts.yml").read_text(encoding="utf-8"))
+    assert named == re.findall(r"^\| `([A-Z]\w+)` \|", page, re.MULTILINE)

@@ -1,0 +1,99 @@
+"""What a node can tell others to be its address, and where it listens."""
+
+import socket
+
+import pytest
+
+from server.net.address import Address
+from server.net.bind import check_advertised, check_protected, listen, own_address
+from server.net.errors import ClusterError
+from server.net.streams import peer
+from tests.server.stage import address_of, listening
+
+
+@pytest.mark.parametrize(
+    ("text", "host"), [("db1:7001", "db1"), ("10.0.0.1:7001", "10.0.0.1"), ("[::1]:7001", "::1"), ("DB1:7001", "db1")]
+)
+def test_an_address_is_a_host_and_a_port(text: str, host: str) -> None:
+    assert Address.parse(text) == Address(host=host, port=7001)
+    assert str(Address.parse(text)) == text.lower()
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        *("", "db1", ":7001", "db1:", "db1:x", "db1:0", "db1:65536", "::1:7001", "db1:٣"),
+        *("a b:1", "a,b:1", "a/b:1", "\x1b[2J:1", "a" * 254 + ":1"),
+    ],
+)
+def test_what_is_no_address_is_refused(text: str) -> None:
+    with pytest.raises(ClusterError, match="is no address; write HOST:PORT"):
+        Address.parse(text)
+
+
+@pytest.mark.parametrize("host", ["db1", "10.0.0.1", "fd00::1"])
+def test_nothing_is_said_in_clear_between_machines(host: str) -> None:
+    with pytest.raises(ClusterError, match="all would be said in clear there; give --tls a directory"):
+        check_protected(Address(host=host, port=7001), None)
+    check_protected(Address(host="127.0.0.1", port=7001), None)
+
+
+@pytest.mark.parametrize("host", ["0.0.0.0", "::"])
+def test_where_to_listen_is_no_address_for_others(host: str) -> None:
+    with pytest.raises(ClusterError, match="says where to listen, and not where others find this node"):
+        check_advertised(Address(host=host, port=7001), ())
+
+
+@pytest.mark.parametrize("hosts", [("127.0.0.1", "db2"), ("db1", "localhost"), ("::1", "10.0.0.1")])
+def test_loopback_is_no_address_for_nodes_on_other_machines(hosts: tuple[str, str]) -> None:
+    here, there = (Address(host=host, port=7001) for host in hosts)
+    with pytest.raises(ClusterError, match="can be reached from its own machine only"):
+        check_advertised(here, (here, there))
+
+
+def test_nodes_of_one_machine_may_use_loopback() -> None:
+    check_advertised(
+        Address(host="localhost", port=1), [Address(host="127.0.0.1", port=2), Address(host="::1", port=3)]
+    )
+
+
+@pytest.mark.parametrize(("host", "own"), [("127.0.0.1", "127.0.0.1"), ("::1", "::1")])
+def test_a_machine_is_where_it_is_seen_from_another(host: str, own: str) -> None:
+    assert own_address(Address(host=host, port=7001), 7009) == Address(host=own, port=7009)
+
+
+def test_who_cannot_find_out_where_his_machine_is_is_asked() -> None:
+    with pytest.raises(ClusterError, match=r"; or say with --address where this node is\.$"):
+        own_address(Address(host="a" * 64, port=7001), 7001)
+
+
+def test_a_taken_port_is_refused_in_a_sentence() -> None:
+    with listening() as other:
+        taken = address_of(other)
+        for place, option in ((None, "--address"), (taken, "--listen")):
+            with pytest.raises(ClusterError, match=rf"^Cannot listen on \S+: address in use\. .* with {option}\.$"):
+                listen(taken, place)
+
+
+@pytest.mark.parametrize("host", ["127.0.0.1", "::1", "localhost"])
+def test_a_node_listens_at_its_own_address(host: str) -> None:
+    with (
+        listen(Address(host=host, port=0)) as bound,
+        socket.create_connection((host, bound.getsockname()[1])) as client,
+    ):
+        assert client.getpeername() == bound.getsockname()
+
+
+def test_a_node_may_listen_elsewhere_than_others_look_for_it() -> None:
+    with listening() as forwarder, listen(address_of(forwarder), Address(host="127.0.0.1", port=0)) as bound:
+        assert bound.getsockname()[1] != forwarder.getsockname()[1]
+
+
+def test_who_comes_is_named_by_the_address_that_he_has() -> None:
+    """On a socket for both, IPv4 looks like IPv6."""
+    with (
+        socket.create_server(("", 0), family=socket.AF_INET6, dualstack_ipv6=True) as bound,
+        socket.create_connection(("127.0.0.1", bound.getsockname()[1])) as client,
+        bound.accept()[0] as accepted,
+    ):
+        assert peer(accepted) == f"127.0.0.1:{client.getsockname()[1]}"

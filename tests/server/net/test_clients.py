@@ -1,0 +1,266 @@
+"""What clients may do to a node, and to one another: not much."""
+
+import resource
+import socket
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+
+import pytest
+
+from actors.clock import now
+from kvstore.session.session import UNREAD_MAX
+from messages.gateway import Connected, Disconnected, Received
+from messages.ids import Instant
+from server.net.clients import FULL, LEAVING_S
+from server.net.hello import Founder, written
+from server.net.x_cluster_limits import NEWCOMERS, Limits
+from tests.server.stage import Node, Stage
+
+
+@pytest.fixture
+def stage() -> Iterator[Stage]:
+    with Stage() as stage:
+        yield stage
+
+
+def client(stage: Stage, node: Node, said: bytes = b"PING\r\n") -> socket.socket:
+    stream = stage.enter_context(socket.create_connection(node.bound.getsockname()))
+    stream.sendall(said)
+    return stream
+
+
+def connected(node: Node) -> list[int]:
+    return [event.connection for event in node.events() if isinstance(event, Connected)]
+
+
+def gone(node: Node) -> list[int]:
+    return [event.connection for event in node.events() if isinstance(event, Disconnected)]
+
+
+def received(node: Node, connection: int) -> bytes:
+    return b"".join(
+        event.data for event in node.events() if isinstance(event, Received) and event.connection == connection
+    )
+
+
+def read_all(stream: socket.socket) -> bytes:
+    return b"".join(iter(lambda: stream.recv(1_000_000), b""))
+
+
+def test_who_never_reads_is_closed_and_harms_nobody_else(stage: Stage) -> None:
+    node = stage.alone(Limits(unread_bytes_max=10_000_000))
+    deaf, other = client(stage, node), client(stage, node)
+    stage.until(lambda: len(connected(node)) == 2)
+    while not gone(node):
+        node.network.connections.send(1, b"x" * 1_000_000)
+        node.network.connections.send(2, b"+OK\r\n")
+        assert other.recv(100) == b"+OK\r\n"
+        node.turn()
+    assert gone(node) == [1]
+    assert [event["reason"] for event in node.audit.events("client.closed")] == ["unread"]
+    assert len(read_all(deaf)) < 20_000_000
+
+
+def test_together_those_who_do_not_read_take_no_more_than_is_allowed(stage: Stage) -> None:
+    node = stage.alone(Limits(unread_total_bytes_max=20_000_000))
+    for _ in range(3):
+        client(stage, node)
+    stage.until(lambda: len(connected(node)) == 3)
+    connections = node.network.connections
+    connections.send(2, b"x" * 15_000_000)
+    connections.send(1, b"x" * 5_000_000)
+    connections.send(3, b"x" * 10_000_000)
+    node.turn()
+    assert gone(node) == [2], "the one for whom most waits"
+
+
+def test_together_those_whose_requests_are_never_whole_take_no_more_than_is_allowed(stage: Stage) -> None:
+    node = stage.alone(Limits(unanswered_total_bytes_max=1_000_000))
+    greedy, modest = client(stage, node), client(stage, node)
+    stage.until(lambda: len(connected(node)) == 2)
+    modest.sendall(b"y" * 300_000)
+    stage.until(lambda: len(received(node, 2)) > 300_000)
+    greedy.sendall(b"x" * 600_000)
+    stage.until(lambda: len(received(node, 1)) > 600_000)
+    node.network.connections.send(1, b"+OK\r\n")
+    greedy.sendall(b"x" * 600_000)
+    stage.until(lambda: len(received(node, 1)) > 1_200_000)
+    assert gone(node) == [], "what was answered counts no more"
+    greedy.sendall(b"x" * 400_000)
+    stage.until(lambda: bool(gone(node)))
+    assert gone(node) == [1]
+    assert [event["reason"] for event in node.audit.events("client.closed")] == ["unanswered"]
+
+
+def test_who_has_read_much_is_told_of(stage: Stage) -> None:
+    """The session waits for that before it works on."""
+    node = stage.alone()
+    reader = client(stage, node)
+    stage.until(lambda: len(connected(node)) == 1)
+
+    def told() -> int:
+        return sum(event == Received(connection=1, data=b"") for event in node.events())
+
+    for count in range(1, 4):
+        node.network.connections.send(1, b"x" * (UNREAD_MAX - 1))
+        read = 0
+        while read < UNREAD_MAX - 1:
+            node.turn()
+            read += len(reader.recv(1_000_000))
+        assert told() == count - 1
+        node.network.connections.send(1, b"x")
+        node.turn()
+        assert reader.recv(2) == b"x"
+        assert told() == count
+
+
+def test_a_large_answer_reaches_a_slow_reader_whole_and_in_order(stage: Stage) -> None:
+    node = stage.alone()
+    slow = client(stage, node)
+    stage.until(lambda: connected(node))
+    answer = bytes(range(256)) * 40_000
+    node.network.connections.send(1, answer)
+    node.network.connections.send(1, b"+OK\r\n")
+    read = bytearray()
+    while len(read) < len(answer) + 5:
+        node.turn()
+        read += slow.recv(100_000)
+    assert read == answer + b"+OK\r\n"
+
+
+def test_who_is_closed_reads_his_last_answer_though_he_had_said_more(stage: Stage) -> None:
+    node = stage.alone()
+    stream = client(stage, node)
+    stage.until(lambda: connected(node))
+    stream.sendall(b"y" * 100_000)
+    node.network.connections.send(1, b"-ERR Protocol error\r\n")
+    node.network.connections.close(1)
+    assert read_all(stream) == b"-ERR Protocol error\r\n"
+    stream.close()
+    node.network.connections.send(1, b"nobody")
+    second = client(stage, node)
+    stage.until(lambda: connected(node) == [1, 2])
+    assert received(node, 1) == b"PING\r\n"
+    assert gone(node) == [], "the gateway has closed it itself"
+    second.close()
+    stage.until(lambda: gone(node) == [2])
+
+
+def test_who_is_held_notices_that_he_is_not_read(stage: Stage) -> None:
+    node = stage.alone()
+    stream = client(stage, node, b"a")
+    stage.until(lambda: connected(node))
+    node.network.connections.hold(1, True)
+    stream.sendall(b"b")
+    client(stage, node, b"c")
+    stage.until(lambda: received(node, 2))
+    assert received(node, 1) == b"a"
+    node.network.connections.hold(1, False)
+    stage.until(lambda: received(node, 1) == b"ab")
+
+
+def test_a_thousand_clients_come_and_go(stage: Stage) -> None:
+    node = stage.alone()
+    for count in range(100, 1100, 100):
+        streams = [client(stage, node) for _ in range(100)]
+        stage.until(partial(has_seen, node, connected, count))
+        for stream in streams:
+            stream.close()
+        stage.until(partial(has_seen, node, gone, count))
+    assert connected(node) == list(range(1, 1001))
+    assert sorted(gone(node)) == connected(node)
+
+
+def has_seen(node: Node, which: Callable[[Node], list[int]], count: int) -> bool:
+    return len(which(node)) == count
+
+
+def test_one_client_too_many_is_told_so_and_other_nodes_are_let_in(stage: Stage) -> None:
+    node = stage.alone(Limits(clients_max=2))
+    for _ in range(2):
+        client(stage, node)
+    stage.until(lambda: len(connected(node)) == 2)
+    assert read_all_meanwhile(stage, client(stage, node)) == FULL
+    silent = [client(stage, node, b"") for _ in range(2 * NEWCOMERS)]
+    founder = Founder(disk="d", address="db2:7001", cluster=("db2:7001",))
+    answer = read_all_meanwhile(stage, client(stage, node, written(founder)))
+    assert b'"type":"founded"' in answer
+    assert read_all_meanwhile(stage, silent[0]) == b"", "who has never said anything makes room"
+    assert connected(node) == [1, 2]
+
+
+def read_all_meanwhile(stage: Stage, stream: socket.socket) -> bytes:
+    with ThreadPoolExecutor(1) as thread:
+        read = thread.submit(read_all, stream)
+        stage.until(read.done)
+    return read.result()
+
+
+def test_who_is_idle_for_too_long_is_closed(stage: Stage) -> None:
+    node = stage.alone(Limits(idle_s=60))
+    stream = client(stage, node)
+    stage.until(lambda: connected(node))
+    node.network.connections.sweep(Instant(now() + 59))
+    assert not node.network.look()
+    node.network.connections.sweep(Instant(now() + 61))
+    assert read_all_meanwhile(stage, stream) == b""
+    stage.until(lambda: gone(node) == [1])
+
+
+def test_who_does_not_take_his_leave_is_let_go(stage: Stage) -> None:
+    node = stage.alone()
+    stream = client(stage, node)
+    stage.until(lambda: connected(node))
+    node.network.connections.close(1)
+    assert read_all(stream) == b""
+    node.network.connections.sweep(Instant(now() + 2 * LEAVING_S))
+    with pytest.raises(ConnectionError):
+        stream.sendall(b"still here" * 10_000_000)
+
+
+def test_a_node_without_room_for_one_more_file_goes_on_and_lets_them_in_later(stage: Stage) -> None:
+    node = stage.alone()
+    first = client(stage, node)
+    stage.until(lambda: connected(node))
+    waiting = [client(stage, node) for _ in range(3)]
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (waiting[0].fileno(), hard))
+    try:
+        for _ in range(100):
+            node.turn()
+        first.sendall(b"more")
+        stage.until(lambda: received(node, 1) == b"PING\r\nmore")
+        shut = len(node.audit.events("door.shut"))
+    finally:
+        resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
+    assert connected(node) == [1]
+    assert 1 <= shut < 10, "it does not try again at once"
+    stage.until(lambda: connected(node) == [1, 2, 3, 4])
+
+
+@pytest.mark.parametrize("is_closed_first", [False, True])
+def test_replies_are_sent_after_a_half_close(is_closed_first: bool, stage: Stage) -> None:
+    node, reply = stage.alone(), b"x" * 20_000_000
+    stream, connections = client(stage, node), node.network.connections
+    stage.until(lambda: connected(node))
+    if not is_closed_first:
+        stream.shutdown(socket.SHUT_WR)
+        stage.until(lambda: Disconnected(connection=1, half_closed=True) in node.events())
+    connections.send(1, reply)
+    connections.close(1)
+    if is_closed_first:
+        stream.shutdown(socket.SHUT_WR)
+    with ThreadPoolExecutor(1) as thread:
+        reading = thread.submit(read_all, stream)
+        stage.until(reading.done)
+    assert len(reading.result()) == len(reply)
+    assert not connections._by_fd
+
+
+def test_a_client_that_has_closed_both_sides_is_dropped_at_its_first_reply(stage: Stage) -> None:
+    node = stage.alone()
+    client(stage, node).close()
+    stage.until(lambda: gone(node))
+    node.network.connections.send(1, b"+PONG\r\n")
+    stage.until(lambda: Disconnected(connection=1) in node.events())

@@ -1,0 +1,232 @@
+"""With TLS, nodes show each other certificates of one authority, and clients need none."""
+
+import socket
+import ssl
+import struct
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
+from pathlib import Path
+
+import pytest
+
+from messages.gateway import Disconnected
+from messages.ids import NOBODY, Term
+from messages.wire import LeaderCheck
+from server.net import tls
+from server.net.errors import ClusterError
+from server.net.hello import TLS_BEGINS, Link, Refusal, Sender, exchange
+from server.net.tls import Tls, tls_from
+from server.peers import x_cluster_news
+from tests.server.bootstrap.founders import Founders
+from tests.server.certificates import DAY, Authority
+from tests.server.stage import Node, Stage, address_of, identity, listening, names
+
+A, B = names(2)
+SMALL = LeaderCheck(src=A, dst=B, leader=NOBODY, term=Term(1))
+
+
+@pytest.fixture
+def stage() -> Iterator[Stage]:
+    with Stage() as stage:
+        yield stage
+
+
+@pytest.fixture
+def authority() -> Authority:
+    return Authority()
+
+
+@pytest.fixture(autouse=True)
+def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(x_cluster_news, "PATIENCE_S", 0)
+
+
+def pair(stage: Stage, one: Tls | None, two: Tls | None) -> tuple[Node, Node]:
+    """Two nodes of a cluster that begin to dial each other."""
+    bounds = {A: listening(), B: listening()}
+    members = {name: address_of(bound) for name, bound in bounds.items()}
+    first, second = (
+        stage.add(Node(identity(name, members), bounds[name], tls=tls)) for name, tls in ((A, one), (B, two))
+    )
+    first.network.start()
+    second.network.start()
+    return first, second
+
+
+def test_nodes_with_certificates_of_one_authority_are_linked(
+    stage: Stage, authority: Authority, tmp_path: Path
+) -> None:
+    one, two = pair(stage, *(tls_from(authority.directory(tmp_path / name)) for name in ("a", "b")))
+    stage.until(lambda: len(one.audit.events("link.up") + two.audit.events("link.up")) == 4)
+    one.network.send(SMALL)
+    stage.until(two.payloads)
+    assert len(two.payloads()) == 1
+
+
+def test_a_node_of_another_authority_is_refused_on_both_sides(
+    stage: Stage, authority: Authority, tmp_path: Path
+) -> None:
+    other = Authority("other")
+    one, two = pair(stage, tls_from(authority.directory(tmp_path / "a")), tls_from(other.directory(tmp_path / "b")))
+    wrong = "its certificate is not from the authority of authority.pem"
+    stage.until(lambda: all(any(wrong in said for said in node.said) for node in (one, two)))
+    assert one.audit.events("link.up") == two.audit.events("link.up") == []
+
+
+@pytest.mark.parametrize(
+    ("since", "until", "here", "there"),
+    [
+        (2 * DAY, -DAY, "its certificate has expired, by this machine's clock", "this node's certificate has expired"),
+        (-DAY, 2 * DAY, "its certificate is not valid yet, by this machine's clock", "its names, or the time"),
+    ],
+)
+def test_a_certificate_at_the_wrong_time_is_refused_on_both_sides(
+    stage: Stage,
+    authority: Authority,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    since: timedelta,
+    until: timedelta,
+    here: str,
+    there: str,
+) -> None:
+    """As when a node runs for longer than its certificate lasts, or its clock is wrong."""
+    monkeypatch.setattr(tls, "_shake_own_hand", lambda *_: None)
+    late = tls_from(authority.directory(tmp_path / "b", since, until))
+    one, two = pair(stage, tls_from(authority.directory(tmp_path / "a")), late)
+    stage.until(lambda: any(here in said for said in one.said) and any(there in said for said in two.said))
+    assert one.audit.events("link.up") == two.audit.events("link.up") == []
+
+
+def test_nodes_with_and_without_tls_say_what_is_wrong(stage: Stage, authority: Authority, tmp_path: Path) -> None:
+    safe, in_clear = pair(stage, tls_from(authority.directory(tmp_path / "a")), None)
+    stage.until(lambda: len(safe.said) >= 2 and len(in_clear.said) >= 2)
+    assert any("refused: it speaks no TLS, and this node speaks nothing else" in said for said in safe.said)
+    assert any("it speaks no TLS, and this node speaks nothing else; start all" in said for said in safe.said)
+    assert any("refuses: this node speaks TLS only" in said for said in in_clear.said)
+    assert any("it speaks TLS, and this node was started without --tls" in said for said in in_clear.said)
+
+
+@pytest.fixture
+def safe(stage: Stage, authority: Authority, tmp_path: Path) -> Node:
+    bound = listening()
+    who = identity(A, {A: address_of(bound), B: address_of(bound)})
+    return stage.add(Node(who, bound, tls=tls_from(authority.directory(tmp_path / "a"))))
+
+
+def client(stage: Stage, node: Node, authority: Path) -> ssl.SSLSocket:
+    """Who trusts the authority, and shows nothing."""
+    context = ssl.create_default_context(cafile=authority / "authority.pem")
+    context.check_hostname = False
+    stream = socket.create_connection(node.bound.getsockname(), timeout=30)
+    with ThreadPoolExecutor(1) as thread:
+        safe = thread.submit(context.wrap_socket, stream)
+        stage.until(safe.done)
+    return stage.enter_context(safe.result())
+
+
+def test_a_client_needs_no_certificate(stage: Stage, safe: Node, tmp_path: Path) -> None:
+    stream = client(stage, safe, tmp_path / "a")
+    stream.sendall(b"PING\r\n")
+    stage.until(safe.events)
+    connections = safe.network.connections
+    answer = bytes(range(256)) * 40_000
+    connections.send(1, answer)
+    connections.send(1, b"+PONG\r\n")
+    connections.close(1)
+    with ThreadPoolExecutor(1) as thread:
+        read = thread.submit(lambda: b"".join(iter(lambda: stream.recv(100_000), b"")))
+        stage.until(read.done)
+    assert read.result() == answer + b"+PONG\r\n"
+
+
+def test_a_node_that_shows_no_certificate_is_refused(stage: Stage, safe: Node, tmp_path: Path) -> None:
+    me = Sender(cluster="c1", node=B, disk="disk of 0002", process="p", address="db2:7001")
+    stream = client(stage, safe, tmp_path / "a")
+    with ThreadPoolExecutor(1) as thread:
+        reply = thread.submit(exchange, stream, Link(sender=me, to=A, lane="urgent"))
+        stage.until(reply.done)
+    assert reply.result() == Refusal(reason="nodes must show a certificate, and it has shown none")
+
+
+def test_a_client_that_speaks_in_clear_is_told_so(stage: Stage, safe: Node) -> None:
+    with socket.create_connection(safe.bound.getsockname()) as stream:
+        stream.sendall(b"PING\r\n")
+        stage.until(lambda: safe.said)
+        assert stream.recv(100) == b"-ERR this node speaks TLS only\r\n"
+
+
+def test_a_cluster_is_founded_over_tls(authority: Authority, tmp_path: Path) -> None:
+    with Founders(tmp_path, 2, tls_from(authority.directory(tmp_path / "tls"))) as two:
+        one, other = two.results(two.start(0), two.start(1))
+        assert one.cluster == other.cluster
+
+
+def test_who_has_no_certificate_of_theirs_cannot_read_what_nodes_say(authority: Authority, tmp_path: Path) -> None:
+    """A certificate that only looks right was signed by another authority of the same name."""
+    directory = authority.directory(tmp_path / "a")
+    (directory / "authority.pem").write_bytes((Authority().directory(tmp_path / "b") / "authority.pem").read_bytes())
+    with pytest.raises(ClusterError, match=r"node\.pem: this certificate "):
+        tls_from(directory)
+
+
+@pytest.mark.parametrize(
+    ("since", "until", "sentence"),
+    [
+        (2 * DAY, -DAY, "this certificate has expired"),
+        (-DAY, 2 * DAY, "this certificate is not valid yet"),
+    ],
+)
+def test_a_certificate_at_the_wrong_time_is_refused_at_the_start(
+    authority: Authority, tmp_path: Path, since: timedelta, until: timedelta, sentence: str
+) -> None:
+    with pytest.raises(ClusterError, match=sentence):
+        tls_from(authority.directory(tmp_path / "a", since, until))
+
+
+@pytest.mark.parametrize(
+    ("file", "other", "sentence"),
+    [
+        ("node.key", None, "node.key cannot be read: no such file or directory."),
+        ("node.key", "node.key", "node.key does not fit .*node.pem."),
+        ("authority.pem", "node.key", "authority.pem holds no certificate."),
+        ("node.pem", "node.key", "holds no certificate in node.pem, or no key in node.key."),
+    ],
+)
+def test_a_file_that_is_of_no_use_is_named(
+    authority: Authority, tmp_path: Path, file: str, other: str | None, sentence: str
+) -> None:
+    directory, foreign = authority.directory(tmp_path / "a"), authority.directory(tmp_path / "b")
+    (directory / file).unlink()
+    if other is not None:
+        (directory / file).write_bytes((foreign / other).read_bytes())
+    with pytest.raises(ClusterError, match=sentence):
+        tls_from(directory)
+
+
+@pytest.mark.parametrize("how", ["close_notify", "tcp"])
+def test_replies_are_sent_after_a_half_close(how: str, stage: Stage, safe: Node, tmp_path: Path) -> None:
+    stream = client(stage, safe, tmp_path / "a")
+    stream.sendall(b"PING\r\n")
+    if how == "tcp":
+        socket.socket.shutdown(stream, socket.SHUT_WR)  # SSLSocket.shutdown would drop the TLS state
+    else:
+        stream.setblocking(False)
+        with pytest.raises(ssl.SSLWantReadError):
+            stream.unwrap()
+        stream.setblocking(True)
+    stage.until(lambda: Disconnected(connection=1, half_closed=True) in safe.events())
+    safe.network.connections.send(1, b"+PONG\r\n")
+    safe.network.connections.close(1)
+    assert stream.recv(100) == b"+PONG\r\n"
+
+
+def test_a_connection_reset_before_the_handshake_does_not_end_the_thread(
+    stage: Stage, safe: Node, tmp_path: Path
+) -> None:
+    with socket.create_connection(safe.bound.getsockname()) as early:
+        early.sendall(bytes([TLS_BEGINS]))
+        early.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+    client(stage, safe, tmp_path / "a").sendall(b"PING\r\n")
+    stage.until(safe.events)

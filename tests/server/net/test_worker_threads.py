@@ -1,0 +1,14 @@
+"""A request that is served on a thread of its own fails alone."""
+
+import socket
+
+from server.net.worker_threads import Visitors
+
+
+def test_an_unexpected_error_is_logged_and_closes_the_connection(caplog) -> None:
+    ours, theirs = socket.socketpair()
+    visitors = Visitors("backup", lambda _stream, _asked: 1 / 0)
+    visitors._attend(ours, None)
+    with theirs:
+        assert theirs.recv(1) == b""
+    assert caplog.messages == ["Cannot serve a backup request: unexpected error."]

@@ -1,0 +1,26 @@
+"""Sending can make news, too, as when a client turns out to be gone: nobody waits for the network behind that."""
+
+import socket
+import threading
+from contextlib import closing
+from unittest.mock import Mock
+
+from messages.gateway import Disconnected
+from server.net.x_cluster_limits import Limits
+from server.peers.listener import Port
+
+
+def test_what_is_there_already_is_not_waited_for():
+    unused = {name: Mock() for name in ("host", "heard", "audit", "say")}
+    with (
+        socket.create_server(("127.0.0.1", 0)) as listener,
+        closing(Port(listener, frame_bytes_max=100, limits=Limits(), tls=None, **unused)) as port,
+    ):
+        port.clients.events.append(Disconnected(connection=1))
+        wake = Mock(side_effect=port.wake)
+        rescue = threading.Timer(20, wake)
+        rescue.start()
+        has_news = port.take(60)
+        rescue.cancel()
+    assert has_news
+    assert not wake.called

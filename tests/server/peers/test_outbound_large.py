@@ -1,0 +1,91 @@
+"""Large messages between nodes: written on the link's own thread, in order, and bounded."""
+
+import threading
+from collections.abc import Iterator
+
+import pytest
+
+from messages.batch import Batch
+from messages.codec import decode
+from messages.entry import Entry
+from messages.ids import Instant, LogIndex, Term
+from messages.wire import AppendEntries
+from server.net.hello import ATTACHMENTS
+from server.peers import transport
+from tests.server.stage import Node, Stage, names
+
+A, B = names(2)
+BYTES = "".join(map(chr, range(256)))
+
+
+@pytest.fixture
+def stage() -> Iterator[Stage]:
+    with Stage() as stage:
+        yield stage
+
+
+def append(characters: int, number: int = 1) -> AppendEntries:
+    content = BYTES * (characters // len(BYTES))
+    entry = Entry(term=Term(1), batch=Batch(changes=(("k/large", content),), answers=()))
+    return AppendEntries(
+        src=A,
+        dst=B,
+        leader=A,
+        term=Term(1),
+        prev_log_index=LogIndex(number),
+        prev_log_term=Term(1),
+        entries=(entry,),
+        commit_index=LogIndex(0),
+        at=Instant(0),
+        quiet=False,
+    )
+
+
+def heard(node: Node) -> list[object]:
+    return [decode(payload, transport.TCP) for payload in node.payloads()]
+
+
+def test_large_messages_of_any_bytes_arrive_in_order(stage: Stage) -> None:
+    one, two = stage.cluster(2)
+    sent = [append(size, number) for number, size in enumerate((8_000_000, 100_000, 8_000_000), 1)]
+    for message in sent:
+        one.network.send(message)
+    stage.until(lambda: len(two.payloads()) == 3)
+    assert heard(two) == sent
+
+
+def test_who_sends_a_large_message_does_not_write_it(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+    """That is the core's thread, or the log store's, and others wait for it."""
+    writers = []
+    framed = transport.framed
+
+    def noted(*args, **options) -> bytes:
+        writers.append(threading.current_thread().name)
+        return framed(*args, **options)
+
+    monkeypatch.setattr(transport, "framed", noted)
+    one, two = stage.cluster(2)
+    one.network.send(append(1000))
+    one.network.send(append(1_000_000))
+    stage.until(lambda: len(two.payloads()) == 2)
+    assert writers == [threading.current_thread().name, f"link {B} bulk"]
+
+
+def test_what_finds_no_room_is_lost(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(transport, "QUEUE_BYTES_MAX", {"urgent": 1000, "bulk": 1_000_000})
+    one, two = stage.cluster(2)
+    for number in range(1, 50):
+        one.network.send(append(400_000, number))
+    stage.until(lambda: bool(two.payloads()))
+    assert one.audit.events("link.full")
+    assert len(two.payloads()) < 49
+
+
+def test_a_node_that_knows_of_no_attachments_is_sent_json(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+    """It is of an earlier version, and is restarted last."""
+    one, two = stage.cluster(2)
+    monkeypatch.setattr(one.network._dialler, "understands", lambda _, feature: feature != ATTACHMENTS)
+    one.network.send(append(100_000))
+    stage.until(two.payloads)
+    assert two.payloads()[0].endswith(b"}")
+    assert heard(two) == [append(100_000)]

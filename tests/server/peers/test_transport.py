@@ -1,0 +1,114 @@
+"""Messages between nodes, over real sockets."""
+
+import socket
+from collections.abc import Callable, Iterator
+
+import pytest
+
+from messages.codec import decode
+from messages.gateway import Connected, Disconnected, Received
+from messages.ids import NOBODY, LogIndex, NodeId, Term
+from messages.store import TimeOfDay
+from messages.wire import PreVote
+from server.net import clients, poller
+from server.peers import listener
+from server.peers.inbound import Arrivals
+from tests.server.stage import Node, Stage, address_of, identity, listening, names
+
+A, B, C = names(3)
+
+
+@pytest.fixture
+def stage() -> Iterator[Stage]:
+    with Stage() as stage:
+        yield stage
+
+
+def pre_vote(dst: NodeId, term: int = 1) -> PreVote:
+    index, before = LogIndex(0), Term(0)
+    return PreVote(src=A, dst=dst, leader=NOBODY, term=Term(term), last_log_index=index, last_log_term=before)
+
+
+@pytest.mark.parametrize("host", ["127.0.0.1", "::1"])
+def test_a_message_to_everybody_reaches_all_others(stage: Stage, host: str) -> None:
+    one, two, three = stage.cluster(3, host=host)
+    one.network.send(pre_vote(NOBODY))
+    stage.until(lambda: two.payloads() and three.payloads())
+    assert decode(two.payloads()[0]) == decode(three.payloads()[0]) == pre_vote(NOBODY)
+    assert two.heard[0].stamps == (1,)
+    assert two.clock.value == 2
+    assert one.payloads() == []
+
+
+@pytest.mark.parametrize("best", [poller.poller, poller.SelectorPoller])
+def test_a_client_speaks_on_the_same_port(
+    stage: Stage, monkeypatch: pytest.MonkeyPatch, best: Callable[[], poller.Poller]
+) -> None:
+    for module in (listener, clients):
+        monkeypatch.setattr(module, "poller", best)
+    (node,) = stage.cluster(1)
+    with socket.create_connection(node.bound.getsockname()) as client:
+        client.sendall(b"PING\r\n")
+        stage.until(lambda: len(node.events()) == 2)
+        host, number = client.getsockname()
+        assert node.events() == [
+            Connected(connection=1, address=f"{host}:{number}"),
+            Received(connection=1, data=b"PING\r\n"),
+        ]
+        node.network.connections.send(1, b"+PONG\r\n")
+        assert client.recv(100) == b"+PONG\r\n"
+        node.network.connections.hold(1, held=True)
+        client.sendall(b"QUIT\r\n")
+        node.turn()
+        node.network.connections.hold(1, held=False)
+        stage.until(lambda: node.events()[2:] == [Received(connection=1, data=b"QUIT\r\n")])
+    stage.until(lambda: len(node.events()) == 4)
+    assert node.events()[3] == Disconnected(connection=1, half_closed=True)
+
+
+def test_a_node_is_found_where_a_third_one_is_linked_to_it(stage: Stage) -> None:
+    gone = listening()
+    nowhere = address_of(gone)
+    gone.close()
+    bounds = {name: listening() for name in (A, B, C)}
+    members = {name: address_of(bound) for name, bound in bounds.items()}
+    nodes = [
+        stage.add(Node(identity(name, members | unknown), bounds[name]))
+        for name, unknown in ((A, {B: nowhere}), (B, {A: nowhere}), (C, {}))
+    ]
+    for node in nodes:
+        node.network.start()
+    stage.until(lambda: nodes[0].kept and all(nodes[0].network.linked().values()))
+    assert nodes[0].kept[-1].members == members, "and it is looked for there when this one starts again"
+
+
+def test_what_finds_no_way_to_a_node_goes_by_another_one(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Arrivals, "linked", {})  # nobody says where the others are
+    gone = listening()
+    nowhere = address_of(gone)
+    gone.close()
+    bounds = {name: listening() for name in (A, B, C)}
+    members = {name: address_of(bound) for name, bound in bounds.items()}
+    one, two, three = (
+        stage.add(Node(identity(name, members | unknown), bounds[name]))
+        for name, unknown in ((A, {B: nowhere}), (B, {A: nowhere}), (C, {}))
+    )
+    for node in (one, two, three):
+        node.network.start()
+
+    def send() -> bool:
+        one.network.send(pre_vote(B))
+        one.network.send(pre_vote(NOBODY, term=2))
+        return len(two.payloads()) > 1
+
+    stage.until(send)
+    assert {decode(payload) for payload in two.payloads()} <= {pre_vote(B), pre_vote(NOBODY, term=2)}
+    assert {decode(payload) for payload in three.payloads()} == {pre_vote(NOBODY, term=2)}
+    assert not [event for event in one.audit.events("link.up") if event["peer"] == B]
+
+
+def test_nodes_get_cluster_time_from_the_reports_of_their_peers(stage: Stage) -> None:
+    one, *_ = stage.cluster(3)
+    told: list[TimeOfDay] = []
+    one.network.timekeeper.tell_store = told.append
+    stage.until(lambda: told and told[-1].has_majority and not told[-1].uncertainty_ms)

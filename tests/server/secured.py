@@ -1,0 +1,67 @@
+"""Nodes of a cluster that makes its certificates itself, on a stage: each with a folder of its own."""
+
+from collections.abc import Callable, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
+from pathlib import Path
+from typing import TypeVar
+
+from messages.ids import NodeId
+from server.net.address import Address
+from server.net.tls import tls_from
+from server.peers.identity import Identity
+from server.security.ca import owner_of
+from server.security.credentials import Credentials
+from tests.server.stage import Node, Stage, address_of, listening, names
+
+LASTS = timedelta(days=30)
+
+T = TypeVar("T")
+
+
+def meanwhile(stage: Stage, do: Callable[[], T]) -> T:
+    """What somebody else does, while the nodes take turns."""
+    with ThreadPoolExecutor(1) as thread:
+        doing = thread.submit(do)
+        stage.until(doing.done)
+    return doing.result()
+
+
+def credentials(folder: Path, first: Credentials | None = None, lasts: timedelta = LASTS) -> Credentials:
+    """Those of the first node, or of one that has what the first has."""
+    made = Credentials(folder, lasts)
+    made.begin()
+    if first is None:
+        made.found(b"open sesame")
+    else:
+        made.take(first.shared)
+    made.renew(Address(host="127.0.0.1", port=7001))
+    return made
+
+
+class Secured:
+    """`count` members, of which each knows those that `known` gives it, or all; they do not dial yet."""
+
+    def __init__(
+        self, stage: Stage, path: Path, count: int, known: Mapping[NodeId, tuple[NodeId, ...]] | None = None
+    ) -> None:
+        first = credentials(path / "0001")
+        self.credentials = {
+            name: first if number == 0 else credentials(path / name, first) for number, name in enumerate(names(count))
+        }
+        self.bounds = {name: listening() for name in self.credentials}
+        self.members = {name: address_of(bound) for name, bound in self.bounds.items()}
+        self.tls = {name: tls_from(made.folder, owner_of) for name, made in self.credentials.items()}
+        self.nodes = {name: stage.add(self._node(name, (known or {}).get(name))) for name in self.credentials}
+
+    def identity(self, name: NodeId, known: tuple[NodeId, ...] | None = None) -> Identity:
+        seen = known or tuple(self.members)
+        return Identity(
+            cluster="c1",
+            node=name,
+            members={each: self.members[each] for each in seen},
+            disks={each: self.credentials[each].disk for each in seen},
+        )
+
+    def _node(self, name: NodeId, known: tuple[NodeId, ...] | None) -> Node:
+        return Node(self.identity(name, known), self.bounds[name], tls=self.tls[name])

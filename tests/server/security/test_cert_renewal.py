@@ -1,0 +1,149 @@
+"""New certificates are shown while a node runs, whoever makes them."""
+
+import os
+import socket
+import ssl
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from cryptography.hazmat.primitives import serialization
+
+from server.net.address import Address
+from server.net.errors import ClusterError
+from server.net.tls import Tls, tls_from
+from server.security.cert_renewal import Renewing
+from tests.server.certificates import Authority
+from tests.server.secured import Secured, credentials, meanwhile
+from tests.server.stage import Stage, names
+
+A, B = names(2)
+
+
+@pytest.fixture
+def stage() -> Iterator[Stage]:
+    with Stage() as stage:
+        yield stage
+
+
+def visit(stage: Stage, cluster: Secured) -> ssl.SSLSocket:
+    """A client of the first node."""
+    context = ssl.create_default_context(cafile=cluster.credentials[A].folder / "authority.pem")
+    place = cluster.members[A]
+
+    def dial() -> ssl.SSLSocket:
+        return context.wrap_socket(socket.create_connection((place.host, place.port)), server_hostname="127.0.0.1")
+
+    return stage.enter_context(meanwhile(stage, dial))
+
+
+def test_who_comes_sees_the_new_certificate_and_who_was_there_stays(stage: Stage, tmp_path: Path) -> None:
+    cluster = Secured(stage, tmp_path, 2)
+    made, said = cluster.credentials[A], []
+    moved = Address(host="db9", port=7001)
+    renewing = Renewing(made.folder, cluster.tls[A], said.append, lambda: made.renew(moved))
+    before = visit(stage, cluster)
+    renewing.look()
+    renewing.look()
+    after = visit(stage, cluster)
+    assert said == [f"Reloaded {made.folder / 'node.pem'}: new connections use the new certificate."]
+    assert before.getpeercert()["serialNumber"] != after.getpeercert()["serialNumber"]
+    assert ("DNS", "db9") in after.getpeercert()["subjectAltName"]
+    before.sendall(b"PING\r\n")
+    stage.until(cluster.nodes[A].events)
+
+
+def test_nodes_go_on_dialling_one_another_with_new_certificates(stage: Stage, tmp_path: Path) -> None:
+    cluster = Secured(stage, tmp_path, 2)
+    for name, made in cluster.credentials.items():
+        made.renew(Address(host="db9", port=7001))
+        cluster.tls[name].read_again()
+    one, two = cluster.nodes.values()
+    one.network.start()
+    two.network.start()
+    stage.until(lambda: len(one.audit.events("link.up") + two.audit.events("link.up")) == 4)
+
+
+@pytest.fixture
+def files(tmp_path: Path) -> Path:
+    return Authority().directory(tmp_path / "tls")
+
+
+def test_files_of_ones_own_authority_are_read_again_when_they_were_replaced(files: Path, tmp_path: Path) -> None:
+    said: list[str] = []
+    tls = tls_from(files)
+    renewing, accepting = Renewing(files, tls, said.append), tls.accepting
+    other = Authority().directory(tmp_path / "other")
+    renewing.look()
+    assert said == []
+    (files / "node.key").write_bytes((other / "node.key").read_bytes())
+    renewing.look()
+    assert said == [], "whoever replaces them has perhaps not finished"
+    renewing.look()
+    renewing.look()
+    wrong = f"{files / 'node.key'} does not fit {files / 'node.pem'}."
+    assert said == [f"{wrong} The previous certificate stays in use."]
+    for name in ("authority.pem", "node.pem"):
+        (files / name).write_bytes((other / name).read_bytes())
+    renewing.look()
+    assert said[1:] == [f"Reloaded {files / 'node.pem'}: new connections use the new certificate."]
+    assert tls.accepting is accepting, "whoever has it shows what is new all the same"
+    assert shown(tls) == ssl.PEM_cert_to_DER_cert((other / "node.pem").read_text("ascii"))
+
+
+def shown(tls: Tls) -> bytes | None:
+    """The certificate that those see who come."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    up, down = ssl.MemoryBIO(), ssl.MemoryBIO()
+    client, server = context.wrap_bio(down, up), tls.accepting.wrap_bio(up, down, server_side=True)
+    for side in (client, server):
+        with pytest.raises(ssl.SSLWantReadError):
+            side.do_handshake()
+    client.do_handshake()
+    return client.getpeercert(binary_form=True)
+
+
+def encrypt(key: Path) -> bytes:
+    """Put a passphrase on a key file, and return its earlier content."""
+    plain = key.read_bytes()
+    encryption = serialization.BestAvailableEncryption(b"passphrase")
+    found = serialization.load_pem_private_key(plain, None)
+    key.write_bytes(found.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, encryption))
+    return plain
+
+
+def test_an_encrypted_key_is_named_at_the_start(files: Path) -> None:
+    encrypt(files / "node.key")
+    with pytest.raises(ClusterError, match=r"node\.key: the key is encrypted"):
+        tls_from(files)
+
+
+@pytest.mark.parametrize("name", ["node.key", "authority.key"])
+def test_an_encrypted_key_is_named_when_a_certificate_is_signed(name: str, tmp_path: Path) -> None:
+    made = credentials(tmp_path / "secure")
+    encrypt(made.folder / name)
+    with pytest.raises(ClusterError, match=f"{name} .*: the key is encrypted"):
+        made.renew(Address(host="db9", port=7001))
+
+
+def test_reloading_continues_after_an_encrypted_key(files: Path) -> None:
+    said: list[str] = []
+    renewing = Renewing(files, tls_from(files), said.append)
+    plain = encrypt(files / "node.key")
+    os.utime(files / "node.key", (1, 1))
+    renewing.look()
+    renewing.look()
+    (files / "node.key").write_bytes(plain)
+    os.utime(files / "node.key", (2, 2))
+    renewing.look()
+    assert [message.event for message in said] == ["certificate.reload_failed", "certificate.reloaded"]
+    assert "node.key: the key is encrypted" in said[0]
+
+
+def test_an_unexpected_error_at_renewal_is_logged_and_not_raised(files: Path) -> None:
+    said: list[str] = []
+    renewing = Renewing(files, tls_from(files), said.append, lambda: 1 / 0)
+    renewing.look()
+    renewing.look()
+    assert ["ZeroDivisionError" in message for message in said] == [True]

@@ -1,0 +1,88 @@
+"""An invitation is good once, for an hour, and only at the process that has made it."""
+
+from dataclasses import replace
+
+import pytest
+
+from server.net.address import Address
+from server.net.errors import ClusterError
+from server.security.invitation import GOOD_S, REMEMBERED_MAX, Invitation, Invitations
+from typed_raft.cli.invite import main
+
+INVITATION = Invitation(address=Address(host="db1", port=7001), authority="0a" * 32, host="1b" * 16, secret="2c" * 16)
+
+
+class Clock:
+    at = 100.0
+
+    def __call__(self) -> float:
+        return self.at
+
+
+@pytest.fixture
+def clock() -> Clock:
+    return Clock()
+
+
+@pytest.fixture
+def made(clock: Clock) -> Invitations:
+    return Invitations(clock)
+
+
+@pytest.mark.parametrize("text", ["{}", "typed-raft start data --invitation {}\n", "Run this:\n... {} \r\n"])
+def test_an_invitation_is_read_from_all_that_was_printed(text: str) -> None:
+    assert Invitation.parse(text.format(INVITATION)) == INVITATION
+
+
+def test_the_fingerprint_of_the_authority_can_be_read_in_it() -> None:
+    assert f"db1:7001/{'0a' * 32}/" in str(INVITATION)
+
+
+@pytest.mark.parametrize(
+    "text", ["", " ", "db1:7001", str(INVITATION)[:-1], f"{INVITATION}x", str(INVITATION).replace("0a", "0A", 1)]
+)
+def test_what_is_not_whole_is_no_invitation(text: str) -> None:
+    with pytest.raises(ClusterError, match=r"^This is no invitation: give all of the line that `typed-raft invite`"):
+        Invitation.parse(text)
+
+
+def test_an_invitation_is_good_for_one_directory_which_may_ask_again(made: Invitations, clock: Clock) -> None:
+    secret = made.make()
+    made.use(secret, "one")
+    made.use(secret, "one")
+    with pytest.raises(ClusterError, match="was used already, by another node"):
+        made.use(secret, "two")
+    clock.at += 2 * GOOD_S
+    made.use(secret, "one")
+
+
+def test_an_invitation_expires_after_an_hour(made: Invitations, clock: Clock) -> None:
+    early, late = made.make(), made.make()
+    clock.at += 3599
+    made.use(early, "one")
+    clock.at += 2
+    with pytest.raises(ClusterError, match="has expired; each is good for 60 minutes"):
+        made.use(late, "two")
+
+
+def test_no_invitation_outlives_the_process_that_has_made_it(made: Invitations) -> None:
+    with pytest.raises(ClusterError, match="is not known here: this node was started again since, or never made it"):
+        Invitations().use(made.make(), "one")
+
+
+@pytest.mark.parametrize(("host", "lines"), [("db1", 1), ("127.0.0.1", 2)])
+def test_who_invites_to_where_no_other_machine_comes_is_told_so(host, lines, monkeypatch, capsys) -> None:
+    invitation = str(replace(INVITATION, address=Address(host=host, port=7001)))
+    monkeypatch.setattr("typed_raft.cli.invite.ask", lambda *_: {"invitation": invitation})
+    assert main([f"{host}:7001"]) == 0
+    said = capsys.readouterr()
+    assert said.out == f"typed-raft start data --invitation {invitation}\n"
+    assert said.err.count("\n") == lines
+    assert ("Only this machine reaches 127.0.0.1:7001: for others to join, start that" in said.err) == (lines == 2)
+
+
+def test_when_too_many_are_made_the_oldest_is_forgotten(made: Invitations) -> None:
+    oldest, *others = (made.make() for _ in range(REMEMBERED_MAX + 1))
+    with pytest.raises(ClusterError, match="is not known here"):
+        made.use(oldest, "one")
+    made.use(others[0], "one")

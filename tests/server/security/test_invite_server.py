@@ -1,0 +1,207 @@
+"""Who was invited becomes a member, and has what members have; who was not hears why, and so does the other side."""
+
+import errno
+import json
+import socket
+import time
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+from pathlib import Path
+from types import SimpleNamespace
+
+import msgspec
+import pytest
+
+from server.bootstrap.join import Entrant
+from server.net.address import Address
+from server.net.errors import ClusterError
+from server.net.hello import Founded, Joiner, Later, Member, Newcomer, Refusal, Reply, greeting_from
+from server.net.tls import tls_from
+from server.peers.identity import Identity, members
+from server.security import credentials, invitation, invite_server
+from server.security.ca import owner_of
+from server.security.credentials import Credentials
+from server.security.invitation import Invitation
+from server.security.invite_client import Invited
+from server.security.invite_port import NoGuests, welcoming
+from server.security.invite_server import Hosting
+from tests.server.secured import LASTS, Secured, meanwhile
+from tests.server.stage import Stage, names
+
+A, B, C = names(3)
+NEW = Address(host="127.0.0.1", port=7009)
+
+
+@pytest.fixture
+def stage() -> Iterator[Stage]:
+    with Stage() as stage:
+        yield stage
+
+
+class Seen(Hosting):
+    """Keeps what newcomers have said."""
+
+    heard: list[Newcomer]
+
+    def attend(self, stream: socket.socket, newcomer: Newcomer) -> None:
+        self.heard.append(newcomer)
+        super().attend(stream, newcomer)
+
+
+class Host:
+    """The members, of which each invites; `answers` are what the first one's Consensus says to joiners, one by one."""
+
+    def __init__(self, stage: Stage, path: Path) -> None:
+        self.stage = stage
+        self.path = path
+        self.cluster = Secured(stage, path, 2)
+        self.answers: list[Callable[[Joiner], Reply]] = [self.takes_in]
+        self.asked: list[Joiner] = []
+        self.heard: list[Newcomer] = []
+        self.hosting = {name: self._hosting(name) for name in self.cluster.nodes}
+
+    def _hosting(self, name: str) -> Hosting:
+        node, tls = self.cluster.nodes[name], self.cluster.tls[name]
+        address, made = self.cluster.members[name], self.cluster.credentials[name]
+        found = Seen(address, made, tls, self.join, lambda: node.network.register.identity)
+        found.heard = self.heard
+        node.network.visited_by(lambda *_: None, welcoming(found, node.network.refused))
+        return found
+
+    def join(self, joiner: Joiner) -> Reply:
+        self.asked.append(joiner)
+        return (self.answers.pop(0) if len(self.answers) > 1 else self.answers[0])(joiner)
+
+    def takes_in(self, joiner: Joiner) -> Founded:
+        new = Member(node=C, disk=joiner.disk, address=joiner.address)
+        return Founded(cluster="c1", members=(*members(self.cluster.identity(A)), new))
+
+    def invites(self, name: str = A) -> Invitation:
+        return self.hosting[name].invite()
+
+    def newcomer(self, name: str = "new") -> Credentials:
+        made = Credentials(self.path / name, LASTS)
+        made.begin()
+        return made
+
+    def enters(self, invitation: Invitation, made: Credentials | None = None) -> tuple[Identity, list[str]]:
+        """Who it is then, and what it has told people meanwhile."""
+        made, said = made or self.newcomer(), []
+        entrant = Entrant(disk=made.disk, address=NEW, listener=self.cluster.bounds[A], tls=None, say=said.append)
+        return meanwhile(self.stage, lambda: Invited(invitation=invitation, credentials=made).enter(entrant)), said
+
+    def refuses(self, invitation: Invitation, name: str = A) -> str:
+        """Why; both sides say the same."""
+        with pytest.raises(ClusterError) as refused:
+            self.enters(invitation, self.newcomer("refused"))
+        node = self.cluster.nodes[name]
+        self.stage.until(lambda: node.said)
+        reason = str(refused.value).partition(" refuses: ")[2]
+        assert node.said[-1].endswith(f" was refused: {reason}")
+        return reason
+
+
+@pytest.fixture
+def host(stage: Stage, tmp_path: Path) -> Host:
+    return Host(stage, tmp_path)
+
+
+def test_who_was_invited_becomes_a_member_with_all_that_members_have(host: Host) -> None:
+    host.answers.insert(0, lambda _: Later(reason="a majority is to store it"))
+    made = host.newcomer()
+    who, said = host.enters(host.invites(), made)
+    assert (who.node, who.disks[C], len(who.members)) == (C, made.disk, 3)
+    assert said == [f"Waiting for {host.cluster.members[A]}: a majority is to store it."]
+    assert made.shared == host.cluster.credentials[A].shared
+    made.renew(NEW)
+    tls_from(made.folder, owner_of)
+    assert [each.disk for each in host.asked] == [made.disk] * 2
+
+
+def test_a_member_that_does_not_lead_asks_the_leader_for_whom_it_has_invited(host: Host, stage: Stage) -> None:
+    """The leader takes a member's word, and nobody else's."""
+    leader = host.cluster.members[B]
+    host.answers = [lambda _: Later(reason="elsewhere", leader=str(leader))]
+    host.cluster.nodes[B].network.admission._join = host.takes_in
+    who, _ = host.enters(host.invites())
+    assert who.node == C
+    host.cluster.nodes[B].network.admission._join = lambda _: Refusal(reason="0009 is no member")
+    assert host.refuses(host.invites()) == f"{leader} refuses: 0009 is no member."
+
+
+def test_who_asks_again_after_a_crash_gets_all_again_and_nobody_else_does(host: Host) -> None:
+    invitation, made = host.invites(), host.newcomer()
+    host.enters(invitation, made)
+    host.enters(invitation, made)
+    assert host.refuses(invitation) == "the invitation was used already, by another node; each is good once."
+
+
+def test_an_invitation_that_has_expired_is_refused(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(invitation, "GOOD_S", -1.0)
+    assert host.refuses(host.invites()).startswith("the invitation has expired; each is good for")
+
+
+def test_who_asks_another_member_hears_which_one_it_has_to_be(host: Host) -> None:
+    elsewhere = replace(host.invites(B), address=host.cluster.members[A])
+    expected = f"the invitation was made by node 0002: only {host.cluster.members[B]} takes it."
+    assert host.refuses(elsewhere) == expected
+
+
+def test_an_invitation_of_another_cluster_is_refused_and_its_secret_is_not_said(host: Host) -> None:
+    foreign = replace(host.invites(), host="0" * 32)
+    assert host.refuses(foreign).startswith("the invitation was made by no member of the cluster of ")
+    assert [each.secret for each in host.heard] == [""]
+
+
+@pytest.mark.parametrize(
+    ("ahead_s", "differs"), [(-7200, "2 hours behind"), (32_000_000, "370 days ahead of"), (601, "10 minutes ahead of")]
+)
+def test_a_machine_whose_clock_is_wrong_is_refused(
+    host: Host, monkeypatch: pytest.MonkeyPatch, ahead_s: float, differs: str
+) -> None:
+    monkeypatch.setattr(invite_server, "time", SimpleNamespace(time=lambda: time.time() - ahead_s))
+    there = host.cluster.members[A]
+    assert host.refuses(host.invites()) == f"the clock of {NEW} is {differs} that of {there}; set both right."
+
+
+def test_what_strangers_say_steers_no_terminal(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(invite_server, "time", SimpleNamespace(time=lambda: 0))
+    made, node = host.newcomer(), host.cluster.nodes[A]
+    invited = Invited(invitation=host.invites(), credentials=made)
+    entrant = Entrant(
+        disk=made.disk, address=replace(NEW, host="\x1b[2J"), listener=host.cluster.bounds[A], tls=None, say=print
+    )
+    with pytest.raises(ClusterError):
+        meanwhile(host.stage, lambda: invited.enter(entrant))
+    host.stage.until(lambda: node.said)
+    assert "the clock of \\x1b[2J:7009 is " in node.said[0]
+
+
+@pytest.mark.parametrize("change", [{"unix_s": 10**400}, {"unix_s": -1}, {"address": "a" * 301}, {"proof": 1}])
+def test_what_no_newcomer_would_say_is_refused(host: Host, change: dict[str, object]) -> None:
+    right = Newcomer(host="", secret="", proof="", unix_s=0, address=str(NEW))
+    wrong = json.dumps({"type": "newcomer", **msgspec.to_builtins(right), **change}).encode()
+    with pytest.raises(ClusterError, match="its first frame cannot be read"):
+        greeting_from(wrong)
+
+
+def test_who_was_removed_ends_also_where_the_disk_is_full(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
+    def is_full(*_: object) -> None:
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    monkeypatch.setattr(credentials, "keep", is_full)
+    host.hosting[A].leave()
+    assert not (host.cluster.credentials[A].folder / "authority.key").exists()
+
+
+def test_an_authority_that_is_not_the_one_of_the_invitation_is_not_taken(host: Host) -> None:
+    with pytest.raises(ClusterError, match="gives the certificate of another authority than it has said"):
+        host.enters(replace(host.invites(), authority="0" * 64))
+
+
+def test_a_cluster_with_files_of_another_authority_invites_nobody(host: Host) -> None:
+    node = host.cluster.nodes[A]
+    node.network.visited_by(lambda *_: None, welcoming(NoGuests(), node.network.refused))
+    assert host.refuses(host.invites()) == f"{NEW} was invited by another cluster; this one invites nobody."
+    with pytest.raises(ClusterError, match="only a cluster that was begun with --secure makes certificates"):
+        NoGuests().invite()

@@ -1,0 +1,136 @@
+"""Where a cluster makes its certificates itself, a member is known by its key, which no certificate can replace."""
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from messages.ids import NodeId
+from messages.members import Configuration, Member
+from server.net.hello import Founder, Joiner, Link, Sender
+from server.net.tls import Tls, tls_from
+from server.peers import x_cluster_news
+from server.peers.dialer import RefusedError, ask
+from server.security.ca import owner_of
+from tests.server.secured import Secured, credentials, meanwhile
+from tests.server.stage import Stage, names
+
+A, B, C = names(3)
+
+
+@pytest.fixture
+def stage() -> Iterator[Stage]:
+    with Stage() as stage:
+        yield stage
+
+
+@pytest.fixture(autouse=True)
+def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(x_cluster_news, "PATIENCE_S", 0)
+
+
+def sender(node: NodeId, disk: str) -> Sender:
+    return Sender(cluster="c1", node=node, disk=disk, process="p", address="db9:7001", features=("members",))
+
+
+class Stranger:
+    """Somebody who has the authority's key, and so a certificate that is in order, for a key that is no member's."""
+
+    def __init__(self, stage: Stage, cluster: Secured, path: Path) -> None:
+        made = credentials(path / "stranger", cluster.credentials[A])
+        self._stage = stage
+        self._at = cluster.members[A]
+        self.tls: Tls = tls_from(made.folder, owner_of)
+        self.disk = made.disk
+
+    def says(self, greeting: Link | Founder | Joiner) -> object:
+        """The answer; whoever answers at first that he asks others is asked again."""
+        while True:
+            reply = self._asked(greeting)
+            if "asks the others whether" not in str(reply):
+                return reply
+
+    def _asked(self, greeting: Link | Founder | Joiner) -> object:
+        return meanwhile(self._stage, lambda: self._said(greeting))
+
+    def _said(self, greeting: Link | Founder | Joiner) -> object:
+        try:
+            stream, reply = ask(self._at, greeting, self.tls)
+        except RefusedError as error:
+            return str(error)
+        stream.close()
+        return reply
+
+
+def test_members_are_linked(stage: Stage, tmp_path: Path) -> None:
+    one, two = Secured(stage, tmp_path, 2).nodes.values()
+    one.network.start()
+    two.network.start()
+    stage.until(lambda: len(one.audit.events("link.up") + two.audit.events("link.up")) == 4)
+
+
+@pytest.mark.parametrize("node", [B, NodeId("0009")])
+def test_who_has_the_authoritys_key_is_no_member_by_that(stage: Stage, tmp_path: Path, node: NodeId) -> None:
+    """Neither under a member's name, nor as one who is newer than all that is known here."""
+    cluster = Secured(stage, tmp_path, 2)
+    stranger = Stranger(stage, cluster, tmp_path)
+    disks = {stranger.disk, cluster.credentials[B].disk}
+    said = [stranger.says(Link(sender=sender(node, disk), to=A, lane="urgent")) for disk in disks]
+    assert all(isinstance(each, str) and " refuses: " in each for each in said)
+    assert any("shows the key of another directory than that of node" in str(each) for each in said)
+    assert len(cluster.nodes[A].said) == 2
+
+
+@pytest.mark.parametrize(
+    "greeting", [Founder(disk="d", address="db9:7001", cluster=()), Joiner(disk="d", address="db9:7001")]
+)
+def test_he_learns_nothing_and_cannot_join(stage: Stage, tmp_path: Path, greeting: Founder | Joiner) -> None:
+    cluster = Secured(stage, tmp_path, 2)
+    wrong = f"db9:7001 shows the key of no member; `typed-raft invite {cluster.members[A]}` says how to join"
+    assert str(Stranger(stage, cluster, tmp_path).says(greeting)).endswith(wrong)
+    (said,) = cluster.nodes[A].said
+    assert wrong in said
+
+
+def test_a_node_that_is_alone_knows_that_nobody_else_is_a_member(stage: Stage, tmp_path: Path) -> None:
+    cluster = Secured(stage, tmp_path, 1)
+    joiner = Joiner(disk="d", address="db9:7001")
+    assert "shows the key of no member" in str(Stranger(stage, cluster, tmp_path).says(joiner))
+
+
+def test_a_node_speaks_with_nobody_who_only_has_the_address_of_a_member(stage: Stage, tmp_path: Path) -> None:
+    cluster = Secured(stage, tmp_path, 2)
+    Stranger(stage, cluster, tmp_path)
+    for name in ("node.key", "node.pem"):
+        (cluster.credentials[B].folder / name).write_bytes((tmp_path / "stranger" / name).read_bytes())
+    cluster.tls[B].read_again()
+    one = cluster.nodes[A]
+    one.network.start()
+    stage.until(lambda: one.said)
+    assert one.said[0].endswith(
+        f"{cluster.members[B]}: who answers there shows the key of no member that is known here."
+    )
+
+
+def test_who_was_removed_is_refused_at_once(stage: Stage, tmp_path: Path) -> None:
+    cluster = Secured(stage, tmp_path, 2)
+    one, two = cluster.nodes.values()
+    one.network.start()
+    two.network.start()
+    stage.until(lambda: len(one.audit.events("link.up") + two.audit.events("link.up")) == 4)
+    me = Member(node=A, disk=cluster.credentials[A].disk, address=str(cluster.members[A]))
+    one.network.configured(Configuration(members=(me,), next=3))
+    stage.until(
+        lambda: (
+            two.said[-1:]
+            == [f"Cannot reach node 0001: {cluster.members[A]} refuses: node 0002 was removed from this cluster."]
+        )
+    )
+
+
+def test_a_member_of_which_a_node_has_not_heard_is_let_in_on_the_word_of_another(stage: Stage, tmp_path: Path) -> None:
+    """It was away while others joined, and the newest may lead now."""
+    one, _, three = Secured(stage, tmp_path, 3, known={A: (A, B)}).nodes.values()
+    three.network.start()
+    stage.until(lambda: len(three.audit.events("link.up")) == 4)
+    assert one.said == []

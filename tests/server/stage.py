@@ -1,0 +1,143 @@
+"""Networks on loopback that a test drives by hand, in the place of the core's thread."""
+
+import socket
+import time
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import ExitStack
+
+from actors.logical_clock import LogicalClock
+from messages.framing import Framing
+from messages.gateway import Traffic
+from messages.ids import NodeId
+from messages.socket_reader import Datagrams
+from server.net.address import Address
+from server.net.clients import Event
+from server.net.tls import Tls
+from server.net.x_cluster_limits import Limits
+from server.peers.identity import Identity
+from server.peers.transport import TCP, Network
+from tests.actors.probes import AuditProbe, Probe
+
+GENEROUS_S = 30.0
+"""Nothing takes so long, on however busy a machine."""
+
+PAUSE_S = 0.0005
+
+
+def names(count: int) -> tuple[NodeId, ...]:
+    return tuple(NodeId(f"{number:04X}") for number in range(1, count + 1))
+
+
+def bound_to(host: str = "127.0.0.1", port: int = 0) -> socket.socket:
+    """Nobody listens there yet, and nobody else can."""
+    bound = socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET)
+    bound.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    bound.bind((host, port))
+    return bound
+
+
+def listening(host: str = "127.0.0.1", port: int = 0) -> socket.socket:
+    bound = bound_to(host, port)
+    bound.listen(1024)
+    return bound
+
+
+def address_of(bound: socket.socket) -> Address:
+    host, port, *_ = bound.getsockname()
+    return Address(host=host, port=port)
+
+
+def identity(node: NodeId, members: Mapping[NodeId, Address], cluster: str = "c1") -> Identity:
+    return Identity(cluster=cluster, node=node, members=members, disks={each: f"disk of {each}" for each in members})
+
+
+class Node:
+    """A network, and what it has told."""
+
+    def __init__(
+        self,
+        who: Identity,
+        bound: socket.socket,
+        cluster: Iterable[Address] = (),
+        framing: Framing = TCP,
+        limits: Limits = Limits(),  # noqa: B008  # it cannot be changed
+        tls: Tls | None = None,
+    ) -> None:
+        self.kept: list[Identity] = []
+        self.audit = AuditProbe()
+        self.said: list[str] = []
+        self.heard: list[Datagrams] = []
+        self.gateway: Probe[Traffic] = Probe()
+        self.clock = LogicalClock()
+        self.bound = bound
+        self.network = Network(
+            identity=who,
+            address=address_of(bound),
+            listener=bound,
+            clock=self.clock,
+            audit=self.audit.log,
+            say=self.said.append,
+            cluster=cluster,
+            keep=self.kept.append,
+            framing=framing,
+            limits=limits,
+            tls=tls,
+        )
+        self.network.read = self.heard.append
+        self.network.clients = self.gateway
+
+    def turn(self) -> None:
+        if self.network.look():
+            self.network.deliver()
+
+    def payloads(self) -> list[bytes]:
+        return [payload for datagrams in self.heard for payload in datagrams.payloads]
+
+    def events(self) -> list[Event]:
+        return [event for traffic in self.gateway.told for event in traffic.events]
+
+
+class Stage(ExitStack):
+    """Some nodes; all of them take turns until something holds."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.nodes: list[Node] = []
+        self.callback(self._close)
+
+    def _close(self) -> None:
+        """The listeners first, so that whoever still dials is refused at once."""
+        for node in self.nodes:
+            node.bound.close()
+        for node in self.nodes:
+            node.network.close()
+
+    def add(self, node: Node) -> Node:
+        self.nodes.append(node)
+        return node
+
+    def alone(self, limits: Limits = Limits(), framing: Framing = TCP) -> Node:  # noqa: B008  # it cannot be changed
+        (me,) = names(1)
+        bound = listening()
+        return self.add(Node(identity(me, {me: address_of(bound)}), bound, limits=limits, framing=framing))
+
+    def cluster(self, count: int, framing: Framing = TCP, host: str = "127.0.0.1") -> tuple[Node, ...]:
+        bounds = {name: listening(host) for name in names(count)}
+        members = {name: address_of(bound) for name, bound in bounds.items()}
+        nodes = [self.add(Node(identity(name, members), bound, framing=framing)) for name, bound in bounds.items()]
+        for node in nodes:
+            node.network.start()
+        self.until(lambda: all(len(node.audit.events("link.up")) == 2 * (count - 1) for node in nodes))
+        return tuple(nodes)
+
+    def until(self, holds: Callable[[], object]) -> None:
+        end = time.monotonic() + GENEROUS_S
+        while not holds():
+            if time.monotonic() > end:
+                raise AssertionError("it never held")
+            self.turn()
+            time.sleep(PAUSE_S)
+
+    def turn(self) -> None:
+        for node in self.nodes:
+            node.turn()

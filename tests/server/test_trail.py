@@ -1,0 +1,44 @@
+"""A node that records everything can be run again: each actor, the store and the gateway too, does what it did then."""
+
+import contextlib
+import subprocess
+import sys
+import time
+
+from audit.__main__ import main
+from server.net.address import Address
+from server.net.errors import ClusterError
+from tests.typed_raft.cli.test_demo import free_port
+from typed_raft.cli.client import Access, Asking
+
+PATIENCE_S = 30
+
+
+def asking(address):
+    """A connection, once the node listens."""
+    deadline = time.monotonic() + PATIENCE_S
+    while True:
+        with contextlib.suppress(ClusterError), contextlib.closing(Asking(address, Access())) as client:
+            if client.ask("PING") == "PONG":
+                return Asking(address, Access())
+        assert time.monotonic() < deadline
+
+
+def test_a_node_that_served_redis_clients_is_run_again_from_its_trail(tmp_path, capsys) -> None:
+    address = Address(host="127.0.0.1", port=free_port())
+    start = [sys.executable, "-m", "typed_raft", "start", str(tmp_path / "node"), "--trail", "full"]
+    process = subprocess.Popen([*start, "--address", str(address)], stderr=subprocess.DEVNULL)
+    try:
+        with contextlib.closing(asking(address)) as client:
+            assert [client.ask("INCR", "n") for _ in range(20)] == list(range(1, 21))
+            assert client.ask("SET", "brief", "x", "PX", "1") == "OK"
+            assert client.ask("GET", "brief") is None or client.ask("GET", "brief") is None
+            assert client.ask("READONLY") == "OK"
+            assert [client.ask("GET", "n") for _ in range(10)] == ["20"] * 10
+        process.terminate()
+        assert process.wait(PATIENCE_S) == 0
+    finally:
+        process.kill()
+        process.wait()
+    assert main(["verify", str(tmp_path / "node" / "trail")]) == 0
+    assert "all as the trail says" in capsys.readouterr().out

@@ -1,0 +1,165 @@
+"""Directories of earlier releases become what a new one is, whenever that is interrupted."""
+
+from __future__ import annotations
+
+import sqlite3
+from contextlib import closing
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from msgspec import UNSET
+
+from actors.snapshot import configuration_record
+from messages.batch import Answered, Batch
+from messages.entry import Entry
+from messages.ids import Term
+from messages.members import Configuration, Member
+from messages.versions import NEWEST
+from storage import SqliteStorage, StorageError
+from storage.schema import DATABASE, RECORDS, VERSION_OF_CLUSTERS
+from storage.transactions import CHECKPOINT_BYTES
+from tests.actors.samples import ME, PEERS, index
+from tests.storage.contract import joined, records_of
+from tests.storage.faulty import Connected
+from tests.storage.places import altered, copied, kept, opened
+
+LARGE = (("v/a", "a" * CHECKPOINT_BYTES), ("v/b", "é\x00" * 700_000), ("v/c", ""), ("v/d", "d" * CHECKPOINT_BYTES))
+"""More than one step copies."""
+
+
+def former(place: Path) -> Path:
+    """A directory whose records have names and contents in one tree."""
+    kept(place)
+    with closing(opened(place)) as storage:
+        storage.save_snapshot(index(3), LARGE, index(1))
+        storage.sync()
+    altered(
+        place / ME,
+        RECORDS.replace("records", "former") + " WITHOUT ROWID",
+        "INSERT INTO former SELECT * FROM records",
+        "DROP TABLE records",
+        "ALTER TABLE former RENAME TO records",
+    )
+    return place / ME
+
+
+def tables(replica: Path) -> dict[str, str]:
+    with closing(sqlite3.connect(replica / DATABASE)) as connection:
+        return dict(connection.execute("SELECT name, sql FROM sqlite_master WHERE type = 'table'"))
+
+
+def test_names_get_a_tree_of_their_own_and_all_records_stay(place: Path) -> None:
+    replica = former(place)
+    assert "WITHOUT ROWID" in tables(replica)["records"]
+    with closing(opened(place)) as storage:
+        records = records_of(storage)
+        assert set(LARGE) < set(records)
+    assert "WITHOUT ROWID" not in tables(replica)["records"]
+    assert "staged" not in tables(replica)
+    with closing(opened(place)) as storage:
+        assert records_of(storage) == records
+
+
+@pytest.mark.parametrize("error_code", [sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR])
+@pytest.mark.parametrize("statement", ["BEGIN", "DROP TABLE records", "ALTER", "UPDATE state", "COMMIT"])
+def test_what_fails_in_the_middle_changes_nothing(place: Path, statement: str, error_code: int) -> None:
+    """A full disk does not keep a replica from starting; one that fails does."""
+    former(place)
+    if error_code == sqlite3.SQLITE_FULL:
+        with closing(opened(place, Connected(statement, error_code))) as storage:
+            assert set(LARGE) < set(records_of(storage))
+    else:
+        with pytest.raises(StorageError, match="cannot be relied on any more: a failure for the test"):
+            opened(place, Connected(statement, error_code))
+    with closing(opened(place)) as storage:
+        assert set(LARGE) < set(records_of(storage))
+    assert "WITHOUT ROWID" not in tables(place / ME)["records"]
+
+
+def test_a_crash_in_the_middle_loses_nothing(place: Path) -> None:
+    replica = former(place)
+    crashes = []
+
+    def crash() -> None:
+        crashes.append(copied(replica, place / f"crash{len(crashes)}"))
+
+    class Crashing(Connected):
+        def __call__(self, path: Path) -> sqlite3.Connection:
+            connection = super().__call__(path)
+            self.last.before_commit = crash
+            return connection
+
+    opened(place, Crashing()).close()
+    assert len(crashes) > 4
+    for crashed in crashes:
+        with closing(opened(crashed.parent)) as storage:
+            assert set(LARGE) < set(records_of(storage))
+        assert "staged" not in tables(crashed)
+
+
+# --- entries of clusters -------------------------------------------------------------------------------------------
+
+BYTES = "".join(map(chr, range(256))) * 100
+ENTRIES = (
+    Entry(term=Term(1), batch=Batch(changes=(("k/a", BYTES), ("k/b", None), ("k/c", "short")), answers=())),
+    Entry(
+        term=Term(1),
+        batch=Batch(changes=(("k/d", "short"),), answers=(Answered(asker="a", number=1, answer="+OK\r\n"),)),
+    ),
+    Entry(term=Term(1)),
+)
+
+
+def of_a_cluster(place: Path, version: int = VERSION_OF_CLUSTERS) -> SqliteStorage:
+    return SqliteStorage.open(place, me=ME, cluster=PEERS, version=version)
+
+
+def version_in(replica: Path) -> int:
+    with closing(sqlite3.connect(replica / DATABASE)) as connection:
+        return int(connection.execute("PRAGMA user_version").fetchone()[0])
+
+
+def test_entries_of_any_bytes_are_read_as_they_were_written_and_take_no_more_room(place: Path) -> None:
+    with closing(of_a_cluster(place)) as storage:
+        storage.append(ENTRIES)
+        storage.sync()
+        assert storage.read(index(1), 9) == ENTRIES
+    with closing(of_a_cluster(place)) as storage:
+        assert joined(storage.restored()).entries == ENTRIES
+    with closing(sqlite3.connect(place / ME / DATABASE)) as connection:
+        ((size,),) = connection.execute("SELECT length(write) FROM entries WHERE log_index = 1")
+    assert size < len(BYTES) + 200
+
+
+@pytest.mark.parametrize("version", [3, 4])
+def test_a_directory_of_an_older_version_is_of_today_with_the_first_write(place: Path, version: int) -> None:
+    """From then on, entries may be there that a program which knows only that version cannot read, or forgets."""
+    of_a_cluster(place, version=version).close()
+    assert version_in(place / ME) == version
+    with closing(of_a_cluster(place)) as storage:
+        storage.append(ENTRIES)
+        storage.sync()
+    assert version_in(place / ME) == VERSION_OF_CLUSTERS
+    with closing(of_a_cluster(place)) as storage:
+        assert joined(storage.restored()).entries == ENTRIES
+
+
+@pytest.mark.parametrize("how", ["entry", "snapshot"])
+def test_a_directory_has_a_newer_version_only_when_its_cluster_has(place: Path, how: str) -> None:
+    """Until then, the release before this one can go on with it."""
+    raised = Configuration(members=(Member(node=ME),), next=2, version=NEWEST)
+    with closing(of_a_cluster(place)) as storage:
+        storage.append((*ENTRIES, Entry(term=Term(1), configuration=replace(raised, version=UNSET))))
+        storage.sync()
+        assert version_in(place / ME) == VERSION_OF_CLUSTERS < NEWEST
+        if how == "entry":
+            storage.append((Entry(term=Term(1), configuration=raised),))
+        else:
+            storage.install_snapshot(index(9), Term(1), (configuration_record(raised),))
+        storage.sync()
+        assert version_in(place / ME) == NEWEST
+    with closing(of_a_cluster(place)) as storage:
+        storage.append(ENTRIES)
+        storage.sync()
+    assert version_in(place / ME) == NEWEST, "it is never lowered"

@@ -1,0 +1,49 @@
+"""Any datagram as one line of JSON."""
+
+import json
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from trail.network.display import as_json
+
+
+def shown(payload):
+    raw = bytes(as_json(payload))
+    assert b"\n" not in raw
+    assert b"\r" not in raw
+    return json.loads(raw)
+
+
+def test_an_object_stays_as_it_was_written_but_for_its_ends_of_lines():
+    written = b'{"type": "vote",\r\n "term": 12345678901234567890123, "of": 1.10}'
+    assert bytes(as_json(written)) == written.replace(b"\r\n", b"  ")
+
+
+@pytest.mark.parametrize(
+    ("payload", "says"),
+    [
+        (b"hello", "hello"),
+        (b'{"type": ', '{"type": '),
+        (b'{"term": NaN}', '{"term": NaN}'),
+        (b"\xff\x00", {"base64": "/wA="}),
+        (b"", ""),
+        (b"[" * 3000, "[" * 200 + "… (3000 characters)"),
+    ],
+)
+def test_what_is_no_json_is_shown_as_text_or_as_bytes(payload, says):
+    assert shown(payload) == says
+
+
+def test_long_texts_in_a_long_message_are_cut_and_all_else_stays():
+    entries = [{"term": number, "value": "x" * 1000} for number in range(10)]
+    said = shown(json.dumps({"type": "append", "entries": entries}).encode())
+    assert said["type"] == "append"
+    assert [entry["term"] for entry in said["entries"]] == list(range(10))
+    assert {entry["value"] for entry in said["entries"]} == {"x" * 200 + "… (1000 characters)"}
+
+
+@given(st.binary(max_size=60) | st.text(max_size=5000).map(lambda text: text.encode(errors="surrogatepass")))
+def test_whatever_a_replica_sends_has_its_line(payload):
+    shown(payload)

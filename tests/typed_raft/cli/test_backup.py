@@ -1,0 +1,150 @@
+"""A backup of a cluster that runs, and new clusters that begin with it."""
+
+import subprocess
+import sys
+import threading
+import time
+from dataclasses import replace
+
+import pytest
+import redis
+
+from benchmarks.support.nodes import ROOT, Endpoint, Node, Nodes, free_ports
+from server.bootstrap.initial_cluster import _objection
+from server.net.hello import Founder
+from tests.server.backup.reading import ask, records_in
+from tests.server.certificates import Authority
+
+
+def run(*words: object) -> tuple[int, str]:
+    command = (sys.executable, "-m", "typed_raft", *map(str, words))
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+    return done.returncode, done.stdout + done.stderr
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory):
+    """A cluster of one, with TLS and a password."""
+    directory = tmp_path_factory.mktemp("alone")
+    tls = Authority().directory(directory / "tls", names=("localhost",))
+    (directory / "password").write_text("secret\n")
+    (directory / "wrong").write_text("guess\n")
+    place = Endpoint(
+        port=free_ports(1)[0],
+        host="localhost",
+        options=("--tls", str(tls), "--password-file", str(directory / "password")),
+        access={"password": "secret", "ssl": True, "ssl_ca_certs": str(tls / "authority.pem")},
+    )
+    with Nodes(directory, [place]) as nodes:
+        yield nodes.all[0]
+
+
+def test_a_backup_has_all_that_was_acknowledged_and_transactions_as_a_whole(node: Node, tmp_path) -> None:
+    files = ("--tls", node.directory.parent / "tls" / "authority.pem", "--password-file")
+    is_over, written = threading.Event(), []
+
+    def write() -> None:
+        with node.endpoint.connect() as client:
+            while not is_over.is_set():
+                number = len(written)
+                client.pipeline().set("one", number).set("two", number).hset("hash", str(number), "ü").execute()
+                written.append(number)
+
+    with node.endpoint.connect() as client:
+        client.set("binary", bytes(range(256)) * 8)
+    writer = threading.Thread(target=write)
+    writer.start()
+    try:
+        while len(written) < 50:
+            pass
+        before = len(written)
+        code, said = run("backup", node.name, tmp_path / "backup", *files, node.directory.parent / "password")
+    finally:
+        is_over.set()
+        writer.join()
+    assert (code, f"{tmp_path / 'backup'}: 4 keys, " in said) == (0, True), said
+    records = records_in(tmp_path / "backup")
+    assert ask(records, "GET", "one") == ask(records, "GET", "two")
+    number = int(ask(records, "GET", "one").split("\r\n")[1])
+    assert before - 1 <= number < len(written)
+    assert ask(records, "HLEN", "hash") == f":{number + 1}\r\n"
+    assert ask(records, "GET", "binary") == f"$2048\r\n{bytes(range(256)).decode('latin-1') * 8}\r\n"
+    assert (tmp_path / "backup").stat().st_mode & 0o777 == 0o600
+
+    code, said = run("backup", node.name, tmp_path / "other", *files, node.directory.parent / "wrong")
+    assert (code, "knows no user default with that password: look into --password-file." in said) == (2, True)
+    code, said = run("backup", node.name, tmp_path / "other", "--user", "ann", *files[:2])
+    assert (code, "wants the password of ann: give --password-file." in said) == (2, True)
+    code, said = run("backup", node.name, tmp_path / "no" / "backup", *files, node.directory.parent / "password")
+    assert (code, "cannot be written: no such file or directory." in said) == (2, True)
+    assert run("backup", node.name, tmp_path / "backup", *files, node.directory.parent / "password") == (
+        2,
+        f"{tmp_path / 'backup'} is there already; name a new file.\n",
+    )
+    assert [path.name for path in tmp_path.iterdir()] == ["backup"]
+
+
+def test_a_new_cluster_of_three_begins_with_it(node: Node, tmp_path) -> None:
+    with node.endpoint.connect() as client:
+        client.set("greeting", "hello")
+        old, count = client.info("raft")["cluster"], client.dbsize()
+    root = node.directory.parent
+    files = ("--tls", root / "tls" / "authority.pem", "--password-file", root / "password")
+    assert run("backup", node.name, tmp_path / "backup", *files)[0] == 0
+    places = [Endpoint(port=port) for port in free_ports(3)]
+    for number in (1, 2, 3):
+        code, said = run("restore", tmp_path / "backup", tmp_path / f"node{number}")
+        assert (code, f"begins with {count} keys, " in said) == (0, True), said
+    with Nodes(tmp_path, places) as nodes:
+        for each in nodes.all:
+            with each.endpoint.connect() as client:
+                assert client.get("greeting") == "hello"
+                assert client.info("raft")["cluster"] != old
+        with nodes.all[0].endpoint.connect() as client:
+            assert client.set("greeting", "and more")
+        nodes.all[0].kill()
+        nodes.all[0].start()
+        nodes.all[0].wait_until_serving()
+
+
+def test_a_node_without_tls_gives_one_that_is_whole(tmp_path) -> None:
+    with Nodes(tmp_path, [Endpoint(port=free_ports(1)[0])]) as nodes:
+        (node,) = nodes.all
+        with node.endpoint.connect() as client:
+            for number in range(40):
+                client.set(f"{number}", "x" * 100_000)
+        code, said = run("backup", node.name, tmp_path / "backup")
+        assert (code, ": 40 keys, " in said) == (0, True), said
+        records = records_in(tmp_path / "backup")
+        assert ask(records, "GET", "39") == f"$100000\r\n{'x' * 100_000}\r\n"
+        assert run("backup", node.name, tmp_path / "another")[0] == 0, "it can be asked again"
+
+
+def test_nodes_that_begin_with_different_things_found_no_cluster() -> None:
+    """Else those that begin with nothing could elect one of them, and what was restored would be gone."""
+    me = Founder(disk="1", address="a:1", cluster=("a:1", "b:1"), restored="5.1")
+    other = Founder(disk="2", address="b:1", cluster=("a:1", "b:1"))
+    assert "do not begin with the same; restore one and the same backup" in str(_objection(me, "b:1", other, {}))
+
+
+def test_users_have_passwords_and_rights_of_their_own(node: Node, tmp_path) -> None:
+    with node.endpoint.connect() as client:
+        client.set("greeting", "hello")
+        client.acl_setuser(
+            "ann", enabled=True, passwords=["+schlüssel"], keys=["*"], categories=["+@read", "+@connection"]
+        )
+    ann = replace(node.endpoint, access={**node.endpoint.access, "username": "ann", "password": "schlüssel"})
+    with ann.connect() as client:
+        assert client.get("greeting") == "hello"
+        with pytest.raises(redis.exceptions.NoPermissionError, match="no permissions to run the 'set' command"):
+            client.set("greeting", "bye")
+    begun = time.monotonic()
+    with pytest.raises(redis.AuthenticationError, match="invalid username-password pair"):
+        replace(ann, access={**ann.access, "password": "guess"}).connect()
+    assert time.monotonic() - begun >= 0.5, "who guesses waits"
+    (tmp_path / "password").write_text("schlüssel", encoding="utf-8")
+    files = ("--tls", node.directory.parent / "tls" / "authority.pem", "--password-file", tmp_path / "password")
+    code, said = run("backup", node.name, tmp_path / "backup", "--user", "ann", *files)
+    assert (code, "ann may not read everything" in said) == (2, True), said
+    with node.endpoint.connect() as client:
+        assert client.acl_deluser("ann") == 1

@@ -1,0 +1,105 @@
+"""What `typed-raft status` says when a node cannot be asked."""
+
+import socket
+import ssl
+import threading
+from collections.abc import Iterator
+from contextlib import closing, contextmanager, suppress
+
+import pytest
+
+from server.bootstrap.responder import LOADING
+from server.net.address import Address
+from server.net.errors import ClusterError
+from server.net.tls import trouble
+from tests.server.certificates import Authority
+from tests.server.stage import address_of
+from typed_raft.cli.client import Access, Asking, trusting
+from typed_raft.cli.members import ask
+
+
+@contextmanager
+def answering(answer: bytes) -> Iterator[Address]:
+    """Somebody who says that to whoever comes first, whatever he wants."""
+    with socket.create_server(("127.0.0.1", 0)) as server:
+
+        def run() -> None:
+            stream, _ = server.accept()
+            with stream:
+                stream.recv(10_000)
+                stream.sendall(answer)
+                with suppress(ConnectionError):
+                    stream.recv(10_000)
+
+        thread = threading.Thread(target=run)
+        thread.start()
+        yield address_of(server)
+        thread.join()
+
+
+def test_who_speaks_in_clear_with_a_node_that_has_tls_is_told_what_to_give() -> None:
+    with (
+        answering(b"-ERR this node speaks TLS only\r\n") as address,
+        closing(Asking(address, Access())) as asking,
+        pytest.raises(ClusterError, match=r"speaks TLS only: give --tls its authority\.pem\."),
+    ):
+        asking.ask("INFO")
+
+
+def test_whoever_speaks_another_protocol_is_no_node() -> None:
+    """Such as a node's own figures for Prometheus."""
+    with (
+        answering(b"HTTP/1.1 400 Bad Request\r\n\r\n") as address,
+        closing(Asking(address, Access())) as asking,
+        pytest.raises(ClusterError, match=r"does not speak the Redis protocol"),
+    ):
+        asking.ask("INFO")
+
+
+def test_a_node_that_waits_for_its_cluster_says_so() -> None:
+    with (
+        answering(LOADING) as address,
+        closing(Asking(address, Access())) as asking,
+        pytest.raises(ClusterError, match=r"cannot be asked yet: this node belongs to no cluster yet\.$"),
+    ):
+        asking.ask("DBSIZE")
+
+
+def test_a_user_who_may_not_change_members_is_told_so() -> None:
+    refusal = b"-NOPERM this user has no permissions to run the 'raft|remove' command\r\n"
+    sentence = r":\d+ refuses: default may not use RAFT REMOVE\.$"
+    with answering(refusal) as address, pytest.raises(ClusterError, match=sentence):
+        ask(address, Access(), "remove", "0002")
+
+
+def test_who_speaks_tls_with_a_node_that_has_none_is_told_so(tmp_path) -> None:
+    access = Access(authority=Authority().directory(tmp_path / "a") / "authority.pem")
+    sentence = "speaks no TLS: ask it without --tls"
+    with answering(b"-ERR unknown command\r\n") as address, pytest.raises(ClusterError, match=sentence):
+        Asking(address, access)
+
+
+@pytest.mark.parametrize("dialled", ["db1", "10.0.0.9"])
+def test_a_certificate_of_another_machine_is_told_in_a_sentence(dialled, tmp_path) -> None:
+    files = Authority().directory(tmp_path / "a", names=("db2",))
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(files / "node.pem", files / "node.key")
+    there, back = ssl.MemoryBIO(), ssl.MemoryBIO()
+    server = context.wrap_bio(there, back, server_side=True)
+    client = trusting(files / "authority.pem").wrap_bio(back, there, server_hostname=dialled)
+
+    def shake_hands() -> None:
+        for side in (client, server) * 3:
+            with suppress(ssl.SSLWantReadError):
+                side.do_handshake()
+
+    with pytest.raises(ssl.SSLCertVerificationError) as refused:
+        shake_hands()
+    assert trouble(refused.value) == "its certificate is not for the name or address that was dialled"
+
+
+@pytest.mark.parametrize(("name", "sentence"), [("no", "no cannot be read: no such file"), ("x", "x holds no certif")])
+def test_a_file_that_is_of_no_use_is_named(name, sentence, tmp_path) -> None:
+    (tmp_path / "x").write_text("x")
+    with pytest.raises(ClusterError, match=sentence):
+        Asking(Address(host="127.0.0.1", port=1), Access(authority=tmp_path / name))

@@ -1,0 +1,108 @@
+"""The demo tells a true story: three real processes, of which the leader is killed and comes back."""
+
+import re
+import signal
+import socket
+import subprocess
+import sys
+import threading
+from types import SimpleNamespace
+
+import hiredis
+import pytest
+
+from benchmarks.support.nodes import ROOT
+from server.net.address import Address
+from server.net.errors import ClusterError
+from typed_raft.cli import demo
+from typed_raft.cli.status import ClusterStatus, NodeStatus
+
+
+def free_port() -> int:
+    """Where nobody listens now."""
+    with socket.create_server(("127.0.0.1", 0)) as held:
+        return held.getsockname()[1]
+
+
+def test_the_leader_is_killed_and_nothing_is_lost(capfd) -> None:
+    assert demo.main(["--once"]) == 0
+    said = capfd.readouterr().out
+    assert "is killed" in said
+    assert "is back, and has caught up" in said
+    acknowledged, value = re.search(r"(\d+) increments were acknowledged.*; the counter says (\d+)", said).groups()
+    assert 0 < int(acknowledged) <= int(value)
+
+
+ADDRESSES = tuple(Address(host="127.0.0.1", port=port) for port in (1, 2, 3))
+"""Only names: the tests that use them connect to nothing."""
+
+
+def status(*applied: int | None) -> ClusterStatus:
+    """A serving cluster whose nodes have applied so much; None stands for a node that does not reply."""
+    nodes = tuple(
+        NodeStatus(node=str(at.port), address=str(at), applied_index=index or 0, trouble="" if index else "away")
+        for at, index in zip(ADDRESSES, applied, strict=True)
+    )
+    return ClusterStatus(cluster="c", leader="2", serves=True, nodes=nodes)
+
+
+def test_a_node_has_caught_up_only_when_it_replies_and_has_applied_what_the_others_had(tmp_path, monkeypatch) -> None:
+    seen = [status(None, 40, 40), status(5, 50, 49), status(None, 55, 55), status(49, 60, 60), status(50, 70, 70)]
+    monkeypatch.setattr(demo, "status_of", lambda *_: seen.pop(0))
+    demo._catch_up(demo.Nodes(tmp_path, ADDRESSES), ADDRESSES[0], ADDRESSES[1])
+    assert seen == []
+
+
+@pytest.mark.parametrize(("value", "held"), [("7", True), ("6", False), (None, False)])
+def test_the_verdict_rests_on_a_value_and_not_on_an_error_reply(value, held, tmp_path, monkeypatch) -> None:
+    replies = [hiredis.ReplyError("UNAVAILABLE no leader"), value]
+    monkeypatch.setattr(demo, "Asking", lambda *_: SimpleNamespace(ask=lambda *_: replies.pop(0), close=lambda: None))
+    client = demo.Counting(ADDRESSES[0], ends := threading.Event())
+    client.acknowledged = 7
+    assert demo._conclude(demo.Nodes(tmp_path, ADDRESSES), [client], ends, ADDRESSES[0]) is held
+    assert replies == []
+
+
+def test_a_node_that_fails_ends_the_wait_at_once(tmp_path) -> None:
+    nodes = demo.Nodes(tmp_path, ADDRESSES)
+    with subprocess.Popen(["/bin/false"]) as failed:
+        failed.wait()
+        nodes._processes[ADDRESSES[0]] = failed
+        with pytest.raises(ClusterError, match="has stopped with exit code 1"):
+            nodes.until(lambda: None, "nothing")
+
+
+def test_a_story_that_is_broken_off_has_not_shown_anything(monkeypatch) -> None:
+    def interrupted(nodes) -> bool:
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(demo, "_story", interrupted)
+    assert demo.main(["--once"]) == 130
+
+
+def test_a_node_is_named_that_still_runs(tmp_path) -> None:
+    """With --grow, the first one was removed."""
+    nodes = demo.Nodes(tmp_path, addresses := tuple(Address(host="127.0.0.1", port=port) for port in (1, 2, 3)))
+    with subprocess.Popen(["/bin/cat"], stdin=subprocess.PIPE) as runs, subprocess.Popen(["/bin/true"]) as ended:
+        ended.wait()
+        nodes._processes.update(zip(addresses, (ended, runs, ended), strict=True))
+        assert nodes.one() == addresses[1]
+
+
+@pytest.mark.parametrize("ending", [signal.SIGTERM, signal.SIGHUP])
+def test_whoever_ends_it_ends_its_nodes_too(ending, tmp_path, monkeypatch):
+    monkeypatch.setenv("TMPDIR", str(tmp_path))
+    before = signal.signal(ending, signal.SIG_DFL)  # under `nohup`, it would inherit that SIGHUP is ignored
+    demo = subprocess.Popen([sys.executable, "-m", "typed_raft", "demo"], cwd=ROOT, stdout=subprocess.PIPE)
+    signal.signal(ending, before)
+    with demo:
+        ports = re.findall(rb"127.0.0.1:(\d+)", demo.stdout.readline())
+        assert len(ports) == 3
+        while b"was elected" not in demo.stdout.readline():
+            pass
+        demo.send_signal(ending)
+        assert demo.wait(60) == 128 + ending
+    assert list(tmp_path.iterdir()) == []
+    for port in ports:
+        with pytest.raises(ConnectionRefusedError), socket.create_connection(("127.0.0.1", int(port))):
+            pass

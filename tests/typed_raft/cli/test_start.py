@@ -1,0 +1,204 @@
+"""What `typed-raft start` cannot do it says in a sentence, before anything is made."""
+
+import errno
+import socket
+from argparse import Namespace
+from dataclasses import replace
+
+import pytest
+
+from messages.ids import NodeId
+from server.net.address import Address
+from server.net.errors import ClusterError
+from server.net.tls import CREDENTIALS
+from server.peers.identity import Identity, Papers
+from server.security.provider import password_in
+from storage.lock import Lock
+from storage.schema import DATABASE
+from tests.server.secured import credentials
+from typed_raft.cli.start import _options, check_stopped, main, remarks
+from typed_raft.cli.start_options import parser
+from typed_raft.cli.status import access_from
+from typed_raft.cli.x_cluster_plan import plan_of
+
+INVITATION = f"db1:7001/{'0a' * 32}/{'A' * 43}"
+
+
+@pytest.mark.parametrize("amount", ["0", "-5", "1.5", "much", "²", "9" * 30])
+def test_an_amount_of_memory_is_a_whole_number_above_none(amount, tmp_path, capsys) -> None:
+    with pytest.raises(SystemExit) as refused:
+        main([str(tmp_path / "new"), f"--memory={amount}"])
+    assert refused.value.code == 2
+    assert "is no amount: a whole number of megabytes, such as 500" in capsys.readouterr().err
+    assert not (tmp_path / "new").exists()
+
+
+@pytest.mark.parametrize(
+    ("arguments", "sentence"),
+    [
+        (["--address", "nowhere"], "'nowhere' is no address"),
+        (["--cluster", "a:1,b:2"], "Several nodes need an --address each"),
+        (["--cluster", "a:1,b:2,a:1"], "a:1 is in --cluster 2 times: each node has an address of its own."),
+        (["--address", "10.0.0.1:7001"], "all would be said in clear there"),
+        (
+            ["--listen", "0.0.0.0:7001"],
+            "0.0.0.0:7001 can be reached from other machines, and all",
+        ),
+        (["--tls", "no such directory"], "cannot be read: no such file or directory"),
+        (["--password-file", "no such file"], "no such file cannot be read"),
+        (["--secure", "--tls", "files"], "--secure begins a cluster with one node, and makes its certificates: leave"),
+        (["--secure", "--join", "a:1"], "--secure begins a cluster with one node, and makes its certificates: leave"),
+        (["--secure", "--cluster", "a:1,b:2"], "let the others join by what `typed-raft invite` prints."),
+        (
+            ["--invitation", "db1:7001"],
+            "This is no invitation: give all of the line that `typed-raft invite` has printed.",
+        ),
+        (
+            ["--invitation", INVITATION, "--join", "a:1"],
+            "An invitation says whom to join, and brings certificates: give",
+        ),
+        (["--invitation-file", "no such file"], "no such file cannot be read: no such file or directory."),
+        (["--join", "127.0.0.1:7001"], "127.0.0.1:7001 would be this node's own address, so it cannot join there"),
+        (["--learner"], "--learner and --replace say how to join a cluster: give --join or an invitation, too."),
+    ],
+)
+def test_a_start_that_cannot_be_is_refused_with_the_reason(arguments, sentence, tmp_path, capfd) -> None:
+    assert main([str(tmp_path / "new"), *arguments]) == 2
+    said = capfd.readouterr().err
+    assert sentence in said
+    assert said.count("\n") == 1
+    assert not (tmp_path / "new").exists()
+
+
+def test_the_folder_of_a_nodes_database_becomes_no_cluster_of_its_own(tmp_path) -> None:
+    inner = Papers(tmp_path / "data").directory / "0001"
+    inner.mkdir()
+    (inner / DATABASE).touch()
+    with pytest.raises(ClusterError, match=r"only a part of a node's directory; name .*/data to start that node"):
+        plan_of(parser().parse_args([str(inner)]))
+
+
+def test_a_cluster_that_was_begun_without_certificates_of_its_own_stays_so(tmp_path, capfd) -> None:
+    here = Address(host="127.0.0.1", port=7001)
+    papers = Papers(tmp_path / "data")
+    papers.keep(
+        Identity(cluster="c", node="0001", members={"0001": here}, disks={"0001": papers.disk}), has_begun=False
+    )
+    for way in (["--secure"], ["--invitation", INVITATION]):
+        main([str(papers.directory), *way])
+    assert capfd.readouterr().err.count("belongs to a cluster that was begun without --secure, and stays so: to") == 2
+
+
+@pytest.mark.parametrize(
+    ("way", "sentence"),
+    [
+        ([], "data belongs to no cluster yet: give an invitation to join one, or --secure to begin one."),
+        (["--tls", "x"], "leave --tls out."),
+    ],
+)
+def test_keys_that_belong_to_no_cluster_found_none_by_themselves(way, sentence, tmp_path, capfd) -> None:
+    """Who was invited, and ended before he was a member, must not begin another cluster."""
+    credentials(tmp_path / "data" / CREDENTIALS)
+    assert main([str(tmp_path / "data"), *way]) == 2
+    assert capfd.readouterr().err.endswith(f"{sentence}\n")
+
+
+@pytest.mark.parametrize("way", ["--join", "--invitation"])
+def test_whoever_has_lost_a_log_hears_how_its_cluster_takes_another_node_in(way, tmp_path, capfd) -> None:
+    papers = Papers(tmp_path / "data")
+    here = Address(host="127.0.0.1", port=7001)
+    papers.keep(Identity(cluster="c", node="0001", members={"0001": here}, disks={"0001": papers.disk}))
+    if way == "--invitation":
+        credentials(papers.directory / CREDENTIALS)
+    assert main([str(papers.directory)]) == 2
+    assert capfd.readouterr().err.endswith(f"start it with {way} and --replace 0001.\n")
+
+
+@pytest.mark.parametrize("time", ["5s", "826d", "1y", "-1d", "soon"])
+def test_a_certificate_lasts_for_a_time_that_clients_accept(time, tmp_path, capsys) -> None:
+    with pytest.raises(SystemExit):
+        main([str(tmp_path / "new"), f"--certificate-lifetime={time}"])
+    assert f"'{time}' must be a time from 10s to 825d, such as 12h or 30d" in capsys.readouterr().err
+
+
+def test_a_password_is_read_as_editors_save_it(tmp_path) -> None:
+    file = tmp_path / "password"
+    for encoding in ("utf-8", "utf-8-sig", "utf-16"):
+        file.write_bytes("schlüssel\r\n".encode(encoding))
+        access = access_from(Namespace(user="default", password_file=file, tls=None))
+        assert (password_in(file), access.password) == ("schlüssel".encode(), "schlüssel")
+
+
+@pytest.mark.parametrize(("arguments", "lease_reads"), [((), 0), (("--reads=majority",), 0), (("--reads=lease",), 1)])
+def test_reads_use_leases_only_on_request(arguments, lease_reads, tmp_path) -> None:
+    parsed = parser().parse_args([str(tmp_path), *arguments])
+    assert _options(parsed, plan_of(parsed), None).settings.lease_reads == lease_reads
+
+
+def test_a_file_is_no_directory(tmp_path, capfd) -> None:
+    file = tmp_path / "app.py"
+    file.touch()
+    assert main([str(file)]) == 2
+    assert capfd.readouterr().err.endswith(f"Z ERROR   {file} is a file; name a directory.\n")
+
+
+def test_what_was_meant_otherwise_is_told(tmp_path, monkeypatch) -> None:
+    def told(*arguments) -> list[str]:
+        return list(remarks(plan_of(parser().parse_args([str(tmp_path), *arguments]))))
+
+    here, there = Address(host="127.0.0.1", port=7001), Address(host="127.0.0.1", port=7002)
+    assert told("--cluster", f"{here},{there}", "--address", str(here)) == []
+    papers = Papers(tmp_path)
+    alone = Identity(cluster="c", node="0001", members={"0001": here}, disks={"0001": papers.disk})
+    papers.keep(alone, has_begun=False)
+    assert told("--cluster", str(here)) == []
+    grows, moves = told("--cluster", f"{here},{there}", "--address", str(there))
+    assert "belongs to a cluster of one already" in grows
+    assert moves == "Node 0001 has moved from 127.0.0.1:7001 to 127.0.0.1:7002."
+    assert told("--join", str(there)) == [
+        f"{tmp_path} is a cluster of its own, and joins no other: for that, name a new directory."
+    ]
+    two = replace(alone, members={"0001": here, "0002": there}, disks={**alone.disks, "0002": "e"})
+    papers.keep(two, has_begun=False)
+    assert told("--join", str(there)) == []
+    assert told("--join", "127.0.0.1:7009") == [
+        f"{tmp_path} belongs to a cluster of 2 already, and stays there: --join only says where to look for its nodes."
+    ]
+    assert told("--join", str(there), "--replace", "0003") == [], "it was replaced when this one joined"
+    (still_there,) = told("--join", str(there), "--replace", "0002")
+    assert still_there.endswith("--replace takes out nobody: `typed-raft remove 127.0.0.1:7001 0002` does.")
+    monkeypatch.setenv("RAFT_HARTBEAT_MS", "1")
+    assert told()[0].startswith("No effect here: RAFT_HARTBEAT_MS.")
+
+
+def test_a_directory_of_another_user_is_named(tmp_path, monkeypatch, capfd) -> None:
+    """As when the first start was by root, and the next is by a service. Root itself may read all."""
+
+    def denied(path, **_) -> None:
+        raise PermissionError(errno.EACCES, "Permission denied", str(path))
+
+    monkeypatch.setattr("typed_raft.cli.x_cluster_plan.Path.exists", denied)
+    assert main([str(tmp_path)]) == 2
+    assert capfd.readouterr().err.split(maxsplit=2)[2] == (
+        f"{tmp_path / 'node.json'} cannot be read: permission denied; "
+        "start the node as the user who owns its directory.\n"
+    )
+
+
+def test_a_port_for_figures_that_is_taken_is_told_with_its_option(tmp_path, capfd) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        port = taken.getsockname()[1]
+        assert main([str(tmp_path / "new"), "--metrics", f"127.0.0.1:{port}"]) == 2
+    assert capfd.readouterr().err.split(maxsplit=2)[2] == (
+        f"Cannot listen on 127.0.0.1:{port}: address in use. "
+        "Stop the other program, or choose another port with --metrics.\n"
+    )
+
+
+def test_a_node_that_runs_already_is_named_before_its_own_port_is(tmp_path) -> None:
+    check_stopped(tmp_path / "0001", NodeId("0001"))
+    held = Lock(tmp_path, NodeId("0001"))
+    with pytest.raises(ClusterError, match=r"is in use by process \d+, replica 0001: the node runs already\.$"):
+        check_stopped(tmp_path, NodeId("0001"))
+    held.release()
+    check_stopped(tmp_path, NodeId("0001"))

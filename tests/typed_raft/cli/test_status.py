@@ -1,0 +1,77 @@
+"""What `typed-raft status` makes of what nodes say."""
+
+import hiredis
+import pytest
+
+from server.net.errors import ClusterError
+from typed_raft.cli import status
+
+NODES = {"0001": "127.0.0.1:7001", "0002": "127.0.0.1:7002", "0003": "127.0.0.1:7003"}
+
+
+class Node:
+    """Stands for the connection to one node; that of a leader who was killed shows only while a read is waited for."""
+
+    serves = True
+    killed: str | None = None
+    more = ""
+    refuses = False
+
+    def __init__(self, address, _) -> None:
+        self.node = next(node for node, place in NODES.items() if place == str(address))
+        if self.node == self.killed:
+            raise ClusterError("it cannot be reached")
+        self.waited = False
+
+    def ask(self, *words: str) -> object:
+        if words[0] == "DBSIZE":
+            self.waited = True
+            return 7 if self.serves else hiredis.ReplyError("UNAVAILABLE nobody leads")
+        if self.refuses:
+            return hiredis.ReplyError("NOPERM this user has no permissions to run the 'info' command")
+        leader = "0003" if not (self.killed and self.waited) else "0001" if self.serves else ""
+        members = ",".join(f"{node}={place}" for node, place in NODES.items())
+        return (
+            f"typed_raft_version:1\r\ncluster:c1c1c1c1c1\r\nnode:{self.node}\r\nterm:1\r\nleader:{leader}\r\n"
+            f"applied_index:9\r\nmembers:{members}\r\n{self.more}"
+        )
+
+    def close(self) -> None:
+        pass
+
+
+@pytest.fixture
+def said(monkeypatch, capsys):
+    def run(**how) -> tuple[int, list[str]]:
+        monkeypatch.setattr(status, "Asking", type("Some", (Node,), how))
+        code, told = status.main([NODES["0001"]]), capsys.readouterr()
+        return code, (told.out + told.err).splitlines()
+
+    return run
+
+
+def test_a_leader_that_was_killed_is_not_named(said) -> None:
+    assert said()[1][0] == "cluster c1c1c1c1: 0003 leads, and it serves"
+    code, lines = said(killed="0003")
+    assert (code, lines[0]) == (0, "cluster c1c1c1c1: 0001 leads, and it serves")
+    assert lines[-1].split() == ["0003", NODES["0003"], "away"]
+
+
+def test_where_nobody_can_lead_the_reason_is_told(said) -> None:
+    how = {"killed": "0003", "serves": False, "more": "missing:nothing is heard of 0003\r\n"}
+    assert said(**how)[1][0] == "cluster c1c1c1c1: nobody leads, and it does not serve: nothing is heard of 0003"
+    how["more"] = ""
+    assert said(**how) == (1, ["cluster c1c1c1c1: nobody leads, and it does not serve", *said(**how)[1][1:]])
+
+
+def test_a_user_who_may_not_know_is_told_so(said) -> None:
+    code, (sentence,) = said(refuses=True)
+    assert (code, sentence[:38]) == (2, "This node does not say who it is: NOPE")
+
+
+def test_clocks_that_differ_are_told_of(said) -> None:
+    _, lines = said(more="clocks_ahead_ms:0002=3100,0003=-1500\r\n")
+    assert lines[-2:] == [
+        "The clock of node 0002 is 3.1 s ahead of that of the node that was asked.",
+        "The clock of node 0003 is 1.5 s behind that of the node that was asked.",
+    ]

@@ -1,0 +1,184 @@
+"""Whoever watches goes on at another node, and misses nothing."""
+
+import hiredis
+import pytest
+
+from server.net.address import Address
+from server.net.errors import ClusterError
+from typed_raft.cli import watch as watching
+from typed_raft.cli.client import Access
+from typed_raft.cli.watch import Checkpoint, NotKeptError, Watcher
+
+PLACES = [Address.parse(f"127.0.0.1:{port}") for port in (7001, 7002)]
+
+
+class Node:
+    """A node of a release without cursors, which has changes from `first` on, and dies behind one of them.
+
+    Before the last one, it lacks a majority for `quiet` questions.
+    """
+
+    def __init__(self, first: int, last: int, quiet: int = 0) -> None:
+        self.first, self.last, self.quiet = first, last, quiet
+
+    def ask(self, *words: str) -> object:
+        if words[-1] == "WITHCURSOR":
+            return hiredis.ReplyError("ERR syntax error")
+        return self._reply(words)
+
+    def _reply(self, words: tuple[str, ...]) -> object:
+        match words:
+            case ("INFO", *_):
+                return (
+                    f"cluster:c\r\nmembers:0001={PLACES[0]},0002={PLACES[1]}\r\nmissing:{'two' if self.quiet else ''}"
+                )
+            case ("CHANGES", "$", *_):
+                return [self.last, []]
+            case ("CHANGES", since, *_) if int(since) < self.first - 1:
+                return hiredis.ReplyError(f"ERR changes up to {self.first - 1} are not kept: the first is {self.first}")
+            case ("CHANGES", since, *_) if int(since) == self.last - 1 and self.quiet:
+                self.quiet -= 1
+                return [int(since), []]
+            case ("CHANGES", since, *_) if int(since) < self.last:
+                return [int(since) + 1, [[int(since) + 1, "key", "string", -1, "x"]]]
+            case ("CHANGES", *_):
+                raise ClusterError("gone")
+            case _:
+                return "OK" if words != ("SELECT", "77") else hiredis.ReplyError("ERR DB index is out of range")
+
+    def close(self) -> None:
+        pass
+
+
+said: list[str] = []
+
+
+def watch(monkeypatch: pytest.MonkeyPatch, *nodes: Node, since: int | None) -> Watcher:
+    said.clear()
+    monkeypatch.setattr(watching, "Asking", lambda address, _: nodes[PLACES.index(address)])
+    monkeypatch.setattr(watching, "AGAIN_S", 0.0)
+    return Watcher(PLACES[0], Access(), since=since, say=said.append)
+
+
+def test_it_goes_on_at_the_next_node_from_where_it_was(monkeypatch: pytest.MonkeyPatch) -> None:
+    changes = watch(monkeypatch, Node(1, 5), Node(4, 9), since=2).changes()
+    assert [next(changes).index for _ in range(7)] == [3, 4, 5, 6, 7, 8, 9]
+
+
+def test_it_asks_all_nodes_before_it_gives_up_what_one_does_not_keep(monkeypatch: pytest.MonkeyPatch) -> None:
+    changes = watch(monkeypatch, Node(5, 9), Node(3, 9), since=2).changes()
+    assert next(changes).index == 3
+    changes = watch(monkeypatch, Node(5, 9), Node(4, 9), since=2).changes()
+    with pytest.raises(NotKeptError, match="the first is 4"):
+        next(changes)
+
+
+def test_without_an_index_it_begins_now(monkeypatch: pytest.MonkeyPatch) -> None:
+    assert watch(monkeypatch, Node(1, 5), Node(1, 9), since=None).since == 5
+
+
+def test_why_nothing_changes_is_said_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    changes = watch(monkeypatch, Node(1, 5, quiet=3), Node(1, 4), since=3).changes()
+    assert ([next(changes).index for _ in range(2)], said) == ([4, 5], ["two"])
+
+
+def test_that_no_node_is_left_is_said_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    changes = watch(monkeypatch, Node(1, 3), Node(1, 3), since=2).changes()
+    assert next(changes).index == 3
+    monkeypatch.setattr(watching, "Asking", gone := Gone())
+    with pytest.raises(KeyboardInterrupt):
+        next(changes)
+    assert (said, gone.left) == (["no node can be asked: gone"], 0)
+
+
+class Gone:
+    """Nobody can be connected to, until the user has enough."""
+
+    left = 7
+
+    def __call__(self, *_: object) -> None:
+        self.left -= 1
+        raise ClusterError("gone.") if self.left else KeyboardInterrupt
+
+
+def test_a_database_that_is_not_there_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Instead of showing what happens in another one."""
+    monkeypatch.setattr(watching, "Asking", lambda *_: Node(1, 5))
+    assert Watcher(PLACES[0], Access(), db=15).since == 5
+    with pytest.raises(ClusterError, match=r"^Database 77 cannot be watched: ERR DB index is out of range"):
+        Watcher(PLACES[0], Access(), db=77)
+
+
+class Member:
+    """A node with cursors, which has one change in each entry up to `last`, and then replies `then`, or dies."""
+
+    def __init__(self, last: int, members: tuple[int, ...], cluster: str = "aaaaaaaa", then: str = "") -> None:
+        self.last, self.members, self.cluster, self.then = last, members, cluster, then
+        self.allows_info = True
+
+    def ask(self, *words: str) -> object:
+        if words[0] == "INFO":
+            members = ",".join(f"{port}=127.0.0.1:{port}" for port in self.members)
+            facts = f"cluster:{self.cluster}ff\r\nmembers:{members}"
+            return facts if self.allows_info else hiredis.ReplyError("NOPERM no 'info'")
+        if words[1] == "$":
+            return [0, []]
+        index = int(words[1].partition("-")[0]) + 1
+        if index <= self.last:
+            return [f"{index}-1-{self.cluster}", [[index, "key", "string", -1, self.cluster]], 1]
+        if self.then:
+            return hiredis.ReplyError(self.then)
+        raise ClusterError("gone")
+
+    def close(self) -> None:
+        pass
+
+
+def watch_members(monkeypatch: pytest.MonkeyPatch, nodes: dict[int, object], **start: object) -> Watcher:
+    """A watcher of the node at port 1; the test fails instead of trying for ever."""
+    tries = iter(range(100))
+
+    def connect(address: Address, _: Access) -> object:
+        assert next(tries, None) is not None, "the watcher neither continues nor ends"
+        if address.port not in nodes:
+            raise ClusterError("gone")
+        return nodes[address.port]
+
+    monkeypatch.setattr(watching, "Asking", connect)
+    monkeypatch.setattr(watching, "AGAIN_S", 0.0)
+    monkeypatch.setattr(watching, "MEMBERS_EVERY_S", 0.0)
+    return Watcher(Address.parse("127.0.0.1:1"), Access(), **(start or {"since": 0}))
+
+
+def test_it_survives_the_replacement_of_all_nodes(monkeypatch: pytest.MonkeyPatch) -> None:
+    nodes = {1: Member(1, (1,)), 2: Member(2, (2, 3)), 3: Member(3, (3,))}
+    changes = watch_members(monkeypatch, nodes).changes()
+    nodes[1].members = (1, 2)
+    assert [next(changes).index for _ in range(3)] == [1, 2, 3]
+
+
+def test_it_leaves_a_node_that_is_cut_off(monkeypatch: pytest.MonkeyPatch) -> None:
+    nodes = {1: Member(0, (1, 2), then="UNAVAILABLE no leader"), 2: Member(1, (1, 2))}
+    assert next(watch_members(monkeypatch, nodes).changes()).index == 1
+
+
+def test_it_skips_an_address_that_another_cluster_has_taken(monkeypatch: pytest.MonkeyPatch) -> None:
+    nodes = {1: Member(0, (1, 2)), 2: Member(1, (1, 2))}
+    changes = watch_members(monkeypatch, nodes).changes()
+    nodes[1] = Member(9, (1,), "bbbbbbbb")
+    assert next(changes).what == "aaaaaaaa"
+
+
+def test_it_ends_at_a_restored_cluster_although_other_old_members_are_down(monkeypatch: pytest.MonkeyPatch) -> None:
+    nodes = {1: Member(0, (1, 2, 3))}
+    changes = watch_members(monkeypatch, nodes).changes()
+    nodes[1] = Member(9, (1,), "bbbbbbbb")
+    with pytest.raises(NotKeptError, match=r"belongs to cluster aaaaaaaa, and 127.0.0.1:1 is in cluster bbbbbbbb"):
+        next(changes)
+
+
+def test_a_checkpoint_follows_its_changes_also_for_a_user_without_info(monkeypatch: pytest.MonkeyPatch) -> None:
+    node = Member(5, (1,))
+    node.allows_info = False
+    events = watch_members(monkeypatch, {1: node}, cursor="3-1-aaaaaaaa").events()
+    assert (next(events).index, next(events)) == (4, Checkpoint(index=4, cursor="4-1-aaaaaaaa", complete=True))

@@ -1,0 +1,341 @@
+"""`typed-raft demo`: three real nodes, clients that count, a leader that is killed, and nothing lost."""
+
+import argparse
+import contextlib
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Final, TypeVar
+
+import hiredis
+
+from server.net.address import Address
+from server.net.errors import ClusterError
+from typed_raft.cli.client import Access, Asking
+from typed_raft.cli.members import changed, members_of
+from typed_raft.cli.status import status_of
+from util.installation import child_environment, python_command
+
+START: Final = (*python_command("typed_raft"), "start")
+NODES: Final = 3
+GROWN: Final = 6
+"""Five, and one that takes the place of another."""
+
+CLIENTS: Final = 4
+COUNTER: Final = "visits"
+PATIENCE_S: Final = 120.0
+"""Maximum time for one step. It only ends a demo that hangs, so it allows for a slow machine."""
+
+T = TypeVar("T")
+
+
+class Nodes:
+    """Three processes of this machine, each with a directory of its own."""
+
+    def __init__(self, directory: Path, addresses: tuple[Address, ...]) -> None:
+        self.directory: Final = directory
+        self.addresses: Final = addresses
+        self._processes: Final[dict[Address, subprocess.Popen[bytes]]] = {}
+
+    def start(self, address: Address, *how: str) -> None:
+        """Begin, or go on where this node was; with all others, it founds a cluster, unless `how` says else."""
+        how = how or ("--cluster", ",".join(map(str, self.addresses)))
+        place = self.directory / f"node{self.addresses.index(address) + 1}"
+        with (self.directory / f"{place.name}.log").open("ab") as log:
+            self._processes[address] = subprocess.Popen(  # noqa: S603  # our own program
+                [*START, str(place), *how, "--address", str(address)],
+                env=child_environment(),
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+            )
+
+    def one(self) -> Address:
+        """A node that runs."""
+        return next(address for address, process in reversed(self._processes.items()) if process.poll() is None)
+
+    def kill(self, address: Address) -> None:
+        """As a power cut does."""
+        self._processes[address].kill()
+        self._processes.pop(address).wait()
+
+    def exit_code(self, address: Address) -> int | None:
+        """The exit code of a node that has stopped by itself; None while it runs."""
+        return self._processes[address].poll()
+
+    def until(self, look: Callable[[], T | None], what: str) -> T:
+        """Like `until`, but raises ClusterError as soon as a node has failed."""
+
+        def checked() -> T | None:
+            for address in self._processes:
+                if code := self.exit_code(address):
+                    raise ClusterError(f"{address} has stopped with exit code {code}.")
+            with contextlib.suppress(ClusterError):
+                return look()
+            return None
+
+        return until(checked, what)
+
+    def stop(self) -> None:
+        """End all."""
+        for process in self._processes.values():
+            process.send_signal(signal.SIGTERM)
+        for process in self._processes.values():
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                process.wait(5)
+            process.kill()
+
+
+class Counting(threading.Thread):
+    """A client that adds one again and again, and keeps what it was told."""
+
+    def __init__(self, address: Address, is_over: threading.Event) -> None:
+        super().__init__(daemon=True)
+        self.address = address
+        """Where it goes when its connection is lost."""
+        self._is_over: Final = is_over
+        self.acknowledged = 0
+        self.unknown = 0
+        self.longest_s = 0.0
+
+    def run(self) -> None:
+        """Until the event is set."""
+        last = time.monotonic()
+        while not self._is_over.is_set():
+            with contextlib.suppress(ClusterError), contextlib.closing(Asking(self.address, Access())) as asking:
+                while not self._is_over.is_set():
+                    self.unknown += 1  # until it is known
+                    answer = asking.ask("INCR", COUNTER)
+                    now = time.monotonic()
+                    self.longest_s, last = max(self.longest_s, now - last), now
+                    if isinstance(answer, int):
+                        self.acknowledged += 1
+                    if isinstance(answer, int) or str(answer).startswith("UNAVAILABLE"):
+                        self.unknown -= 1
+            self._is_over.wait(0.02)
+
+
+def main(arguments: list[str]) -> int:
+    """The nodes stay up until Ctrl-C; with --once they end with the story. 0 when nothing was lost."""
+    parser = argparse.ArgumentParser(
+        prog="typed-raft demo",
+        description="Three real nodes on this machine, clients that count, a leader that is killed: nothing is lost.",
+    )
+    parser.add_argument("--once", action="store_true", help="end when the story is told, instead of serving on")
+    parser.add_argument("--grow", action="store_true", help="begin with one node: others join, leave, and are replaced")
+    parsed = parser.parse_args(arguments)
+    for ending in (signal.SIGTERM, signal.SIGHUP):
+        if signal.getsignal(ending) is not signal.SIG_IGN:  # as `nohup` has it
+            signal.signal(ending, _interrupt)
+    directory = Path(tempfile.mkdtemp(prefix="typed-raft-demo-"))
+    nodes = Nodes(directory, _free_addresses(GROWN if parsed.grow else NODES))
+    code = 128 + signal.SIGINT
+    try:
+        held = (growing if parsed.grow else _story)(nodes)
+        code = 0
+        if not parsed.once:
+            _stay(nodes)
+    except ClusterError as error:
+        sys.stderr.write(f"{error} The nodes' own words are in {directory}.\n")
+        return 1
+    except KeyboardInterrupt as interruption:
+        held, code = True, sum(interruption.args) or code
+    finally:
+        nodes.stop()
+    if held:
+        shutil.rmtree(directory, ignore_errors=True)
+    return code if held else 1
+
+
+def _interrupt(number: int, _: object) -> None:
+    """Like Ctrl-C, so that no node stays behind; but it ends with the code that shells give to this signal."""
+    raise KeyboardInterrupt(128 + number)
+
+
+def _free_addresses(count: int) -> tuple[Address, ...]:
+    """Where nobody listens now."""
+    with contextlib.ExitStack() as held:
+        sockets = [held.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)]
+        return tuple(Address(host="127.0.0.1", port=each.getsockname()[1]) for each in sockets)
+
+
+def _story(nodes: Nodes) -> bool:
+    first, *_ = nodes.addresses
+    _say(f"Three nodes start: {', '.join(map(str, nodes.addresses))}.")
+    for address in nodes.addresses:
+        nodes.start(address)
+    nodes.until(lambda: _highest_applied(first), "all nodes to start")
+    leader = nodes.until(lambda: _leader(nodes, first), "a leader")
+    _say(f"{leader} was elected. {CLIENTS} clients count, each at a node that does not lead.")
+    ends = threading.Event()
+    clients = [Counting(leader, ends) for _ in range(CLIENTS)]
+    _direct(clients, [address for address in nodes.addresses if address != leader])
+    for client in clients:
+        client.start()
+    _count_on(nodes, clients, 2)
+    leader = _current_leader(nodes, first, leader)
+    others = [address for address in nodes.addresses if address != leader]
+    _direct(clients, others)
+    nodes.kill(leader)
+    _say(f"{leader} is killed, as by a power cut, after {_counted(clients)} increments.")
+    successor = nodes.until(lambda: _leader(nodes, others[0], but=leader), "a new leader")
+    _say(f"{successor} leads now.")
+    _count_on(nodes, clients, 1)
+    nodes.start(leader)
+    _catch_up(nodes, leader, others[0])
+    _say(f"{leader} is back, and has caught up.")
+    return _conclude(nodes, clients, ends, leader)
+
+
+def growing(nodes: Nodes) -> bool:
+    """One node becomes five; the first is removed, and one that is lost is replaced."""
+    first, second, third, *others, last = nodes.addresses
+    nodes.start(first, "--cluster", str(first))
+    nodes.until(lambda: _leader(nodes, first), "a leader")
+    _say(f"One node starts, and is a cluster: {first}. {CLIENTS} clients count.")
+    ends = threading.Event()
+    clients = [Counting(first, ends) for _ in range(CLIENTS)]
+    for client in clients:
+        client.start()
+    for address in (second, third, *others):
+        nodes.start(address, "--join", str(first))
+    nodes.until(lambda: _vote(first, GROWN - 1), "four nodes to join")
+    _say(f"Four more have joined, caught up, and vote, after {_counted(clients)} increments.")
+    _direct(clients, [second, second, *others])
+    has_led = _current_leader(nodes, second, first) == first
+    nodes.until(lambda: _remove(first, second), f"the removal of {first}")
+    nodes.until(lambda: nodes.exit_code(first), f"{first} to stop")
+    successor = nodes.until(lambda: _leader(nodes, second, but=first), "a leader")
+    _say(f"{first}{', which led,' if has_led else ''} was removed, and has ended by itself. {successor} leads.")
+    name = nodes.until(lambda: _name(third, second), f"the name of {third}")
+    nodes.kill(third)
+    _say(f"{third} is killed, and its disk is lost. A new node takes its place.")
+    nodes.start(last, "--join", str(second), "--replace", name)
+    nodes.until(lambda: _vote(second, GROWN - 2, but=third), f"{last} to vote")
+    _say(f"{last} has caught up, and votes; {third} belongs to the cluster no more.")
+    _count_on(nodes, clients, 0)
+    return _conclude(nodes, clients, ends, last)
+
+
+def _direct(clients: list[Counting], addresses: list[Address]) -> None:
+    """Spread the next connections of the clients over these nodes."""
+    for number, client in enumerate(clients):
+        client.address = addresses[number % len(addresses)]
+
+
+def _count_on(nodes: Nodes, clients: list[Counting], seconds: float) -> None:
+    """Let the clients count for at least so long, and until each has had another increment acknowledged."""
+    before = [(client, client.acknowledged) for client in clients]
+    time.sleep(seconds)
+    nodes.until(lambda: all(client.acknowledged > count for client, count in before) or None, "increments")
+
+
+def _current_leader(nodes: Nodes, asked: Address, earlier: Address) -> Address:
+    """The leader now; on an overloaded machine it may have changed, and then the user is told."""
+    leader = nodes.until(lambda: _leader(nodes, asked), "a leader")
+    if leader != earlier:
+        _say(f"Meanwhile there was an election, and {leader} leads.")
+    return leader
+
+
+def _catch_up(nodes: Nodes, node: Address, asked: Address) -> None:
+    """Wait until all nodes reply, and then until `node` has applied all that any had applied by then."""
+    target = nodes.until(lambda: _highest_applied(asked), f"{node} to start")
+
+    def has_reached() -> bool | None:
+        found = status_of(asked, Access()).nodes
+        return any(each.address == str(node) and each.applied_index >= target for each in found) or None
+
+    nodes.until(has_reached, f"{node} to catch up")
+
+
+def _highest_applied(asked: Address) -> int | None:
+    """The highest applied index of the cluster; None unless it serves, and every member replies."""
+    status = status_of(asked, Access())
+    if not status.serves or any(node.trouble for node in status.nodes):
+        return None
+    return max(node.applied_index for node in status.nodes)
+
+
+def _vote(asked: Address, count: int, but: Address | None = None) -> Address | None:
+    """Whether so many vote, and one does not belong any more."""
+    known = members_of(asked, Access())["members"]
+    voting = {each["address"] for each in known if each["standing"] == "voter"}
+    return asked if len(voting) == len(known) == count and str(but) not in voting else None
+
+
+def _name(address: Address, asked: Address) -> str | None:
+    known = members_of(asked, Access())["members"]
+    return next((str(each["node"]) for each in known if each["address"] == str(address)), None)
+
+
+def _remove(address: Address, asked: Address) -> bool | None:
+    """Request the removal of a member; True once it is done. A refusal may be temporary, so it is None."""
+    name = _name(address, asked)
+    return name is None or changed("remove", name, asked, Access()) is None or None
+
+
+def _conclude(nodes: Nodes, clients: list[Counting], ends: threading.Event, asked: Address) -> bool:
+    """Stop the clients, and compare what they were told with the counter. An error reply says nothing about it."""
+    ends.set()
+    nodes.until(lambda: not any(client.is_alive() for client in clients) or None, "the clients to stop")
+
+    def read() -> tuple[object] | None:
+        with contextlib.closing(Asking(asked, Access())) as asking:
+            reply = asking.ask("GET", COUNTER)
+        return None if isinstance(reply, hiredis.ReplyError) else (reply,)
+
+    return _judge(clients, *nodes.until(read, "the value of the counter"))
+
+
+def _judge(clients: list[Counting], value: object) -> bool:
+    acknowledged, unknown = _counted(clients), sum(client.unknown for client in clients)
+    held = isinstance(value, str) and acknowledged <= int(value) <= acknowledged + unknown
+    longest_ms = 1000 * max(client.longest_s for client in clients)
+    of_unknown = f", and {unknown} others may have been done or not" if unknown else ""
+    _say(f"{acknowledged} increments were acknowledged{of_unknown}; the counter says {value}.")
+    _say(f"The longest that any client waited was {longest_ms:.0f} ms. {'Nothing was lost.' if held else 'WRONG.'}")
+    return held
+
+
+def _counted(clients: list[Counting]) -> int:
+    return sum(client.acknowledged for client in clients)
+
+
+def _stay(nodes: Nodes) -> None:
+    port = nodes.one().port
+    _say(f"The nodes stay up until Ctrl-C. Try:  redis-cli -p {port} set greeting hello")
+    _say(f"                             and:  typed-raft status 127.0.0.1:{port}")
+    threading.Event().wait()
+
+
+def _leader(nodes: Nodes, asked: Address, but: Address | None = None) -> Address | None:
+    """Who leads, once it serves."""
+    with contextlib.suppress(ClusterError):
+        status = status_of(asked, Access())
+        leading = [Address.parse(node.address) for node in status.nodes if node.node == status.leader]
+        if status.serves and leading and leading[0] in nodes.addresses and leading[0] != but:
+            return leading[0]
+    return None
+
+
+def until(look: Callable[[], T | None], what: str = "the cluster") -> T:
+    """The first result of `look` that is not None; raises ClusterError, naming `what`, when that takes too long."""
+    deadline = time.monotonic() + PATIENCE_S
+    while (found := look()) is None:
+        if time.monotonic() > deadline:
+            raise ClusterError(f"Timed out after {PATIENCE_S:.0f} s waiting for {what}.")
+        time.sleep(0.1)
+    return found
+
+
+def _say(sentence: str) -> None:
+    sys.stdout.write(f"{sentence}\n")
+    sys.stdout.flush()

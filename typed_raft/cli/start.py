@@ -1,0 +1,239 @@
+"""`typed-raft start`: one node, for the first time or again."""
+
+import contextlib
+import os
+import resource
+import shlex
+import signal
+import socket
+import sys
+from argparse import Namespace
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+from typing import Never
+
+from actors.logical_clock import LogicalClock
+from messages.ids import NodeId
+from server.backup.restore import RESTORED, begin_with
+from server.bootstrap.initial_cluster import found
+from server.bootstrap.join import Joining
+from server.log import Log, process_log
+from server.metrics_endpoint import metrics_on
+from server.net.address import Address
+from server.net.bind import listen, out_of_reach
+from server.net.errors import ClusterError
+from server.net.tls import AUTHORITY, AUTHORITY_KEY, BESIDE, CREDENTIALS, KEY
+from server.peers.identity import FILE, Identity, Papers
+from server.peers.transport import Network
+from server.process import ENDS, SETTINGS, NodeProcess, Options
+from server.x_cluster_memory import memory_limit
+from storage import StorageError
+from storage.lock import Lock
+from storage.permissions import make_private
+from trail import TrailError
+from typed_raft.cli.start_options import parser
+from typed_raft.cli.x_cluster_plan import Plan, plan_of
+from util.log_message import LogMessage
+from util.log_stream import open_standard_streams
+from util.version import VERSION
+
+
+def main(arguments: list[str]) -> int:
+    """Run one node; the exit code is 2 when it cannot begin, with a sentence that says why."""
+    open_standard_streams()
+    parsed = parser().parse_args(arguments)
+    with process_log(parsed.log_format) as log:
+        try:
+            _start(parsed, log)
+        except (ClusterError, StorageError, TrailError) as error:
+            log.say(LogMessage("error", "start.failed", str(error).replace("another RAFT_DATA", "another directory")))
+        except KeyboardInterrupt:
+            return 130
+        except Exception as error:  # noqa: BLE001  # Python's own report would block on a full stderr
+            log.failure(error)
+            return 1
+    return 2
+
+
+def _start(parsed: Namespace, log: Log) -> Never:
+    """Check all, open the doors, belong to a cluster, and serve."""
+    plan = plan_of(parsed)
+    if plan.before is not None:
+        check_stopped(plan.directory / plan.before.node, plan.before.node)
+    raise_file_limit()
+    metrics = None if plan.metrics is None else listen(plan.metrics, option="--metrics")
+    listener = listen(plan.address, plan.listens_at)
+    log.say(_starting(plan))
+    who = _entered(plan, listener, log)
+    log.bind(node=who.node)
+    _make_private(plan.directory, who.node, log)
+    begin_with(plan.directory, who.node, who.members)
+    signal.pthread_sigmask(signal.SIG_BLOCK, ENDS)  # before any thread of the node starts
+    process = NodeProcess(who, _options(parsed, plan, metrics), log)
+    for remark in remarks(plan):
+        log.say(LogMessage("warning", "start.notice", remark))
+    for message in _greetings(who, plan, is_secure=parsed.secure):
+        log.say(message)
+    plan.protection.keep_fresh(log.say)
+    _serve(process, who, plan, listener, log)
+
+
+def _starting(plan: Plan) -> LogMessage:
+    """The first line of the log, which tells a first start from a restart."""
+    if plan.before is not None:
+        what = f"restart of node {plan.before.node} from {plan.directory}"
+    else:
+        how = "bootstrapping a new cluster" if plan.joining is None else "joining an existing cluster"
+        what = f"first start in {plan.directory}, {how}"
+    text = f"Starting typed-raft {VERSION}: {what}."
+    is_first = plan.before is None
+    return LogMessage(
+        "info", "node.starting", text, first_start=is_first, version=VERSION, directory=plan.directory, pid=os.getpid()
+    )
+
+
+def _make_private(directory: Path, node: NodeId, log: Log) -> None:
+    """Tighten the modes of existing files. `directory` itself keeps its mode: it may be a volume with other content."""
+    secrets = (f"{CREDENTIALS}/{name}" for name in (KEY, AUTHORITY_KEY, BESIDE))
+    for name in (FILE, node, "trail", RESTORED, *secrets):
+        for error in make_private(directory / name)[:1]:
+            reason = str(error.strerror).lower()
+            text = f"Cannot chmod {error.filename}: {reason}. It may be readable by other users."
+            log.say(LogMessage("warning", "file.not_private", text, path=error.filename, reason=reason))
+
+
+def _entered(plan: Plan, listener: socket.socket, log: Log) -> Identity:
+    """Who the node is, once it belongs to a cluster."""
+    protection = plan.protection
+    protection.begin()
+    who = found(
+        plan.directory,
+        address=plan.address,
+        cluster=plan.cluster,
+        listener=listener,
+        tls=protection.tls,
+        joining=plan.joining,
+        disk=protection.disk,
+        say=log.say,
+    )
+    protection.complete()
+    return who
+
+
+def _options(parsed: Namespace, plan: Plan, metrics: socket.socket | None) -> Options:
+    protection = plan.protection
+    is_open = protection.password is None
+    return Options(
+        directory=plan.directory,
+        address=plan.address,
+        trail=parsed.trail,
+        password=protection.password,
+        memory_max=parsed.memory or memory_limit(),
+        metrics=None if metrics is None else metrics_on(metrics, protection.tls, is_open=is_open),
+        settings=replace(SETTINGS, lease_reads=int(parsed.reads == "lease")),
+        hosts=protection.hosts(plan.address),
+    )
+
+
+def _serve(process: NodeProcess, who: Identity, plan: Plan, listener: socket.socket, log: Log) -> Never:
+    papers = Papers(plan.directory)
+    papers.keep(who)
+
+    def keep(who: Identity) -> None:
+        """Others have moved."""
+        papers.keep(who)
+        process.moved(who)
+
+    def network(clock: LogicalClock, process: NodeProcess) -> Network:
+        """What speaks for this node."""
+        return Network(
+            identity=who,
+            address=plan.address,
+            listener=listener,
+            clock=clock,
+            audit=process.audit,
+            say=log.say,
+            cluster=plan.cluster,
+            keep=keep,
+            tls=plan.protection.tls,
+            join=process.join,
+            removed=process.removed,
+        )
+
+    process.run(network)
+
+
+def check_stopped(data: Path, node: NodeId) -> None:
+    """Raise ClusterError where the node runs already: otherwise its own port would seem to be taken by a stranger."""
+    with contextlib.suppress(OSError):
+        try:
+            Lock(data, node).release()
+        except StorageError as error:
+            raise ClusterError(f"{str(error).partition(';')[0]}: the node runs already.") from None
+
+
+def remarks(plan: Plan) -> Iterator[str]:
+    """What somebody may have meant otherwise."""
+    ignored = sorted(name for name in os.environ if name.startswith("RAFT_"))
+    if ignored:
+        yield f"No effect here: {', '.join(ignored)}. Those are settings of `typed-raft node`."
+    before = plan.before
+    if before is None:
+        return
+    size = len(before.members)
+    if plan.is_to_join and size == 1:
+        yield f"{plan.directory} is a cluster of its own, and joins no other: for that, name a new directory."
+    elif plan.is_to_join and plan.cluster and not set(plan.cluster) & set(before.members.values()):
+        yield (
+            f"{plan.directory} belongs to a cluster of {size} already, and stays there: --join only says where to look "
+            "for its nodes."
+        )
+    elif not plan.is_to_join and plan.cluster and len(plan.cluster) != size:
+        yield (
+            f"{plan.directory} belongs to a cluster of {'one' if size == 1 else size} already: --cluster only says "
+            "where to look for its nodes. New nodes join it with --join."
+        )
+    if isinstance(plan.joining, Joining) and plan.joining.replaces in before.members:
+        yield (
+            f"This node is a member already, and --replace takes out nobody: `typed-raft remove {plan.address} "
+            f"{plan.joining.replaces}` does."
+        )
+    if before.members[before.node] != plan.address:
+        yield f"Node {before.node} has moved from {before.members[before.node]} to {plan.address}."
+
+
+def _greetings(who: Identity, plan: Plan, *, is_secure: bool) -> Iterator[LogMessage]:
+    """The node's addresses, and the commands to type next."""
+    count = len(who.members)
+    of = "a cluster of one" if count == 1 else f"a cluster of {count}"
+    client = _client(plan.address, plan.protection.folder, plan.protection.password_file)
+    text = f"Node {who.node} of {of} serves {plan.address}. Connect with: {client}"
+    yield LogMessage("info", "node.listening", text, address=str(plan.address), cluster=who.cluster, members=count)
+    if plan.metrics is not None:
+        url = f"{'http' if plan.protection.tls is None else 'https'}://{plan.metrics}/"
+        yield LogMessage(
+            "info", "metrics.listening", f"Serving metrics, health checks and a live page on {url}", url=url
+        )
+    if is_secure:
+        files = shlex.quote(str(plan.protection.folder))
+        text = out_of_reach(plan.address) or f"To add a machine, run: typed-raft invite {plan.address} --tls {files}"
+        yield LogMessage("info", "start.notice", text)
+
+
+def _client(address: Address, tls: Path | None, password_file: Path | None) -> str:
+    """What to type in a shell of this machine, to speak with the node."""
+    host = "" if address.host in {"127.0.0.1", "localhost"} else f"-h {address.host} "
+    safely = "" if tls is None else f" --tls --cacert {shlex.quote(str(tls / AUTHORITY))}"
+    known = "" if password_file is None else f"REDISCLI_AUTH=$(cat {shlex.quote(str(password_file))}) "
+    return f"{known}redis-cli {host}-p {address.port}{safely}"
+
+
+def raise_file_limit() -> None:
+    """As many open files as the system allows: each client is one."""
+    _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
+
+
+if __name__ == "__main__":
+    os._exit(main(sys.argv[1:]))

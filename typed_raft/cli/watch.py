@@ -1,0 +1,340 @@
+"""`typed-raft watch`: a client of the change feed that fails over between the members of a cluster."""
+
+import argparse
+import sys
+import time
+from collections.abc import Callable, Iterator
+from contextlib import closing
+from dataclasses import dataclass
+from typing import Final
+
+import hiredis
+import msgspec
+
+from kvstore.commands.changes import CLUSTER_DIGITS, CURSOR_BLOCK_MS_MAX, INDEX_MAX, parse_cursor
+from server.net.address import Address
+from server.net.errors import ClusterError
+from typed_raft.cli.client import Access, Asking
+from typed_raft.cli.status import access_from, add_access, facts_of
+from util.exit_codes import exit_code_of
+
+BLOCK_MS: Final = CURSOR_BLOCK_MS_MAX
+"""Maximum wait for a change: the empty reply shows that the node is alive."""
+AGAIN_S: Final = 0.2
+MEMBERS_EVERY_S: Final = 0.25
+"""Interval at which the member list is read while changes keep arriving."""
+ROUNDS_MAX: Final = 5
+"""Maximum number of tries of an unavailable node after another node has refused the position."""
+
+_INITIAL: Final = "INITIAL"
+_NO_CURSORS: Final = ("ERR syntax error", "ERR value is not an integer")
+"""The errors with which a node of an earlier release replies to a cursor."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Change:
+    """What the entry `index` of the log has made of a key; None: of all keys of the database, which are gone."""
+
+    index: int
+    key: str | None
+    type: str
+    """As TYPE has it; `none` when there is no such key any more."""
+    ends_ms: int
+    """When it ends, in milliseconds since 1970; -1 when it does not."""
+    what: object
+    """A text, or the fields, members or elements that have changed, each with what it holds now."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Checkpoint:
+    """All changes up to `index` were reported, and `cursor` resumes after them."""
+
+    index: int
+    cursor: str
+    complete: bool
+    """Whether no key or member is still to be sent in pages, so that a copy equals the state at `index`."""
+
+
+class NotKeptError(ClusterError):
+    """No node can continue from the position: the changes after it are not kept, or it is from another history."""
+
+
+class _NoCursorsError(ClusterError):
+    """The node runs a release whose feed has only plain indexes."""
+
+
+class Watcher:
+    """Reports each change once, and continues at another member when a node is lost or cut off.
+
+    It starts after the index `since`, at a `cursor`, with the current state (`initial`), or else now. The attributes
+    `since` and `cursor` hold the position reached. `say` is called once with the reason when the feed stalls.
+    """
+
+    def __init__(
+        self,
+        address: Address,
+        access: Access,
+        *,
+        prefix: str = "",
+        since: int | None = None,
+        db: int = 0,
+        say: Callable[[str], object] = lambda _: None,
+        cursor: str | None = None,
+        initial: bool = False,
+    ) -> None:
+        """Raises ClusterError when that node cannot be asked."""
+        self._address: Final = address
+        self._access: Final = access
+        self._prefix: Final = prefix
+        self._db: Final = db
+        self._say: Final = say
+        self._said = ""
+        self._places = [address]
+        self._members_at = 0.0
+        self._cluster = ""
+        self._is_complete = not initial
+        self.since = since or 0
+        self.cursor = _INITIAL if initial else None
+        if cursor is not None:
+            self._move_to(cursor)
+        with closing(self._connected(address)) as asking:
+            facts = self._facts(asking)
+            self._cluster = self._cluster or facts.get("cluster", "")[:CLUSTER_DIGITS]
+            self._learn_members(facts)
+            self._start(asking, is_now=since is None and self.cursor is None)
+
+    def _connected(self, address: Address) -> Asking:
+        asking = Asking(address, self._access)
+        try:
+            if self._db and isinstance(refusal := asking.ask("SELECT", str(self._db)), hiredis.ReplyError):
+                raise ClusterError(f"Database {self._db} cannot be watched: {refusal}.")  # noqa: TRY301 - closes, too
+        except ClusterError:
+            asking.close()
+            raise
+        return asking
+
+    def _start(self, asking: Asking, *, is_now: bool) -> None:
+        """Check that the prefix may be followed, and find out which index "now" is."""
+        said = asking.ask("CHANGES", "$", "PREFIX", self._prefix)
+        if not isinstance(said, list):
+            raise ClusterError(f"This node tells no changes: {said}.")
+        if is_now:
+            self.since = int(said[0])
+            if isinstance(said := asking.ask("CHANGES", "$", "PREFIX", self._prefix, "WITHCURSOR"), list):
+                self._move_to(said[0])
+
+    def _move_to(self, position: int | str) -> None:
+        if isinstance(position, int):
+            self.since, self.cursor = position, None
+            return
+        if (parsed := parse_cursor(position)) is None:
+            raise ClusterError(f"{position} is not a cursor of the change feed.")
+        self.since, self.cursor = parsed[0], position
+        self._cluster, self._is_complete = parsed[1].cluster, not parsed[1].pending
+
+    def _facts(self, asking: Asking) -> dict[str, str]:
+        """The node's `INFO`; empty if the user may not run it."""
+        self._members_at = time.monotonic()
+        try:
+            return facts_of(asking)
+        except ClusterError as error:
+            if "NOPERM" in str(error):
+                return {}
+            raise
+
+    def _learn_members(self, facts: dict[str, str]) -> None:
+        """Replace the addresses by those of the members; the current node and the given address stay."""
+        if facts:
+            members = (Address.parse(each.split("=", 1)[1]) for each in facts["members"].split(","))
+            wanted = dict.fromkeys((self._places[0], self._address, *members))
+            self._places = [*dict.fromkeys((*(place for place in self._places if place in wanted), *wanted))]
+
+    def changes(self) -> Iterator[Change]:
+        """All changes from the position on; raises NotKeptError."""
+        return (event for event in self.events() if isinstance(event, Change))
+
+    def events(self) -> Iterator[Change | Checkpoint]:
+        """The changes, and a checkpoint after each reply that has moved the cursor; raises NotKeptError."""
+        refused: dict[Address, NotKeptError] = {}
+        failures: dict[Address, int] = {}
+        while True:
+            address = self._places[0]
+            try:
+                with closing(self._connected(address)) as asking:
+                    for events in self._replies(asking):
+                        refused.clear()
+                        failures.clear()
+                        yield from events
+            except NotKeptError as error:
+                refused[address] = error
+            except ClusterError as error:
+                failures[address] = failures.get(address, 0) + 1
+                if not refused and all(place in failures for place in self._places):
+                    self._tell(f"no node can be asked: {error}".removesuffix("."))
+                time.sleep(AGAIN_S)
+            if refused and all(place in refused or failures.get(place, 0) >= ROUNDS_MAX for place in self._places):
+                raise next(reversed(refused.values()))
+            self._places.append(self._places.pop(0))
+
+    def _replies(self, asking: Asking) -> Iterator[Iterator[Change | Checkpoint]]:
+        """The events of each reply of one node, until it fails, or is missing a majority."""
+        cluster = self._facts(asking).get("cluster", "")[:CLUSTER_DIGITS]
+        if cluster and self._cluster and cluster != self._cluster:
+            raise NotKeptError(
+                f"The position belongs to cluster {self._cluster}, and {self._places[0]} is in cluster {cluster}: "
+                "it was restored, recovered or replaced."
+            )
+        has_cursors = True
+        while True:
+            try:
+                position, found = self._next(asking, has_cursors=has_cursors)
+            except _NoCursorsError:
+                if not has_cursors or not self._is_complete:
+                    raise
+                has_cursors = False
+                continue
+            missing = ""
+            if not found or time.monotonic() >= self._members_at + MEMBERS_EVERY_S:
+                facts = self._facts(asking)
+                self._learn_members(facts)
+                missing = "" if found else facts.get("missing", "")
+            self._tell(missing)
+            yield self._deliver(position, found)
+            if missing:
+                return
+
+    def _next(self, asking: Asking, *, has_cursors: bool) -> tuple[int | str, list[Change]]:
+        """The next position, and the changes up to it. An index is exchanged for a cursor without waiting."""
+        block = ("BLOCK", str(BLOCK_MS))
+        if not has_cursors:
+            said = asking.ask("CHANGES", str(self.since), "PREFIX", self._prefix, *block)
+        elif self.cursor is None:
+            said = asking.ask("CHANGES", str(self.since), "PREFIX", self._prefix, "WITHCURSOR")
+        else:
+            said = asking.ask("CHANGES", self.cursor, "PREFIX", self._prefix, *block)
+        if isinstance(said, list):
+            return said[0], [
+                Change(index=index, key=key, type=type_, ends_ms=ends_ms, what=what)
+                for index, key, type_, ends_ms, what in said[1]
+            ]
+        text = str(said)
+        if text.startswith(_NO_CURSORS):
+            raise _NoCursorsError(f"{self._places[0]} runs a release that cannot send the state: upgrade it.")
+        if not isinstance(said, hiredis.ReplyError) or text.startswith("UNAVAILABLE"):
+            if missing := self._facts(asking).get("missing"):
+                self._tell(missing)
+            raise ClusterError(f"{self._places[0]}: {text.removeprefix('UNAVAILABLE ')}.")
+        text = text.removeprefix("ERR ").removeprefix("RESYNC ")
+        raise NotKeptError(f"{text[:1].upper()}{text[1:]}.")
+
+    def _deliver(self, position: int | str, found: list[Change]) -> Iterator[Change | Checkpoint]:
+        """The position moves only after all changes before it were consumed."""
+        yield from found
+        before = self.cursor
+        self._move_to(position)
+        if self.cursor is not None and self.cursor != before:
+            yield Checkpoint(index=self.since, cursor=self.cursor, complete=self._is_complete)
+
+    def _tell(self, why: str) -> None:
+        """Report why the feed stalls, once; empty when it runs again."""
+        if why and not self._said:
+            self._say(why)
+        self._said = why
+
+
+def main(arguments: list[str]) -> int:
+    """1 when the position is refused, 2 when the node cannot be asked, 130 after Ctrl-C, 141 without reader."""
+    parsed = _parser().parse_args(arguments)
+
+    def do() -> int:
+        """Watch until the position is refused."""
+        access, address = access_from(parsed), Address.parse(parsed.address)
+        watcher = Watcher(
+            address,
+            access,
+            prefix=parsed.prefix,
+            since=parsed.since if isinstance(parsed.since, int) else None,
+            cursor=parsed.since if isinstance(parsed.since, str) else None,
+            initial=parsed.initial,
+            db=parsed.db,
+            say=_say,
+        )
+        try:
+            for event in _printed(watcher.events(), initial=parsed.initial, checkpoints=parsed.checkpoints):
+                sys.stdout.write(f"{msgspec.json.encode(event).decode() if parsed.json else _line(event)}\n")
+                sys.stdout.flush()
+        except NotKeptError as error:
+            hint = "" if str(error).startswith("NOPERM") else "To start again from the current state, use --initial.\n"
+            sys.stderr.write(f"{error}\n{hint}")
+        return 1
+
+    return exit_code_of(do, ClusterError)
+
+
+def _printed(
+    events: Iterator[Change | Checkpoint], *, initial: bool, checkpoints: bool
+) -> Iterator[Change | Checkpoint]:
+    """All changes, and the checkpoints that were asked for: all, or the one that ends the initial state."""
+    for event in events:
+        if isinstance(event, Change) or checkpoints:
+            yield event
+        elif initial and event.complete:
+            initial = False
+            yield event
+
+
+def _position(text: str) -> int | str:
+    if parse_cursor(text) is not None:
+        return text
+    try:
+        index = int(text)
+    except ValueError:
+        index = -1
+    if not 0 <= index <= INDEX_MAX:
+        raise argparse.ArgumentTypeError(f"{text!r} is neither an index nor a cursor")
+    return index
+
+
+def _parser() -> argparse.ArgumentParser:
+    parser = argparse.ArgumentParser(
+        prog="typed-raft watch",
+        description="Every change of the keys that begin with PREFIX, once, in the order of the log.",
+        epilog="Each line begins with the index of its log entry, which may have several lines. Exit code: 1 when the "
+        "position is no longer kept or belongs to another cluster, 2 when the node cannot be asked.",
+    )
+    parser.add_argument("address", metavar="HOST:PORT", help="any node; the other members are discovered from it")
+    parser.add_argument("prefix", metavar="PREFIX", nargs="?", default="", help="default: all keys")
+    start = parser.add_mutually_exclusive_group()
+    start.add_argument(
+        "--since",
+        metavar="POSITION",
+        type=_position,
+        help="resume at a cursor, or after an index, which does not identify its cluster (default: now)",
+    )
+    start.add_argument(
+        "--initial", action="store_true", help="first print the current state, and a checkpoint when it is complete"
+    )
+    parser.add_argument("--checkpoints", action="store_true", help="print a cursor for --since after each batch")
+    parser.add_argument("--db", metavar="N", type=int, default=0, help="the database (default: 0)")
+    parser.add_argument("--json", action="store_true", help="a line of JSON for each change, for programs")
+    add_access(parser)
+    return parser
+
+
+def _say(why: str) -> None:
+    sys.stderr.write(f"Waiting: {why}.\n")
+
+
+def _line(change: Change | Checkpoint) -> str:
+    """`1478 "greeting" string "hello"`, or `1478 (complete) 1478-3-9f2c01ab`."""
+    if isinstance(change, Checkpoint):
+        return f"{change.index} ({'complete' if change.complete else 'incomplete'}) {change.cursor}"
+    key = "(all keys)" if change.key is None else _quoted(change.key)
+    if change.type == "none":
+        return f"{change.index} {key} is gone"
+    ends = "" if change.ends_ms < 0 else f" until {change.ends_ms}"
+    return f"{change.index} {key} {change.type}{ends} {_quoted(change.what)}"
+
+
+def _quoted(what: object) -> str:
+    return msgspec.json.encode(what).decode()
