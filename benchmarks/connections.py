@@ -23,7 +23,7 @@ from kvstore.session.session import Session
 from messages.gateway import Connected, Received, Traffic
 from messages.ids import NodeId
 from server.net.address import Address
-from server.net.x_cluster_limits import Limits
+from server.net.clients import Limits
 from server.peers.identity import Identity
 from server.peers.transport import Network
 from trail import audit_log

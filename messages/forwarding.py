@@ -1,5 +1,7 @@
 """What a node passes on of a client's requests: the leader works out what any node was asked."""
 
+from typing import Final
+
 from msgspec import UNSET, UnsetType
 
 from messages.call import Call
@@ -17,3 +19,7 @@ class Asked(Message, frozen=True, kw_only=True):
 
     Nothing, when it was given something, which its asker is told by itself.
     """
+
+
+WAITS: Final = ""
+"""What a request is answered that has to wait until there is something to take."""

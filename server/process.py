@@ -38,8 +38,7 @@ from server.monitoring.disk_usage import Space
 from server.monitoring.http_server import MetricsServer, Route
 from server.monitoring.metrics import Watched
 from server.monitoring.monitor import Monitor, SeenRuntime
-from server.monitoring.probes import Commits, Turns
-from server.monitoring.x_monitoring_storage import TimedStorage
+from server.monitoring.probes import Commits, TimedStorage, Turns
 from server.net.address import Address as Place
 from server.net.hello import Joiner, Reply
 from server.node_info import Facts

@@ -1,9 +1,15 @@
-"""Reading a replica's database: what audit and opening have in common."""
+"""Reading a replica's database: what audit and opening have in common.
+
+Reading the database of a replica that keeps all others out of it: in a copy of what it is at one moment.
+"""
 
 import os
+import shutil
 import sqlite3
 import sys
+import tempfile
 from collections.abc import Generator
+from contextlib import closing
 from pathlib import Path
 from typing import Final
 
@@ -14,7 +20,41 @@ from storage.permissions import PRIVATE_FILE
 from storage.rows import EntryRow, Identity, IdentityRow, RecordRow, State, StateRow, identity_from, state_from
 from storage.schema import APPLICATION_ID, DATABASE, SHARED, VERSION, VERSIONS_OF_CLUSTERS, WAL
 from storage.wal_index import may_share
-from storage.x_storage_copying import copied
+
+_LOOKS: Final = 20
+_HEADER_BYTES: Final = 32
+"""Of the write-ahead log; it changes whenever that is begun anew."""
+
+
+def copied(directory: Path) -> sqlite3.Connection:
+    """Connect to a copy in memory, with text as bytes; raises sqlite3.Error or OSError.
+
+    Pages that change while we copy the database come from the write-ahead log, and the copy of that, made later, has
+    them, too: unless it was begun anew meanwhile.
+    """
+    with tempfile.TemporaryDirectory() as temporary:
+        there = Path(temporary)
+        if not any(_is_copied(directory, there) for _ in range(_LOOKS)):
+            raise sqlite3.OperationalError("it is written faster than it can be copied")
+        memory = sqlite3.connect(":memory:", isolation_level=None, check_same_thread=False)
+        with closing(sqlite3.connect(there / DATABASE)) as copy:
+            copy.backup(memory)
+    memory.text_factory = bytes
+    return memory
+
+
+def _is_copied(directory: Path, to: Path) -> bool:
+    """Whether the write-ahead log was not begun anew meanwhile."""
+    before = _header(directory)
+    for name in (DATABASE, WAL):
+        shutil.copyfile(directory / name, to / name)
+    return _header(directory) == before
+
+
+def _header(directory: Path) -> bytes:
+    with (directory / WAL).open("rb") as file:
+        return file.read(_HEADER_BYTES)
+
 
 SQLITE_MIN: Final = (3, 26, 0)
 """The library is the system's, not Python's: RHEL 8 has this one."""

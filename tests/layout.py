@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import ast
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Set
 from dataclasses import dataclass
 from functools import cache
 from graphlib import CycleError, TopologicalSorter
@@ -12,109 +12,32 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent.parent
 LINES_MAX = 700
 
-MAY_IMPORT: Mapping[str, frozenset[str]] = {
-    "messages": frozenset(),
-    "trail": frozenset(),
-    "linearizability": frozenset(),
-    "capture": frozenset(),
-    "resp": frozenset(),
-    "scripting": frozenset({"resp"}),
-    "commands": frozenset({"messages", "resp", "scripting"}),
-    "sessions": frozenset({"messages", "resp", "commands"}),
-    "util": frozenset(),
-    "typed_raft": frozenset({"audit"}),
-    "actors": frozenset({"messages"}),
-    "serving": frozenset({"messages", "actors", "resp", "commands", "sessions"}),
-    "backup": frozenset({"messages", "actors", "storage", "commands"}),
-    "monitoring": frozenset({"messages", "actors", "storage", "commands", "serving"}),
-    "cluster": frozenset(
-        {
-            "messages",
-            "actors",
-            "trail",
-            "recording",
-            "storage",
-            "resp",
-            "commands",
-            "sessions",
-            "serving",
-            "monitoring",
-            "backup",
-        }
-    ),
-    "storage": frozenset({"messages", "actors"}),
-    "recording": frozenset({"messages", "actors", "trail"}),
-    "node": frozenset({"messages", "actors", "trail", "recording", "storage"}),
-    "audit": frozenset(
-        {
-            "messages",
-            "actors",
-            "trail",
-            "recording",
-            "linearizability",
-            "capture",
-            "storage",
-            "serving",
-            "sessions",
-        }
-    ),
-    "simulator": frozenset(
-        {
-            "linearizability",
-            "capture",
-            "audit",
-            "scripting",
-            "messages",
-            "actors",
-            "trail",
-            "recording",
-            "storage",
-            "serving",
-            "sessions",
-        }
-    ),
-    "benchmarks": frozenset(
-        {
-            "messages",
-            "actors",
-            "node",
-            "trail",
-            "recording",
-            "simulator",
-            "audit",
-            "storage",
-            "commands",
-            "sessions",
-            "cluster",
-            "linearizability",
-        }
-    ),
-    "tests": frozenset(
-        {
-            "messages",
-            "capture",
-            "actors",
-            "node",
-            "trail",
-            "recording",
-            "storage",
-            "simulator",
-            "audit",
-            "linearizability",
-            "benchmarks",
-            "resp",
-            "scripting",
-            "commands",
-            "sessions",
-            "serving",
-            "monitoring",
-            "backup",
-            "cluster",
-            "typed_raft",
-        }
-    ),
+_CORE = {"messages", "actors", "storage", "trail", "recording"}
+
+MAY_IMPORT: Mapping[str, Set[str]] = {
+    "util": set(),
+    "messages": set(),
+    "trail": set(),
+    "linearizability": set(),
+    "actors": {"messages"},
+    "storage": {"messages", "actors"},
+    "recording": {"messages", "actors", "trail"},
+    "node": _CORE,
+    "kvstore": {"messages", "actors"},
+    "server": {*_CORE, "kvstore"},
+    "audit": {*_CORE, "kvstore", "linearizability"},
+    "simulator": {*_CORE, "kvstore", "linearizability", "audit"},
+    "typed_raft": {*_CORE, "kvstore", "server", "audit"},
+    "benchmarks": {*_CORE, "node", "kvstore", "server", "linearizability", "audit", "simulator", "typed_raft"},
+    "tests": {*_CORE, "node", "kvstore", "server", "linearizability", "audit", "simulator", "typed_raft", "benchmarks"},
 }
-"""Which of our packages each may import, besides itself and `util`."""
+"""The root packages that each may import, besides itself and `util`."""
+
+LAYERS: Mapping[str, tuple[str, ...]] = {
+    "kvstore": ("resp", "keyspace", "lua", "execution", "commands", "executor", "session", "store", "gateway"),
+    "server": ("net", "peers", "backup", "monitoring", "bootstrap", "security"),
+}
+"""The parts of a package, lowest first. A part imports only lower ones; modules not listed may import all."""
 
 IMPURE_MODULES = frozenset(
     {"asyncio", "datetime", "multiprocessing", "os", "secrets", "socket", "subprocess", "threading", "time", "uuid"}
@@ -177,6 +100,23 @@ def imports_against_the_direction(source: Source) -> list[str]:
         source.complaint(node, f"{source.package} must not import {module}")
         for node, module, _ in imported(source.tree)
         if (top := module.split(".")[0]) in MAY_IMPORT and top not in allowed
+    ]
+
+
+def imports_of_higher_layers(source: Source) -> list[str]:
+    """Within a package of `LAYERS`, imports point downwards, so there is no cycle between its folders."""
+    layers = LAYERS[source.package]
+
+    def height(module: str) -> int:
+        part = [*module.split("."), ""][1]
+        return layers.index(part) if part in layers else len(layers)
+
+    return [
+        source.complaint(node, f"{module_of(source)} must not import {name}")
+        for node, module, taken in imported(source.tree)
+        if module.split(".")[0] == source.package
+        for name in ([module] if "." in module else [f"{module}.{each}" for each in taken])
+        if height(name) > height(module_of(source))
     ]
 
 

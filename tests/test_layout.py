@@ -64,6 +64,16 @@ def test_imports_along_the_direction_are_no_complaint() -> None:
     assert layout.imports_against_the_direction(actor(text)) == []
 
 
+def test_imports_between_the_folders_of_a_package_point_one_way() -> None:
+    layered = tuple(source for source in SOURCES if source.package in layout.LAYERS)
+    assert complaints(layout.imports_of_higher_layers, layered) == []
+
+
+@pytest.mark.parametrize("text", ["from kvstore.store.actor import Store", "from kvstore import wiring"])
+def test_an_import_of_a_higher_layer_is_noticed(text: str) -> None:
+    assert len(layout.imports_of_higher_layers(Source(path="kvstore/resp/bad.py", text=text))) == 1
+
+
 def test_no_module_imports_itself_by_way_of_others() -> None:
     assert layout.circle_of_imports(PRODUCT) == []
 
@@ -74,8 +84,10 @@ def test_a_circle_of_imports_is_noticed() -> None:
     assert set(layout.circle_of_imports((here, there))) == {"audit.here", "audit.there"}
 
 
-def test_no_folder_of_audit_and_simulator_has_more_modules_than_can_be_looked_over() -> None:
-    folders = Counter(source.path.rpartition("/")[0] for source in PRODUCT if source.package in {"audit", "simulator"})
+def test_no_folder_of_the_large_packages_has_more_than_twenty_modules() -> None:
+    large = {"audit", "simulator", "kvstore", "server"}
+    modules = [source for source in PRODUCT if source.package in large and not source.path.endswith("__init__.py")]
+    folders = Counter(source.path.rpartition("/")[0] for source in modules)
     assert [(folder, count) for folder, count in folders.items() if count > 20] == []
     assert len(folders) > 20
 

@@ -5,11 +5,11 @@ What they answer then is for transactions and scripts, which never wait.
 
 from typing import Final
 
-from kvstore.commands import lists, x_commands_sorted_popping
+from kvstore.commands import lists, sorted_sets
 from kvstore.execution import blocking, collections
 from kvstore.execution.blocking import Waits
 from kvstore.execution.context import State
-from kvstore.execution.spec import UNCHANGED, Outcome
+from kvstore.execution.spec import UNCHANGED, Command, Keys, Outcome
 from kvstore.keyspace.records import LIST, SORTED_SET
 from kvstore.resp import replies
 from kvstore.resp.text import folded
@@ -41,10 +41,8 @@ def zpop(state: State, arguments: tuple[str, ...]) -> Outcome:
     for key in keys:
         there = collections.look(state, key, SORTED_SET)
         if there.value is not None:
-            pairs, changes = x_commands_sorted_popping.taken(there, 1, is_greatest=folded(name) == "bzpopmax")
-            return replies.array(
-                [replies.bulk(key), *x_commands_sorted_popping.told(pairs[0], state.protocol)]
-            ), changes
+            pairs, changes = sorted_sets.taken(there, 1, is_greatest=folded(name) == "bzpopmax")
+            return replies.array([replies.bulk(key), *sorted_sets.told(pairs[0], state.protocol)]), changes
     return _waits(state, Waits(arguments, tuple(keys), SORTED_SET, (name,), (_FOR_EVER,)))
 
 
@@ -63,12 +61,52 @@ def mpop(state: State, arguments: tuple[str, ...]) -> Outcome:
     """BLMPOP timeout numkeys key [key ...] LEFT | RIGHT [COUNT count], and BZMPOP with MIN | MAX."""
     name, timeout, *rest = arguments
     is_list = folded(name) == "blmpop"
-    keys, where, count = x_commands_sorted_popping.several(
-        tuple(rest), lists.ENDS if is_list else x_commands_sorted_popping.ENDS
-    )
+    keys, where, count = collections.parse_mpop(tuple(rest), lists.ENDS if is_list else sorted_sets.ENDS)
     blocking.milliseconds(timeout)
-    answer, changes = (lists.lmpop if is_list else x_commands_sorted_popping.zmpop)(state, (name, *rest))
+    answer, changes = (lists.lmpop if is_list else sorted_sets.zmpop)(state, (name, *rest))
     if answer != replies.null_array(state.protocol):
         return answer, changes
     again = (where, "COUNT", str(count))
     return _waits(state, Waits(arguments, keys, LIST if is_list else SORTED_SET, (name, _FOR_EVER, "1"), again))
+
+
+_WAITS: Final = "blocking"
+_TAKE: Final = (Keys("RW access delete"),)
+_MOVE: Final = (*_TAKE, Keys("RW insert", first=2))
+_TAKE_FROM_ALL: Final = (Keys("RW access delete", last=-2),)
+_TAKE_COUNTED_SECOND: Final = (Keys("RW access delete", first=2, are_counted=True),)
+_BLOCKING: Final = "write blocking"
+_MOVING: Final = "write denyoom blocking"
+_BLOCKING_FAST: Final = "write blocking fast"
+
+BLOCKING_LISTS: Final = (
+    Command("blmove", 6, _MOVING, "6.2.0", "LMOVE, which waits for an element", move, _MOVE, _WAITS),
+    Command(
+        "blmpop",
+        -5,
+        "write blocking movablekeys",
+        "7.0.0",
+        "LMPOP, which waits",
+        mpop,
+        _TAKE_COUNTED_SECOND,
+        _WAITS,
+    ),
+    Command("blpop", -3, _BLOCKING, "2.0.0", "LPOP of several, which waits", pop, _TAKE_FROM_ALL, _WAITS),
+    Command("brpop", -3, _BLOCKING, "2.0.0", "RPOP of several, which waits", pop, _TAKE_FROM_ALL, _WAITS),
+    Command("brpoplpush", 4, _MOVING, "2.2.0", "RPOPLPUSH, which waits", move, _MOVE, _WAITS),
+)
+
+BLOCKING_SORTED_SETS: Final = (
+    Command(
+        "bzmpop",
+        -5,
+        "write blocking movablekeys",
+        "7.0.0",
+        "ZMPOP, which waits",
+        mpop,
+        _TAKE_COUNTED_SECOND,
+        _WAITS,
+    ),
+    Command("bzpopmax", -3, _BLOCKING_FAST, "5.0.0", "ZPOPMAX of several, which waits", zpop, _TAKE_FROM_ALL, _WAITS),
+    Command("bzpopmin", -3, _BLOCKING_FAST, "5.0.0", "ZPOPMIN of several, which waits", zpop, _TAKE_FROM_ALL, _WAITS),
+)

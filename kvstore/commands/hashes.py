@@ -1,11 +1,16 @@
-"""Commands on hashes: fields under a key, each with a text."""
+"""Commands on hashes: fields under a key, each with a text.
+
+The rows of the commands on hashes.
+"""
 
 from collections.abc import Iterable
+from typing import Final
 
-from kvstore.execution import collections, long_double, x_commands_long_answers
+from kvstore.commands import random_members, scan
+from kvstore.execution import collections, errors, long_double
 from kvstore.execution.context import State
 from kvstore.execution.errors import Refusal, whole, wrong_number
-from kvstore.execution.spec import UNCHANGED, Outcome
+from kvstore.execution.spec import UNCHANGED, Command, Keys, Outcome
 from kvstore.keyspace.records import HASH
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
@@ -41,15 +46,13 @@ def hmget(state: State, arguments: tuple[str, ...]) -> Outcome:
     """HMGET key field [field ...]."""
     _, key, *fields = arguments
     there = collections.under(state, key, HASH)
-    return x_commands_long_answers.array(
-        replies.bulk_or_null(there.get(field), state.protocol) for field in fields
-    ), UNCHANGED
+    return errors.array(replies.bulk_or_null(there.get(field), state.protocol) for field in fields), UNCHANGED
 
 
 def hgetall(state: State, arguments: tuple[str, ...]) -> Outcome:
     """HGETALL key."""
     there = collections.under(state, arguments[1], HASH)
-    parts = x_commands_long_answers.bounded(_each(there.items()))
+    parts = errors.bounded(_each(there.items()))
     return replies.mapping(list(zip(parts[::2], parts[1::2], strict=True)), state.protocol), UNCHANGED
 
 
@@ -59,13 +62,13 @@ def _each(pairs: Iterable[tuple[str, str]]) -> Iterable[str]:
 
 def hkeys(state: State, arguments: tuple[str, ...]) -> Outcome:
     """HKEYS key."""
-    return x_commands_long_answers.array(map(replies.bulk, collections.under(state, arguments[1], HASH))), UNCHANGED
+    return errors.array(map(replies.bulk, collections.under(state, arguments[1], HASH))), UNCHANGED
 
 
 def hvals(state: State, arguments: tuple[str, ...]) -> Outcome:
     """HVALS key: in the order of HKEYS."""
     there = collections.under(state, arguments[1], HASH)
-    return x_commands_long_answers.array(replies.bulk(text) for _, text in there.items()), UNCHANGED
+    return errors.array(replies.bulk(text) for _, text in there.items()), UNCHANGED
 
 
 def hdel(state: State, arguments: tuple[str, ...]) -> Outcome:
@@ -111,3 +114,30 @@ def hincrbyfloat(state: State, arguments: tuple[str, ...]) -> Outcome:
     there = collections.look(state, key, HASH)
     text = long_double.added(there.members.get(field), increment, "ERR hash value is not a float")
     return replies.bulk(text), there.change({field: text})
+
+
+_READ: Final = (Keys("RO access"),)
+_LOOK: Final = (Keys("RO"),)
+_PUT: Final = (Keys("RW update"),)
+_ADD: Final = (Keys("RW insert"),)
+_CHANGE: Final = (Keys("RW access update"),)
+_DELETE: Final = (Keys("RW delete"),)
+
+HASHES: Final = (
+    Command("hdel", -3, "write fast", "2.0.0", "Remove fields", hdel, _DELETE),
+    Command("hexists", 3, "readonly fast", "2.0.0", "Whether there is such a field", hexists, _LOOK),
+    Command("hget", 3, "readonly fast", "2.0.0", "What a field holds", hget, _READ),
+    Command("hgetall", 2, "readonly", "2.0.0", "All fields, and what they hold", hgetall, _READ),
+    Command("hincrby", 4, "write denyoom fast", "2.0.0", "Add to an integer in a field", hincrby, _CHANGE),
+    Command("hincrbyfloat", 4, "write denyoom fast", "2.6.0", "Add to a number in it", hincrbyfloat, _CHANGE),
+    Command("hkeys", 2, "readonly", "2.0.0", "The names of all fields", hkeys, _READ),
+    Command("hlen", 2, "readonly fast", "2.0.0", "How many fields there are", hlen, _LOOK),
+    Command("hmget", -3, "readonly fast", "2.0.0", "What several fields hold", hmget, _READ),
+    Command("hmset", -4, "write denyoom fast", "2.0.0", "HSET that answers OK", hset, _PUT),
+    Command("hrandfield", -2, "readonly", "6.2.0", "Some of the fields, by chance", random_members.hrandfield, _READ),
+    Command("hscan", -3, "readonly", "2.8.0", "Go through the fields, some at a time", scan.hscan, _READ),
+    Command("hset", -4, "write denyoom fast", "2.0.0", "Put texts into fields", hset, _PUT),
+    Command("hsetnx", 4, "write denyoom fast", "2.0.0", "The same, if there is no such field", hsetnx, _ADD),
+    Command("hstrlen", 3, "readonly fast", "3.2.0", "How long the text in a field is", hstrlen, _LOOK),
+    Command("hvals", 2, "readonly", "2.0.0", "What all fields hold", hvals, _READ),
+)

@@ -1,22 +1,71 @@
-"""Commands on lists: elements under a key, in the order in which they were put there."""
+"""Commands on lists: elements under a key, in the order in which they were put there.
+
+LPOS, which has options of its own.
+
+The names of a list's elements, which are in its order: there is always room before, behind and between them.
+
+A name is a number of 16 hexadecimal digits; one that had to fit between two neighbours has four digits more, or eight,
+and so on. Such a part never ends with zeros, so that something fits before it, too.
+
+The rows of the commands on lists.
+"""
 
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import islice
 from typing import Final
 
-from kvstore.commands import x_commands_positions
-from kvstore.commands.x_commands_sorted_popping import several
-from kvstore.execution import collections, x_commands_long_answers
-from kvstore.execution.collections import Holding
+from kvstore.execution import collections, errors
+from kvstore.execution.collections import Holding, parse_mpop
 from kvstore.execution.context import State
 from kvstore.execution.errors import SYNTAX, Refusal, positive, whole, wrong_number
 from kvstore.execution.ranges import numbers
-from kvstore.execution.spec import UNCHANGED, Outcome
+from kvstore.execution.spec import UNCHANGED, Command, Keys, Outcome
 from kvstore.keyspace.collection_view import Collection
 from kvstore.keyspace.records import LIST
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
-from kvstore.resp.text import folded
+from kvstore.resp.text import INTEGER_MAX, folded, integer
 from messages.snapshot import Change
+
+_HEAD: Final = 16
+_PART: Final = 4
+FIRST: Final = f"{1 << 63:016x}"
+"""That of an element which is alone; half of all numbers lie on each side."""
+
+
+def step(name: str, by: int) -> str:
+    """A name so many numbers further on, whatever lies between."""
+    return f"{int(name[:_HEAD], 16) + by:016x}"
+
+
+def between(low: str, high: str, *, leaves_room_above: bool) -> str:
+    """A name between two neighbours, close to one of them: others may follow between it and the other one."""
+    return _above(low, high) if leaves_room_above else _below(low, high)
+
+
+def _above(low: str, high: str) -> str:
+    """The first place behind `low`."""
+    if len(low) == _HEAD:
+        after = step(low, 1)
+    else:
+        after = low if low.endswith("ffff") else f"{low[:-_PART]}{int(low[-_PART:], 16) + 1:04x}"
+    if low < after < high:
+        return after
+    while low + "0001" >= high:
+        low += "0000"
+    return low + "0001"
+
+
+def _below(low: str, high: str) -> str:
+    """The last place before `high`."""
+    before = step(high, -1) if len(high) == _HEAD else f"{high[:-_PART]}{int(high[-_PART:], 16) - 1:04x}"
+    if low < before and (len(high) == _HEAD or not before.endswith("0000")):
+        return before
+    before += "ffff"
+    while before <= low:
+        before += "ffff"
+    return before
+
 
 _AT_ONCE: Final = 500
 ENDS: Final = ("left", "right")
@@ -37,8 +86,8 @@ def added(there: Collection, words: Sequence[str], *, is_left: bool) -> dict[str
     """Elements at one end, by their new names, each behind the one before it."""
     outermost = ends(there, 1, is_left=is_left)
     by = -1 if is_left else 1
-    start = x_commands_positions.step(outermost[0], by) if outermost else x_commands_positions.FIRST
-    return {x_commands_positions.step(start, by * number): word for number, word in enumerate(words)}
+    start = step(outermost[0], by) if outermost else FIRST
+    return {step(start, by * number): word for number, word in enumerate(words)}
 
 
 def push(state: State, arguments: tuple[str, ...]) -> Outcome:
@@ -67,17 +116,17 @@ def pop(state: State, arguments: tuple[str, ...]) -> Outcome:
     if there.value is None:
         return (replies.null_array if options else replies.null)(state.protocol), UNCHANGED
     words, changes = taken(there, count, is_left=folded(name) == "lpop")
-    return x_commands_long_answers.array(map(replies.bulk, words)) if options else replies.bulk(words[0]), changes
+    return errors.array(map(replies.bulk, words)) if options else replies.bulk(words[0]), changes
 
 
 def lmpop(state: State, arguments: tuple[str, ...]) -> Outcome:
     """LMPOP numkeys key [key ...] LEFT | RIGHT [COUNT count]: out of the first that is there."""
-    keys, where, count = several(arguments[1:], ENDS)
+    keys, where, count = parse_mpop(arguments[1:], ENDS)
     for key in keys:
         there = collections.look(state, key, LIST)
         if there.value is not None:
             words, changes = taken(there, count, is_left=where == "left")
-            return replies.array([replies.bulk(key), x_commands_long_answers.array(map(replies.bulk, words))]), changes
+            return replies.array([replies.bulk(key), errors.array(map(replies.bulk, words))]), changes
     return replies.null_array(state.protocol), UNCHANGED
 
 
@@ -92,7 +141,7 @@ def lrange(state: State, arguments: tuple[str, ...]) -> Outcome:
     first, last = whole(start), whole(stop)
     there = collections.under(state, key, LIST)
     names = there.order.between(*numbers(first, last, there.count))
-    return x_commands_long_answers.array(map(replies.bulk, elements(there, names))), UNCHANGED
+    return errors.array(map(replies.bulk, elements(there, names))), UNCHANGED
 
 
 def ltrim(state: State, arguments: tuple[str, ...]) -> Outcome:
@@ -160,9 +209,9 @@ def linsert(state: State, arguments: tuple[str, ...]) -> Outcome:
         return ":-1\r\n", UNCHANGED
     other = _at(members, number - 1) if is_before and number else None if is_before else _at(members, number + 1)
     if other is None:
-        new = x_commands_positions.step(name, -1 if is_before else 1)
+        new = step(name, -1 if is_before else 1)
     else:
-        new = x_commands_positions.between(*sorted((name, other)), leaves_room_above=is_before)
+        new = between(*sorted((name, other)), leaves_room_above=is_before)
     return replies.integer(members.count + 1), there.change({new: word})
 
 
@@ -199,3 +248,79 @@ def both_sides(words: Sequence[str]) -> tuple[bool, bool]:
     if any(folded(word) not in ENDS for word in words):
         raise Refusal(SYNTAX)
     return folded(words[0]) == "left", folded(words[1]) == "left"
+
+
+_ZERO: Final = (
+    "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... "
+    "or use negative to start from the end of the list"
+)
+
+
+def lpos(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """LPOS key element [RANK rank] [COUNT matches] [MAXLEN length]: where it is; a count of 0 is all, a length, too."""
+    _, key, word, *options = arguments
+    rank, count, looks = 1, -1, 0
+    for name, value in zip(options[::2], (*options[1::2], None), strict=False):
+        match folded(name):
+            case "rank" if value is not None:
+                rank = _rank(value)
+            case "count" if value is not None:
+                count = _positive(value, "COUNT")
+            case "maxlen" if value is not None:
+                looks = _positive(value, "MAXLEN")
+            case _:
+                raise Refusal(SYNTAX)
+    there = collections.under(state, key, LIST)
+    matches = (at for at, _ in found(there, word, is_backwards=rank < 0, looks=looks or there.count))
+    some = islice(matches, abs(rank) - 1, None)
+    if count < 0:
+        at = next(some, None)
+        return (replies.null(state.protocol) if at is None else replies.integer(at)), UNCHANGED
+    return replies.array([replies.integer(at) for at in islice(some, count or None)]), UNCHANGED
+
+
+def _rank(text: str) -> int:
+    rank = whole(text)
+    if rank < -INTEGER_MAX:
+        return -1  # C has no positive number for it, and takes the first match
+    if not rank:
+        raise Refusal(_ZERO)
+    return rank
+
+
+def _positive(text: str, name: str) -> int:
+    number = integer(text)
+    if number is None or number < 0:
+        raise Refusal(f"ERR {name} can't be negative")
+    return number
+
+
+_READ: Final = (Keys("RO access"),)
+_LOOK: Final = (Keys("RO"),)
+_ADD: Final = (Keys("RW insert"),)
+_PUT: Final = (Keys("RW update"),)
+_DELETE: Final = (Keys("RW delete"),)
+_TAKE: Final = (Keys("RW access delete"),)
+_TAKE_COUNTED: Final = (Keys("RW access delete", are_counted=True),)
+_MOVE: Final = (*_TAKE, Keys("RW insert", first=2))
+
+
+LISTS: Final = (
+    Command("lindex", 3, "readonly", "1.0.0", "The element with a number", lindex, _READ),
+    Command("linsert", 5, "write denyoom", "2.2.0", "Put an element beside another", linsert, _ADD),
+    Command("llen", 2, "readonly fast", "1.0.0", "How many elements there are", llen, _LOOK),
+    Command("lmove", 5, "write denyoom", "6.2.0", "Move an element from one end to another", move, _MOVE),
+    Command("lmpop", -4, "write movablekeys", "7.0.0", "Take from the first list there is", lmpop, _TAKE_COUNTED),
+    Command("lpop", -2, "write fast", "1.0.0", "Take the first elements", pop, _TAKE),
+    Command("lpos", -3, "readonly", "6.0.6", "Where an element is", lpos, _READ),
+    Command("lpush", -3, "write denyoom fast", "1.0.0", "Put elements before all others", push, _ADD),
+    Command("lpushx", -3, "write denyoom fast", "2.2.0", "The same, if there is such a list", push, _ADD),
+    Command("lrange", 4, "readonly", "1.0.0", "A range of elements, by number", lrange, _READ),
+    Command("lrem", 4, "write", "1.0.0", "Remove elements that are equal", lrem, _DELETE),
+    Command("lset", 4, "write denyoom", "1.0.0", "Put an element in the place of another", lset, _PUT),
+    Command("ltrim", 4, "write", "1.0.0", "Remove all but a range", ltrim, _DELETE),
+    Command("rpop", -2, "write fast", "1.0.0", "Take the last elements", pop, _TAKE),
+    Command("rpoplpush", 3, "write denyoom", "1.2.0", "Move the last element before all others", move, _MOVE),
+    Command("rpush", -3, "write denyoom fast", "1.0.0", "Put elements behind all others", push, _ADD),
+    Command("rpushx", -3, "write denyoom fast", "2.2.0", "The same, if there is such a list", push, _ADD),
+)

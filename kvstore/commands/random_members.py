@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from typing import Final
 
-from kvstore.execution import collections, scores, x_commands_long_answers
+from kvstore.execution import collections, errors, scores
 from kvstore.execution.context import State
 from kvstore.execution.errors import SYNTAX, Refusal, TooLarge, positive, whole
 from kvstore.execution.spec import UNCHANGED, Outcome
@@ -26,7 +26,7 @@ def srandmember(state: State, arguments: tuple[str, ...]) -> Outcome:
     there = collections.under(state, key, SET)
     if count is None:
         return _one(state, there), UNCHANGED
-    return x_commands_long_answers.array(map(replies.bulk, _some(state, there, count))), UNCHANGED
+    return errors.array(map(replies.bulk, _some(state, there, count))), UNCHANGED
 
 
 def hrandfield(state: State, arguments: tuple[str, ...]) -> Outcome:
@@ -54,11 +54,11 @@ def _with_contents(
     there = collections.under(state, key, type_)
     names = _some(state, there, count)
     if not options[1:]:
-        return x_commands_long_answers.array(map(replies.bulk, names)), UNCHANGED
+        return errors.array(map(replies.bulk, names)), UNCHANGED
     pairs = ((replies.bulk(name), told(there.get(name) or "", state.protocol)) for name in names)
     if state.protocol == 2:
-        return x_commands_long_answers.array(word for pair in pairs for word in pair), UNCHANGED
-    return x_commands_long_answers.array(map(replies.array, pairs)), UNCHANGED
+        return errors.array(word for pair in pairs for word in pair), UNCHANGED
+    return errors.array(map(replies.array, pairs)), UNCHANGED
 
 
 def _count(text: str) -> int:
@@ -92,7 +92,7 @@ def spop(state: State, arguments: tuple[str, ...]) -> Outcome:
         return replies.null(state.protocol), UNCHANGED
     gone = there.members.sample(state.random, count)
     if options:
-        answer = replies.unordered(x_commands_long_answers.bounded(map(replies.bulk, gone)), state.protocol)
+        answer = replies.unordered(errors.bounded(map(replies.bulk, gone)), state.protocol)
     else:
         answer = replies.bulk(gone[0])
     return answer, there.change(dict.fromkeys(gone)) if gone else UNCHANGED

@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterable
 from typing import Final
 
-from kvstore.execution import collections, x_commands_long_answers
+from kvstore.execution import collections, errors
 from kvstore.execution.context import State
 from kvstore.execution.errors import SYNTAX, Refusal, whole
 from kvstore.execution.glob import matcher
@@ -59,9 +59,7 @@ def _scan_members(state: State, arguments: tuple[str, ...], type_: str) -> Outco
 
 
 def _step(next_start: int, found: Iterable[str]) -> Outcome:
-    return replies.array(
-        [replies.bulk(str(next_start)), x_commands_long_answers.array(map(replies.bulk, found))]
-    ), UNCHANGED
+    return replies.array([replies.bulk(str(next_start)), errors.array(map(replies.bulk, found))]), UNCHANGED
 
 
 def _cursor(text: str) -> int:

@@ -1,16 +1,49 @@
-"""Scripts: worked out by who leads, like all commands, and all of one or nothing."""
+"""Scripts: worked out by who leads, like all commands, and all of one or nothing.
+
+The first line of a script may say what it needs: `#!lua flags=no-writes`.
+
+The rows of the commands on scripts.
+"""
 
 from typing import Final
 
 from kvstore.commands import script_cache
-from kvstore.commands.x_commands_script_flags import body_of, flags_of
 from kvstore.execution.context import State
 from kvstore.execution.errors import Refusal, whole
-from kvstore.execution.spec import REDIS_VERSION, Outcome
+from kvstore.execution.spec import REDIS_VERSION, Command, Keys, Outcome
 from kvstore.lua.engine import MEMORY_BYTES_MAX, SECONDS_MAX, STEPS_MAX, TEXT_BYTES_MAX, Ended, engine, sha1hex
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
 from kvstore.resp.text import folded
+
+_FLAGS: Final = frozenset({"no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"})
+
+
+def flags_of(text: str) -> frozenset[str] | None:
+    """The flags; None for a script without such a line, which may do all that its command may."""
+    if not text.startswith("#!"):
+        return None
+    line, end, _ = text.partition("\n")
+    if not end:
+        raise Refusal("ERR Invalid script shebang")
+    engine, *options = line.split() or [line]
+    if engine != "#!lua":
+        raise Refusal(f"ERR Unexpected engine in script shebang: {engine}")
+    flags = frozenset[str]()
+    for option in options:
+        if not option.startswith("flags="):
+            raise Refusal(f"ERR Unknown lua shebang option: {option}")
+        for flag in option.removeprefix("flags=").split(","):
+            if flag not in _FLAGS:
+                raise Refusal(f"ERR Unexpected flag in script shebang: {flag}")
+            flags |= {flag}
+    return flags
+
+
+def body_of(text: str) -> str:
+    """What Lua is to read; its lines keep their numbers."""
+    return text[text.index("\n") :] if text.startswith("#!") else text
+
 
 _NOT_KNOWN: Final = "NOSCRIPT No matching script. Please use EVAL."
 _DIGEST_LENGTH: Final = 40
@@ -113,3 +146,40 @@ def _run(state: State, digest: str, text: str, arguments: tuple[str, ...], count
             state.restore(before)
         state.use(db, protocol)
     return answer
+
+
+_EVAL_FLAGS: Final = "noscript stale skip_monitor no_mandatory_keys movablekeys"
+_ANY: Final = (Keys("RW access update", first=2, are_counted=True),)
+_READ: Final = (Keys("RO access", first=2, are_counted=True),)
+
+_SCRIPT: Final = (
+    Command("script|exists", -3, "noscript", "2.6.0", "Which of these scripts are known", exists),
+    Command("script|flush", -2, "noscript", "2.6.0", "Know no scripts any more", flush, is_for_log=True),
+    Command("script|load", 3, "noscript stale", "2.6.0", "Know a script by its SHA-1", load, is_for_log=True),
+)
+
+SCRIPTS: Final = (
+    Command("eval", -3, _EVAL_FLAGS, "2.6.0", "Run a script in Lua", evaluate, _ANY, is_for_log=True),
+    Command("evalsha", -3, _EVAL_FLAGS, "2.6.0", "Run a script that is known", evaluate_known, _ANY, is_for_log=True),
+    Command(
+        "eval_ro",
+        -3,
+        f"readonly {_EVAL_FLAGS}",
+        "7.0.0",
+        "EVAL, which only reads",
+        evaluate,
+        _READ,
+        is_for_log=True,
+    ),
+    Command(
+        "evalsha_ro",
+        -3,
+        f"readonly {_EVAL_FLAGS}",
+        "7.0.0",
+        "EVALSHA, which only reads",
+        evaluate_known,
+        _READ,
+        is_for_log=True,
+    ),
+    Command("script", -2, "", "2.6.0", "What concerns scripts that are known", subcommands=_SCRIPT),
+)

@@ -1,10 +1,48 @@
-"""The rows of the commands that concern no data, which the node answers by itself, and of transactions."""
+"""The rows of the commands that concern no data, which the node answers by itself, and of transactions.
+
+CONFIG SET: the one setting that clients may change, which is the same for all nodes.
+
+PUBLISH: a message goes through the log like a change, and so to every node, in one order, and to none twice.
+"""
 
 from typing import Final
 
-from kvstore.commands import acl_users, transactions, x_commands_publishing, x_commands_settings
-from kvstore.execution.spec import Command, Keys
+from kvstore.commands import acl_users, transactions
+from kvstore.execution.context import State
+from kvstore.execution.errors import Refusal, wrong_number
+from kvstore.execution.notifications import EVENTS, flags_of
+from kvstore.execution.spec import UNCHANGED, Command, Keys, Outcome
+from kvstore.keyspace.records import SETTING
+from kvstore.resp.replies import OK
+from kvstore.resp.text import folded
 from messages.call import OLD_MAX_S
+
+
+def config_set(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """CONFIG SET notify-keyspace-events flags."""
+    _, _, *words = arguments
+    if len(words) % 2:
+        raise wrong_number("config|set")
+    flags = state.record(EVENTS) or ""
+    for name, value in zip(words[::2], words[1::2], strict=True):
+        if SETTING + folded(name) != EVENTS:
+            raise Refusal(f"ERR CONFIG SET failed (possibly related to argument '{name}') - it cannot be changed here")
+        found = flags_of(value)
+        if found is None:
+            raise Refusal(
+                f"ERR CONFIG SET failed (possibly related to argument '{name}') - "
+                "Invalid event class character. Use 'Ag$lshzxeKEtmdn'."
+            )
+        flags = found
+    return OK, [(EVENTS, flags or None)] if flags != (state.record(EVENTS) or "") else UNCHANGED
+
+
+def publish(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """PUBLISH channel message; the node that is asked knows how many of its clients listen."""
+    _, channel, text = arguments
+    state.say([(channel, text)])
+    return ":0\r\n", UNCHANGED
+
 
 _LOOK_ALL: Final = (Keys("RO", last=-1),)
 _FREE: Final = "noscript loading stale fast no_auth allow_busy"
@@ -67,9 +105,7 @@ _PUBSUB: Final = (
 
 PUBSUB: Final = (
     Command("psubscribe", -2, _LISTENING, "2.0.0", "Listen to all channels that match a pattern"),
-    Command(
-        "publish", 3, f"{_TOLD} fast", "2.0.0", "Say something there", x_commands_publishing.publish, is_for_log=True
-    ),
+    Command("publish", 3, f"{_TOLD} fast", "2.0.0", "Say something there", publish, is_for_log=True),
     Command("pubsub", -2, "", "2.8.0", "What concerns channels", subcommands=_PUBSUB),
     Command("punsubscribe", -1, _LISTENING, "2.0.0", "Listen to a pattern no more"),
     Command("subscribe", -2, _LISTENING, "2.0.0", "Listen to channels"),
@@ -84,7 +120,7 @@ _CONFIG: Final = (
         _ADMIN,
         "2.0.0",
         "Which keyspace events are told",
-        x_commands_settings.config_set,
+        config_set,
         is_for_log=True,
     ),
 )

@@ -1,10 +1,23 @@
-"""Commands on sets: members under a key, in no order."""
+"""Commands on sets: members under a key, in no order.
 
-from kvstore.execution import collections, x_commands_long_answers
+Commands that make one set of several.
+
+The rows of the commands on sets.
+"""
+
+from collections.abc import Callable, Iterable, Iterator
+from itertools import islice
+from typing import Final, TypeAlias
+
+from kvstore.commands import random_members, scan
+from kvstore.execution import collections, errors
 from kvstore.execution.context import State
-from kvstore.execution.spec import UNCHANGED, Outcome
+from kvstore.execution.errors import SYNTAX, Refusal
+from kvstore.execution.spec import UNCHANGED, Command, Keys, Outcome
+from kvstore.keyspace.collection_view import Collection
 from kvstore.keyspace.records import SET
 from kvstore.resp import replies
+from kvstore.resp.text import folded, integer
 
 THERE = ""
 """What a member holds: nothing, but it is there."""
@@ -40,7 +53,7 @@ def smismember(state: State, arguments: tuple[str, ...]) -> Outcome:
 def smembers(state: State, arguments: tuple[str, ...]) -> Outcome:
     """SMEMBERS key."""
     there = collections.under(state, arguments[1], SET)
-    return replies.unordered(x_commands_long_answers.bounded(map(replies.bulk, there)), state.protocol), UNCHANGED
+    return replies.unordered(errors.bounded(map(replies.bulk, there)), state.protocol), UNCHANGED
 
 
 def scard(state: State, arguments: tuple[str, ...]) -> Outcome:
@@ -60,3 +73,124 @@ def smove(state: State, arguments: tuple[str, ...]) -> Outcome:
         return ":1\r\n", UNCHANGED
     added = new.change({member: THERE}) if new.members.get(member) is None else []
     return ":1\r\n", [*there.change({member: None}), *added]
+
+
+_Combine: TypeAlias = Callable[[list[Collection]], Iterable[str]]
+
+
+def _in_all(sets: list[Collection]) -> Iterator[str]:
+    """It takes as long as the smallest one is large."""
+    first, *others = sorted(sets, key=lambda each: each.count)
+    return (member for member in first if all(other.get(member) is not None for other in others))
+
+
+def _in_any(sets: list[Collection]) -> Iterable[str]:
+    return dict.fromkeys(member for each in sets for member in each)
+
+
+def _in_first_alone(sets: list[Collection]) -> Iterator[str]:
+    first, *others = sets
+    return (member for member in first if all(other.get(member) is None for other in others))
+
+
+def _sets(state: State, keys: Iterable[str]) -> list[Collection]:
+    """All are looked at, for each may be of another type."""
+    return [collections.under(state, key, SET) for key in keys]
+
+
+def _answered(combine: _Combine) -> Callable[[State, tuple[str, ...]], Outcome]:
+    def run(state: State, arguments: tuple[str, ...]) -> Outcome:
+        members = combine(_sets(state, arguments[1:]))
+        return replies.unordered(errors.bounded(map(replies.bulk, members)), state.protocol), UNCHANGED
+
+    return run
+
+
+def _stored(combine: _Combine) -> Callable[[State, tuple[str, ...]], Outcome]:
+    def run(state: State, arguments: tuple[str, ...]) -> Outcome:
+        _, destination, *keys = arguments
+        members = dict.fromkeys(combine(_sets(state, keys)), THERE)
+        return replies.integer(len(members)), collections.replace(state, destination, SET, members)
+
+    return run
+
+
+sinter: Final = _answered(_in_all)
+"""SINTER key [key ...]."""
+sunion: Final = _answered(_in_any)
+"""SUNION key [key ...]."""
+sdiff: Final = _answered(_in_first_alone)
+"""SDIFF key [key ...]."""
+sinterstore: Final = _stored(_in_all)
+"""SINTERSTORE destination key [key ...]."""
+sunionstore: Final = _stored(_in_any)
+"""SUNIONSTORE destination key [key ...]."""
+sdiffstore: Final = _stored(_in_first_alone)
+"""SDIFFSTORE destination key [key ...]."""
+
+
+def sintercard(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """SINTERCARD numkeys key [key ...] [LIMIT limit]; a limit of 0 is none."""
+    count = integer(arguments[1]) or 0
+    if not 0 < count < 2**31:
+        raise Refusal("ERR numkeys should be greater than 0")
+    if count > len(arguments) - 2:
+        raise Refusal("ERR Number of keys can't be greater than number of args")
+    limit = _limit(arguments[2 + count :])
+    members = _in_all(_sets(state, arguments[2 : 2 + count]))
+    return replies.integer(sum(1 for _ in islice(members, limit or None))), UNCHANGED
+
+
+def _limit(options: tuple[str, ...]) -> int:
+    limit = 0
+    for name, value in zip(options[::2], (*options[1::2], None), strict=False):
+        if folded(name) != "limit" or value is None:
+            raise Refusal(SYNTAX)
+        found = integer(value)
+        if found is None or found < 0:
+            raise Refusal("ERR LIMIT can't be negative")
+        limit = found
+    return limit
+
+
+_READ: Final = (Keys("RO access"),)
+_READ_ALL: Final = (Keys("RO access", last=-1),)
+_READ_COUNTED: Final = (Keys("RO access", are_counted=True),)
+_LOOK: Final = (Keys("RO"),)
+_ADD: Final = (Keys("RW insert"),)
+_DELETE: Final = (Keys("RW delete"),)
+_TAKE: Final = (Keys("RW access delete"),)
+_MOVE: Final = (*_TAKE, Keys("RW insert", first=2))
+_SOURCES: Final = Keys("RO access", first=2, last=-1)
+_STORE: Final = (Keys("OW update"), _SOURCES)
+_UPDATE: Final = (Keys("RW update"), _SOURCES)
+
+SETS: Final = (
+    Command("sadd", -3, "write denyoom fast", "1.0.0", "Add members", sadd, _ADD),
+    Command("scard", 2, "readonly fast", "1.0.0", "How many members there are", scard, _LOOK),
+    Command("sdiff", -2, "readonly", "1.0.0", "What is in the first set alone", sdiff, _READ_ALL),
+    Command("sdiffstore", -3, "write denyoom", "1.0.0", "Keep that under a key", sdiffstore, _STORE),
+    Command("sinter", -2, "readonly", "1.0.0", "What is in all of these sets", sinter, _READ_ALL),
+    Command(
+        "sintercard",
+        -3,
+        "readonly movablekeys",
+        "7.0.0",
+        "How much that is",
+        sintercard,
+        _READ_COUNTED,
+    ),
+    Command("sinterstore", -3, "write denyoom", "1.0.0", "Keep that under a key", sinterstore, _UPDATE),
+    Command("sismember", 3, "readonly fast", "1.0.0", "Whether there is such a member", sismember, _LOOK),
+    Command("smembers", 2, "readonly", "1.0.0", "All members", smembers, _READ),
+    Command("smismember", -3, "readonly fast", "6.2.0", "Which of these there are", smismember, _READ),
+    Command("smove", 4, "write fast", "1.0.0", "Move a member to another set", smove, _MOVE),
+    Command("spop", -2, "write fast", "1.0.0", "Some of the members, which are removed", random_members.spop, _TAKE),
+    Command(
+        "srandmember", -2, "readonly", "1.0.0", "Some of the members, by chance", random_members.srandmember, _READ
+    ),
+    Command("srem", -3, "write fast", "1.0.0", "Remove members", srem, _DELETE),
+    Command("sscan", -3, "readonly", "2.8.0", "Go through the members, some at a time", scan.sscan, _READ),
+    Command("sunion", -2, "readonly", "1.0.0", "What is in any of these sets", sunion, _READ_ALL),
+    Command("sunionstore", -3, "write denyoom", "1.0.0", "Keep that under a key", sunionstore, _STORE),
+)

@@ -1,12 +1,24 @@
-"""Commands that look at strings, and that count."""
+"""Commands that look at strings, and that count.
 
-from kvstore.execution import x_commands_long_answers
+Commands that put a string under a key, under conditions or for some time.
+
+Commands on parts of a string.
+
+The rows of the commands on strings.
+"""
+
+from typing import Final
+
+from kvstore.commands import expire
+from kvstore.execution import errors, long_double
 from kvstore.execution.context import State
-from kvstore.execution.errors import Refusal, whole
-from kvstore.execution.spec import UNCHANGED, Outcome
+from kvstore.execution.errors import Refusal, whole, wrong_number
+from kvstore.execution.spec import UNCHANGED, Command, Keys, Outcome
 from kvstore.keyspace.records import STRING
 from kvstore.resp import replies
+from kvstore.resp.replies import OK
 from kvstore.resp.text import INTEGER_MAX, INTEGER_MIN
+from messages.snapshot import Change
 
 
 def get(state: State, arguments: tuple[str, ...]) -> Outcome:
@@ -19,7 +31,7 @@ def mget(state: State, arguments: tuple[str, ...]) -> Outcome:
     """MGET key [key ...]; what is no string is missing."""
     found = [state.value(key) for key in arguments[1:]]
     texts = [value.data if value is not None and value.type == STRING else None for value in found]
-    return x_commands_long_answers.array(replies.bulk_or_null(text, state.protocol) for text in texts), UNCHANGED
+    return errors.array(replies.bulk_or_null(text, state.protocol) for text in texts), UNCHANGED
 
 
 def strlen(state: State, arguments: tuple[str, ...]) -> Outcome:
@@ -57,3 +69,199 @@ def _add(state: State, key: str, increment: int) -> Outcome:
     if not INTEGER_MIN <= total <= INTEGER_MAX:
         raise Refusal("ERR increment or decrement would overflow")
     return f":{total}\r\n", (state.put(key, str(total), deadline_ms=value and value.deadline_ms),)
+
+
+def incrbyfloat(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """INCRBYFLOAT key increment."""
+    _, key, increment = arguments
+    value = state.string_value(key)
+    text = long_double.added(value and value.data, increment, long_double.NOT_A_NUMBER)
+    return replies.bulk(text), (state.put(key, text, deadline_ms=value and value.deadline_ms),)
+
+
+_SET_OPTIONS: Final = frozenset({"nx", "xx", "get", "keepttl"})
+_GETEX: Final = frozenset({"persist"})
+
+
+def set_(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """SET key value [NX | XX] [GET] [EX seconds | PX milliseconds | EXAT second | PXAT millisecond | KEEPTTL]."""
+    if len(arguments) == 3:
+        return OK, (state.put(arguments[1], arguments[2]),)
+    _, key, text, *rest = arguments
+    options = expire.read(tuple(rest), _SET_OPTIONS)
+    deadline = expire.deadline(state, options.unit, options.amount, "set") if options.unit else None
+    old = state.string_value(key) if "get" in options.words else state.value(key)
+    if "keepttl" in options.words and old is not None:
+        deadline = old.deadline_ms
+    done = ("nx" if old is not None else "xx") not in options.words
+    if "get" in options.words:
+        answer = replies.bulk_or_null(old and old.data, state.protocol)
+    else:
+        answer = OK if done else replies.null(state.protocol)
+    return answer, (state.put(key, text, deadline_ms=deadline),) if done else UNCHANGED
+
+
+def setnx(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """SETNX key value."""
+    _, key, text = arguments
+    return (":0\r\n", UNCHANGED) if state.has(key) else (":1\r\n", (state.put(key, text),))
+
+
+def setex(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """SETEX key seconds value."""
+    _, key, amount, text = arguments
+    return OK, (state.put(key, text, deadline_ms=expire.deadline(state, "ex", amount, "setex")),)
+
+
+def psetex(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """PSETEX key milliseconds value."""
+    _, key, amount, text = arguments
+    return OK, (state.put(key, text, deadline_ms=expire.deadline(state, "px", amount, "psetex")),)
+
+
+def getset(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """GETSET key value."""
+    _, key, text = arguments
+    return replies.bulk_or_null(state.string(key), state.protocol), (state.put(key, text),)
+
+
+def getdel(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """GETDEL key."""
+    text = state.string(arguments[1])
+    return replies.bulk_or_null(text, state.protocol), UNCHANGED if text is None else (state.remove(arguments[1]),)
+
+
+def getex(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """GETEX key [EX seconds | PX milliseconds | EXAT second | PXAT millisecond | PERSIST]."""
+    _, key, *rest = arguments
+    options = expire.read(tuple(rest), _GETEX)
+    value = state.string_value(key)
+    if value is None:
+        return replies.null(state.protocol), UNCHANGED
+    changes: tuple[Change, ...] = ()
+    if options.unit:
+        end = expire.deadline(state, options.unit, options.amount, "getex")
+        changes = (state.put(key, value.data, deadline_ms=end),)
+    elif "persist" in options.words and value.deadline_ms is not None:
+        changes = (state.put(key, value.data),)
+    return replies.bulk(value.data), changes
+
+
+def mset(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """MSET key value [key value ...]."""
+    return OK, _pairs(state, arguments, "mset")
+
+
+def msetnx(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """MSETNX key value [key value ...]; all, or nothing when there is one of them."""
+    changes = _pairs(state, arguments, "msetnx")
+    return (":0\r\n", UNCHANGED) if any(map(state.has, arguments[1::2])) else (":1\r\n", changes)
+
+
+def _pairs(state: State, arguments: tuple[str, ...], name: str) -> list[Change]:
+    if not len(arguments) % 2:
+        raise wrong_number(name)
+    return [state.put(key, text) for key, text in zip(arguments[1::2], arguments[2::2], strict=True)]
+
+
+def append(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """APPEND key value."""
+    _, key, text = arguments
+    value = state.string_value(key)
+    whole_text = text if value is None else value.data + text
+    return replies.integer(len(whole_text)), (state.put(key, whole_text, deadline_ms=value and value.deadline_ms),)
+
+
+def getrange(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """GETRANGE key start end, and SUBSTR; both ends are included, and count from the end when they are negative."""
+    start, end = whole(arguments[2]), whole(arguments[3])
+    text = state.string(arguments[1]) or ""
+    if start < 0 and end < 0 and start > end:
+        return replies.bulk(""), UNCHANGED
+    first, last = (max(at + len(text), 0) if at < 0 else at for at in (start, end))
+    return replies.bulk(text[first : last + 1]), UNCHANGED
+
+
+def setrange(state: State, arguments: tuple[str, ...]) -> Outcome:
+    """SETRANGE key offset value; before a place that is beyond the end come zeros."""
+    _, key, offset, text = arguments
+    start = whole(offset)
+    if start < 0:
+        raise Refusal("ERR offset is out of range")
+    value = state.string_value(key)
+    old = "" if value is None else value.data
+    if not text:
+        return replies.integer(len(old)), UNCHANGED
+    state.check_length(start + len(text))
+    new = old[:start].ljust(start, "\0") + text + old[start + len(text) :]
+    return replies.integer(len(new)), (state.put(key, new, deadline_ms=value and value.deadline_ms),)
+
+
+_READ: Final = (Keys("RO access"),)
+_READ_ALL: Final = (Keys("RO access", last=-1),)
+_LENGTH: Final = (Keys("RO"),)
+_CHANGE: Final = (Keys("RW access update"),)
+_REPLACE: Final = (Keys("OW update"),)
+_REPLACE_ALL: Final = (Keys("OW update", last=-1, step=2),)
+_ADD: Final = (Keys("OW insert"),)
+_ADD_ALL: Final = (Keys("OW insert", last=-1, step=2),)
+_APPEND: Final = (Keys("RW insert"),)
+_DELETE: Final = (Keys("RW access delete"),)
+_WRITE_OVER: Final = (Keys("RW update"),)
+_SET: Final = (Keys("RW access update variable_flags"),)
+
+STRINGS: Final = (
+    Command("append", 3, "write denyoom fast", "2.0.0", "Add to the end of a string", append, _APPEND),
+    Command("decr", 2, "write denyoom fast", "1.0.0", "Subtract 1 from an integer", decr, _CHANGE),
+    Command("decrby", 3, "write denyoom fast", "1.0.0", "Subtract from an integer", decrby, _CHANGE),
+    Command("get", 2, "readonly fast", "1.0.0", "The string under a key", get, _READ),
+    Command(
+        "getdel",
+        2,
+        "write fast",
+        "6.2.0",
+        "The string under a key, which is removed",
+        getdel,
+        _DELETE,
+    ),
+    Command(
+        "getex",
+        -2,
+        "write fast",
+        "6.2.0",
+        "The string under a key, and set when it ends",
+        getex,
+        _CHANGE,
+    ),
+    Command("getrange", 4, "readonly", "2.4.0", "A part of a string", getrange, _READ),
+    Command(
+        "getset",
+        3,
+        "write denyoom fast",
+        "1.0.0",
+        "Put a string in the place of another",
+        getset,
+        _CHANGE,
+    ),
+    Command("incr", 2, "write denyoom fast", "1.0.0", "Add 1 to an integer", incr, _CHANGE),
+    Command("incrby", 3, "write denyoom fast", "1.0.0", "Add to an integer", incrby, _CHANGE),
+    Command("incrbyfloat", 3, "write denyoom fast", "2.6.0", "Add to a number", incrbyfloat, _CHANGE),
+    Command("mget", -2, "readonly fast", "1.0.0", "The strings under several keys", mget, _READ_ALL),
+    Command("mset", -3, "write denyoom", "1.0.1", "Put strings under several keys", mset, _REPLACE_ALL),
+    Command(
+        "msetnx",
+        -3,
+        "write denyoom",
+        "1.0.1",
+        "The same, if there is none of them",
+        msetnx,
+        _ADD_ALL,
+    ),
+    Command("psetex", 4, "write denyoom", "2.6.0", "SET with PX", psetex, _REPLACE),
+    Command("set", -3, "write denyoom", "1.0.0", "Put a string under a key", set_, _SET),
+    Command("setex", 4, "write denyoom", "2.0.0", "SET with EX", setex, _REPLACE),
+    Command("setnx", 3, "write denyoom fast", "1.0.0", "SET with NX", setnx, _ADD),
+    Command("setrange", 4, "write denyoom", "2.2.0", "Write over a part of a string", setrange, _WRITE_OVER),
+    Command("strlen", 2, "readonly fast", "2.2.0", "How long a string is", strlen, _LENGTH),
+    Command("substr", 4, "readonly", "1.0.0", "GETRANGE, by its old name", getrange, _READ),
+)

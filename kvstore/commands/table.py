@@ -2,14 +2,15 @@
 
 from typing import Final
 
+from kvstore.commands.blocking import BLOCKING_LISTS, BLOCKING_SORTED_SETS
+from kvstore.commands.hashes import HASHES
+from kvstore.commands.keys import DATABASE_COMMANDS, KEYS
+from kvstore.commands.lists import LISTS
+from kvstore.commands.scripts import SCRIPTS
 from kvstore.commands.server import CONNECTION, PUBSUB, SERVER, TRANSACTIONS
-from kvstore.commands.x_commands_hash_rows import HASHES
-from kvstore.commands.x_commands_key_rows import DATABASES, KEYS
-from kvstore.commands.x_commands_list_rows import LISTS
-from kvstore.commands.x_commands_script_rows import SCRIPTS
-from kvstore.commands.x_commands_set_rows import SETS
-from kvstore.commands.x_commands_sorted_set_rows import SORTED_SETS
-from kvstore.commands.x_commands_string_rows import STRINGS
+from kvstore.commands.sets import SETS
+from kvstore.commands.sorted_sets import SORTED_SETS
+from kvstore.commands.strings import STRINGS
 from kvstore.execution.errors import Refusal, wrong_number
 from kvstore.execution.spec import Command
 from kvstore.resp.text import folded
@@ -18,11 +19,11 @@ from messages.call import Call
 GROUPS: Final = {
     "string": STRINGS,
     "hash": HASHES,
-    "list": LISTS,
+    "list": (*BLOCKING_LISTS, *LISTS),
     "set": SETS,
-    "sorted-set": SORTED_SETS,
+    "sorted-set": (*BLOCKING_SORTED_SETS, *SORTED_SETS),
     "generic": KEYS,
-    "server": (*DATABASES, *SERVER),
+    "server": (*DATABASE_COMMANDS, *SERVER),
     "connection": CONNECTION,
     "transactions": TRANSACTIONS,
     "pubsub": PUBSUB,

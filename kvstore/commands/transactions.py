@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 
-from kvstore.execution import x_commands_long_answers
+from kvstore.execution import errors
 from kvstore.execution.context import State
 from kvstore.execution.spec import UNCHANGED, Outcome
 from kvstore.resp import replies
@@ -32,4 +32,4 @@ def work_out(state: State, transaction: Transaction, execute: Callable[[Call], s
     protocol = state.protocol
     if any(_has_changed(state, watched) for watched in transaction.watched):
         return replies.null_array(protocol)
-    return x_commands_long_answers.array(call if isinstance(call, str) else execute(call) for call in transaction.calls)
+    return errors.array(call if isinstance(call, str) else execute(call) for call in transaction.calls)

@@ -5,11 +5,12 @@ from collections.abc import Iterable, Mapping
 from typing import Final, NamedTuple
 
 from kvstore.execution.context import State
-from kvstore.execution.errors import WRONG_TYPE, Refusal
+from kvstore.execution.errors import SYNTAX, WRONG_TYPE, Refusal
 from kvstore.execution.spec import UNCHANGED, Outcome
 from kvstore.keyspace.collection_view import Collection
 from kvstore.keyspace.records import Value
 from kvstore.resp import replies
+from kvstore.resp.text import folded, integer
 from messages.snapshot import Change
 
 _NOTHING: Final = Collection()
@@ -86,3 +87,21 @@ def without(state: State, key: str, type_: str, names: Iterable[str]) -> Outcome
     there = look(state, key, type_)
     gone = {name: None for name in names if there.members.get(name) is not None}
     return replies.integer(len(gone)), there.change(gone) if gone else UNCHANGED
+
+
+def parse_mpop(arguments: tuple[str, ...], ends: tuple[str, str]) -> tuple[tuple[str, ...], str, int]:
+    """What ZMPOP and LMPOP are asked for: the keys, the end to take from, and how many."""
+    number = integer(arguments[0])
+    if number is None or number < 1:
+        raise Refusal("ERR numkeys should be greater than 0")
+    keys, rest = arguments[1 : number + 1], arguments[number + 1 :]
+    if not rest or folded(rest[0]) not in ends:
+        raise Refusal(SYNTAX)
+    count: int | None = None
+    for name, amount in zip(rest[1::2], (*rest[2::2], None), strict=False):
+        if folded(name) != "count" or amount is None or count is not None:
+            raise Refusal(SYNTAX)
+        count = integer(amount)
+        if count is None or count < 1:
+            raise Refusal("ERR count should be greater than 0")
+    return keys, folded(rest[0]), count or 1

@@ -28,7 +28,7 @@ from kvstore.keyspace.records import (
     generation_name,
 )
 from kvstore.keyspace.scan_cursor import PLACES, place
-from kvstore.keyspace.x_commands_ranks import rank_of
+from kvstore.keyspace.sorted_index import rank_of
 from kvstore.lua.engine import WorkOut
 from kvstore.resp.replies import Protocol as Version
 from messages.sizes import PART_BYTES_MAX, change_bytes

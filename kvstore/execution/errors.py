@@ -1,8 +1,14 @@
-"""What a command refuses, in the words of Redis: clients make their exceptions of the first one."""
+"""What a command refuses, in the words of Redis: clients make their exceptions of the first one.
 
+Answers that are made of many parts, each of which may be long.
+"""
+
+from collections.abc import Iterable
 from typing import Final
 
+from kvstore.resp import replies
 from kvstore.resp.text import integer
+from messages.sizes import PART_BYTES_MAX
 
 
 class Refusal(Exception):  # noqa: N818 - nothing went wrong here
@@ -38,3 +44,20 @@ def positive(text: str) -> int:
     if number is None or number < 0:
         raise Refusal("ERR value is out of range, must be positive")
     return number
+
+
+def bounded(parts: Iterable[str]) -> list[str]:
+    """All parts of an answer, in order; `TooLarge` as soon as that is more than any answer may be."""
+    made: list[str] = []
+    size = 0
+    for part in parts:
+        size += len(part)
+        if size > PART_BYTES_MAX:
+            raise TooLarge(f"ERR the answer has more than {PART_BYTES_MAX} bytes, so nothing was done: ask for less")
+        made.append(part)
+    return made
+
+
+def array(parts: Iterable[str]) -> str:
+    """Answer all of them, in order."""
+    return replies.array(bounded(parts))

@@ -4,10 +4,7 @@ import re
 from fractions import Fraction
 from typing import Final
 
-from kvstore.execution.context import State
 from kvstore.execution.errors import Refusal
-from kvstore.execution.spec import Outcome
-from kvstore.resp import replies
 from kvstore.resp.text import folded
 
 _NUMBER: Final = re.compile(r"[+-]?(?:[0-9]+\.?[0-9]*|\.[0-9]+)(?:[eE][+-]?[0-9]{1,4})?")
@@ -20,22 +17,14 @@ _GREATEST: Final = 2**16384
 _LIMIT: Final = 10**4000
 """Sums go no further, for each digit is in the answer."""
 
-_NOT_A_NUMBER: Final = "ERR value is not a valid float"
+NOT_A_NUMBER: Final = "ERR value is not a valid float"
 _NO_SUM: Final = "ERR increment would produce NaN or Infinity"
-
-
-def incrbyfloat(state: State, arguments: tuple[str, ...]) -> Outcome:
-    """INCRBYFLOAT key increment."""
-    _, key, increment = arguments
-    value = state.string_value(key)
-    text = added(value and value.data, increment, _NOT_A_NUMBER)
-    return replies.bulk(text), (state.put(key, text, deadline_ms=value and value.deadline_ms),)
 
 
 def added(text: str | None, increment: str, not_a_number: str) -> str:
     """The sum of two numbers, the first of which is 0 where there is none; `not_a_number` is said when it is none."""
     old = Fraction(0) if text is None else _number(text, not_a_number)
-    total = _rounded(old + _number(increment, _NOT_A_NUMBER))
+    total = _rounded(old + _number(increment, NOT_A_NUMBER))
     if abs(total) >= _LIMIT:
         raise Refusal(_NO_SUM)
     return _text(total)
@@ -45,7 +34,7 @@ def check(increment: str) -> None:
     """Refuse what cannot be added to anything, whatever that is."""
     if _is_infinite(increment):
         raise Refusal("ERR value is NaN or Infinity")
-    _number(increment, _NOT_A_NUMBER)
+    _number(increment, NOT_A_NUMBER)
 
 
 def _is_infinite(text: str) -> bool:

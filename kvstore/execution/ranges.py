@@ -7,8 +7,7 @@ from typing import Final, TypeAlias
 
 from kvstore.execution import scores
 from kvstore.execution.errors import Refusal, whole
-from kvstore.keyspace.sorted_index import Order
-from kvstore.keyspace.x_commands_ranks import BEHIND, SCORE_LENGTH, score_rank
+from kvstore.keyspace.sorted_index import BEHIND, SCORE_LENGTH, Order, score_rank
 
 Span: TypeAlias = Callable[[Order], tuple[Order, int, int]]
 """Selects a range of a sorted set: an order in which its members are adjacent, and their start and end index in it.

@@ -11,13 +11,11 @@ from actors.alarm import Alarm
 from actors.ports import Datagrams, Timer
 from kvstore.gateway.auth_delay import Guesses
 from kvstore.gateway.logins import Logins
-from kvstore.gateway.pending import OpenRequest, OpenRequests, fitting
+from kvstore.gateway.pending import NOT_DONE, UNREAD, Inquiries, OpenRequest, OpenRequests, fitting, lost, unknown
 from kvstore.gateway.ports import Connections
 from kvstore.gateway.stale_reads import OURSELVES, OldReads
 from kvstore.gateway.stats import Tally
 from kvstore.gateway.subscribers import NOBODY, Following
-from kvstore.gateway.x_serving_fates import NOT_DONE, UNREAD, lost, unknown
-from kvstore.gateway.x_serving_inquiries import Inquiries
 from kvstore.resp import replies
 from kvstore.resp.text import folded
 from kvstore.session.activity import SessionClock

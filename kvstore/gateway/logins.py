@@ -6,9 +6,8 @@ from typing import Final, NamedTuple
 from msgspec import UNSET, UnsetType
 
 from kvstore.commands.acl_users import DIGEST_CALL, UNCONFIRMED, digest_reply
-from kvstore.gateway.pending import NOTHING, OpenRequest
+from kvstore.gateway.pending import NOT_DONE, NOTHING, OpenRequest
 from kvstore.gateway.stale_reads import OURSELVES
-from kvstore.gateway.x_serving_fates import NOT_DONE
 from kvstore.session.auth import Users
 from messages.ids import Instant, LogIndex
 from messages.store import Look

@@ -1,4 +1,9 @@
-"""Requests that a gateway has taken from its clients, and not answered: which were sent, and what became of them."""
+"""Requests that a gateway has taken from its clients, and not answered: which were sent, and what became of them.
+
+When a gateway asks about requests that its leader has not answered.
+
+What clients are told when a leader is lost before it has answered: what was done, or that nobody knows.
+"""
 
 import math
 from collections import deque
@@ -9,9 +14,9 @@ from typing import Final
 import msgspec
 from msgspec import UNSET
 
-from kvstore.store.deduplication import WAITS
+from kvstore.commands.table import may_change
 from messages.call import Call
-from messages.forwarding import Asked
+from messages.forwarding import WAITS, Asked
 from messages.ids import Instant, LogIndex
 
 FORWARD_REQUESTS: Final = 10_000
@@ -206,3 +211,48 @@ def fitting(requests: Iterable[OpenRequest]) -> int:
         count += 1
         characters += request.call.characters
     return count
+
+
+INQUIRE_AFTER_S: Final = 0.3
+"""When a request was not answered for so long, it is sent again if it was lost, and the leader is asked about it."""
+
+PATIENCE_GROWS_S: Final = 1.0
+"""The leader is asked for an answer again after twice the time, but no more than this later."""
+
+
+class Inquiries:
+    """Knows when the last one was, and how long an answer is waited for: it may be large, and only slow to come."""
+
+    def __init__(self) -> None:
+        self._last_at = Instant(0.0)
+        self._number, self._patience_s = 0, INQUIRE_AFTER_S
+
+    def is_due(self, asked_at: Instant, now: Instant) -> bool:
+        """Whether to see to the oldest request, which was asked at `asked_at`; if so, that is done now."""
+        is_due = now >= max(asked_at, self._last_at) + INQUIRE_AFTER_S
+        if is_due:
+            self._last_at = now
+        return is_due
+
+    def misses_answer(self, number: int, waited_s: float) -> bool:
+        """Whether to ask for the answer to the request `number`; if so, the next time is later."""
+        if self._number == number and waited_s < self._patience_s:
+            return False
+        self._number, self._patience_s = number, waited_s + min(waited_s, PATIENCE_GROWS_S)
+        return True
+
+
+UNKNOWN: Final = "UNKNOWN the leader was lost before it answered: this may have been done, or may still be"
+LOST: Final = "UNKNOWN this was done, but its answer was lost with the leader"
+UNREAD: Final = "UNAVAILABLE the answer was lost with the leader, and nothing was changed: ask again"
+NOT_DONE: Final = "UNAVAILABLE no leader is heard here: nothing was done"
+
+
+def lost(request: OpenRequest) -> str:
+    """What to say when it was done, and nobody knows the answer."""
+    return LOST if may_change(request.call) else UNREAD
+
+
+def unknown(request: OpenRequest) -> str:
+    """What to say when nobody knows whether the leader has done it."""
+    return UNKNOWN if may_change(request.call) else UNREAD

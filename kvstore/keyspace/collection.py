@@ -8,8 +8,7 @@ from typing import Final, TypeAlias
 
 from kvstore.keyspace import scan_cursor
 from kvstore.keyspace.lazy_free import InOrder
-from kvstore.keyspace.sorted_index import Order
-from kvstore.keyspace.x_commands_ranks import Rank
+from kvstore.keyspace.sorted_index import Order, Rank
 
 MEMBER_BYTES: Final = 140
 MEMBERS_BYTES: Final = 500

@@ -5,7 +5,7 @@ from typing import Final
 
 from kvstore.keyspace import records
 from kvstore.keyspace.collection import LeftOver, Members
-from kvstore.keyspace.x_commands_ranks import rank_of
+from kvstore.keyspace.sorted_index import rank_of
 
 
 class Owners:

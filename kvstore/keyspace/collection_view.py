@@ -7,8 +7,7 @@ from typing import Final
 
 from kvstore.keyspace.collection import Members
 from kvstore.keyspace.scan_cursor import PLACES, place
-from kvstore.keyspace.sorted_index import Order
-from kvstore.keyspace.x_commands_ranks import Rank
+from kvstore.keyspace.sorted_index import Order, Rank
 
 AT_ONCE: Final = 512
 AT_ONCE_BYTES: Final = 160_000

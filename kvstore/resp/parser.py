@@ -1,4 +1,7 @@
-"""A client's bytes, in whatever pieces they come, as requests."""
+"""A client's bytes, in whatever pieces they come, as requests.
+
+Requests that a person types: words in a line, in quotes where they hold spaces.
+"""
 
 import re
 from dataclasses import dataclass
@@ -6,8 +9,49 @@ from typing import Final, TypeAlias
 
 import hiredis
 
-from kvstore.resp import x_resp_inline
 from kvstore.resp.text import integer
+
+_SPACE: Final = " \t\n\r\v\f"
+_ESCAPES: Final = {"n": "\n", "r": "\r", "t": "\t", "b": "\b", "a": "\a"}
+_PART: Final = re.compile(
+    r"""(?P<plain>[^\s"']+)"""
+    r"""|"(?P<double>(?:[^"\\]|\\.)*)"(?=\s|\Z)"""
+    r"""|'(?P<single>(?:[^'\\]|\\'|\\(?!'))*)'(?=\s|\Z)""",
+    re.DOTALL | re.ASCII,
+)
+"""A run of characters without quotes, or one in quotes, behind which the word must end."""
+_ESCAPE: Final = re.compile(r"\\(?:x(?P<code>[0-9a-fA-F]{2})|(?P<character>.))", re.DOTALL)
+
+
+def split_inline(line: str) -> list[str] | None:
+    """The words of a line; None when a quote is not closed, or something follows one at once."""
+    found: list[str] = []
+    rest = line.strip(_SPACE)
+    while rest:
+        word = ""
+        while rest and rest[0] not in _SPACE:
+            part = _PART.match(rest)
+            if part is None:
+                return None
+            word += _meant(part)
+            rest = rest[part.end() :]
+        found.append(word)
+        rest = rest.lstrip(_SPACE)
+    return found
+
+
+def _meant(part: re.Match[str]) -> str:
+    """What the characters of a part stand for."""
+    plain, double, single = part.group("plain", "double", "single")
+    if double is not None:
+        return _ESCAPE.sub(_unescaped, double)
+    return str(plain) if single is None else str(single).replace("\\'", "'")
+
+
+def _unescaped(escape: re.Match[str]) -> str:
+    code, character = escape.group("code", "character")
+    return chr(int(code, 16)) if code else _ESCAPES.get(character, str(character))
+
 
 Request: TypeAlias = list[str]
 """The name of a command and its arguments; at least the name."""
@@ -183,7 +227,7 @@ class Requests:
             if len(self._buffer) > _LINE_MAX:
                 raise ProtocolError("too big inline request")
             return False
-        words = x_resp_inline.words(self._cut(end, end + 1).partition("\0")[0])
+        words = split_inline(self._cut(end, end + 1).partition("\0")[0])
         if words is None:
             raise ProtocolError("unbalanced quotes in request")
         self._arguments = words

@@ -9,10 +9,10 @@ from itertools import islice
 from typing import Final
 
 from kvstore.commands.acl_users import DEFAULT
+from kvstore.commands.hashes import HASHES
+from kvstore.commands.sets import SETS
+from kvstore.commands.strings import STRINGS
 from kvstore.commands.table import COMMANDS
-from kvstore.commands.x_commands_hash_rows import HASHES
-from kvstore.commands.x_commands_set_rows import SETS
-from kvstore.commands.x_commands_string_rows import STRINGS
 from kvstore.execution.spec import Command
 from kvstore.resp.parser import Request
 from kvstore.session.connection import Connection

@@ -14,10 +14,9 @@ from kvstore.executor import Batch
 from kvstore.keyspace.records import MESSAGE
 from kvstore.store.change_buffer import expand
 from kvstore.store.change_feed import Feed
-from kvstore.store.leader import LedTerm
+from kvstore.store.leader import SAID_AT_ONCE_MAX, LedTerm
 from kvstore.store.snapshot_writer import Saving
 from kvstore.store.state import Records
-from kvstore.store.x_serving_taken import SAID_AT_ONCE_MAX
 from messages.address import Address
 from messages.batch import Answered
 from messages.call import Call

@@ -9,9 +9,6 @@ from messages.forwarding import Asked
 from messages.ids import Instant, NodeId
 from messages.wire import Forward
 
-WAITS: Final = ""
-"""What a request is answered that has to wait until there is something to take."""
-
 LATE_CHARACTERS: Final = 64_000_000
 """So much of what those are answered in the end is kept until it has arrived, and one answer more."""
 

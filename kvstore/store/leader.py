@@ -1,10 +1,16 @@
-"""A term that this node leads: requests of all nodes, worked out one batch after another on what is committed."""
+"""A term that this node leads: requests of all nodes, worked out one batch after another on what is committed.
+
+A request that a leader has taken, and how it comes by its answer.
+
+Answers, in as many messages as they need.
+"""
 
 from collections import defaultdict, deque
 from collections.abc import Iterable, Iterator
 from itertools import accumulate
-from typing import Final
+from typing import Final, TypeAlias
 
+import msgspec
 from msgspec import UNSET
 from structlog.typing import FilteringBoundLogger
 
@@ -15,17 +21,98 @@ from kvstore.execution.notifications import EVENTS, all_expired
 from kvstore.executor import Batch
 from kvstore.resp.replies import error, null_array
 from kvstore.store.blocked_clients import Waiters
-from kvstore.store.deduplication import WAITS, Asker
+from kvstore.store.deduplication import Asker
 from kvstore.store.state import Records
-from kvstore.store.x_serving_portions import Answer, portions
-from kvstore.store.x_serving_taken import Client, Done, Request, for_log, kept_bytes, work_out
 from messages import batch as entries
 from messages.address import Address
+from messages.attachments import LONG
+from messages.batch import Answered
 from messages.call import Call
+from messages.forwarding import WAITS, Asked
 from messages.ids import Instant, LogIndex, NodeId, Term
 from messages.leadership import Confirm, Propose, Usable
 from messages.snapshot import Change
 from messages.wire import Answers, Forward
+
+PORTION_BYTES: Final = 8_000_000
+"""A message holds answers of so many bytes, and one more."""
+
+ANSWER_FRAME_BYTES: Final = 128
+"""More than everything around an answer can take, in a message or in an entry."""
+
+Answer: TypeAlias = tuple[int, str]
+"""The number of a request, and what it is answered."""
+
+
+def portions(answers: Iterable[Answer]) -> Iterator[tuple[Answer, ...]]:
+    """All of them, in their order; at least one portion, so that something is said."""
+    portion: list[Answer] = []
+    size = 0
+    for answer in answers:
+        if size >= PORTION_BYTES:
+            yield tuple(portion)
+            portion, size = [], 0
+        portion.append(answer)
+        size += ANSWER_FRAME_BYTES + bytes_at_most(answer[1])
+    yield tuple(portion)
+
+
+def bytes_at_most(text: str) -> int:
+    """No fewer than a text takes in a message: long ones are attached, and JSON takes up to six bytes for a byte."""
+    return len(text) if len(text) >= LONG else 6 * len(text)
+
+
+SAID_AT_ONCE_MAX: Final = 64 * 1024 * 1024
+"""A client that asks for much without reading gets answers of so many characters, and one more."""
+
+ANSWER_KEPT_MAX: Final = 4096
+"""A longer answer is not kept in the log: if the leader dies, who asked hears that it was done, and not more."""
+
+TOO_MUCH: Final = "ERR the answers before this one are too long to be kept: read them first, and then ask again"
+
+Client: TypeAlias = tuple[str, int]
+"""The process of a node, and a connection to it."""
+
+
+class Request(msgspec.Struct, frozen=True, kw_only=True, eq=False):
+    """What a node passed on, and which client it is for: what one client asks takes effect in order."""
+
+    asker: Asker
+    number: int
+    asked: Asked
+    client: Client
+
+
+Done: TypeAlias = tuple[Request, str]
+"""A request, and its answer."""
+
+
+def work_out(request: Request, batch: Batch, said: dict[Client, int]) -> str:
+    """The answer; but not for a client that has asked for more than it could ever read at once, by what was `said`."""
+    before = said.get(request.client, 0)
+    if before >= SAID_AT_ONCE_MAX:
+        return error(TOO_MUCH)
+    answer = batch.execute(request.asked.call)
+    said[request.client] = before + len(answer)
+    return answer
+
+
+def for_log(done: list[Done]) -> tuple[Answered, ...]:
+    """What an entry says of the requests that were done in it."""
+    return tuple(
+        Answered(
+            asker=request.asker.name,
+            number=request.number,
+            answer=answer if len(answer) <= ANSWER_KEPT_MAX else None,
+        )
+        for request, answer in done
+    )
+
+
+def kept_bytes(answer: str) -> int:
+    """What an answer takes in an entry at most."""
+    return ANSWER_FRAME_BYTES + (6 * len(answer) if len(answer) <= ANSWER_KEPT_MAX else 0)
+
 
 BATCH_REQUESTS: Final = 10_000
 """An entry holds the changes of so many requests at most."""

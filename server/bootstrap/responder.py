@@ -8,9 +8,9 @@ from typing import Final
 
 from actors.clock import now
 from messages.gateway import Received
+from server.net.clients import Limits
 from server.net.hello import GREETING_BYTES_MAX, Founder, Greeting, Link, Refusal, Reply
 from server.net.tls import Tls
-from server.net.x_cluster_limits import Limits
 from server.peers.listener import SWEEP_S, Port
 from trail import audit_log
 

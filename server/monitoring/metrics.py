@@ -11,8 +11,7 @@ from kvstore.wiring import ServingActors
 from messages.ids import NodeId
 from server.monitoring.disk_usage import Space
 from server.monitoring.histogram import Durations
-from server.monitoring.probes import Commits, Turns
-from server.monitoring.x_monitoring_storage import TimedStorage
+from server.monitoring.probes import Commits, TimedStorage, Turns
 
 PREFIX: Final = "typed_raft_"
 """What the names begin with, where they meet those of other programs."""

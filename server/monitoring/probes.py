@@ -1,6 +1,8 @@
 """Measures what passes between the actors of a node, and between these and its clients.
 
 As with recording, nobody who speaks or listens there knows of it. All of this runs on the core's thread.
+
+The storage of a node, with a look at the clock: how long its disk takes.
 """
 
 from collections.abc import Callable
@@ -19,6 +21,8 @@ from messages.leadership import Leadership, Propose
 from messages.state_machine import Apply
 from messages.store import StoreMessage
 from server.monitoring.histogram import Durations
+from storage import SqliteStorage
+from storage.opening import Opened
 
 
 class Commits:
@@ -138,3 +142,17 @@ class Turns:
     def hold(self, connection: int, held: bool, /) -> None:
         """Pass on."""
         self._connections.hold(connection, held)
+
+
+class TimedStorage(SqliteStorage):
+    """Notes how long each transaction took that became durable."""
+
+    def __init__(self, place: Opened) -> None:
+        super().__init__(place)
+        self.durations: Final = Durations()
+
+    def sync(self) -> None:
+        """Commit all that was written."""
+        begun = now()
+        super().sync()
+        self.durations.took(now() - begun)

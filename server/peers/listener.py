@@ -10,12 +10,11 @@ from actors.clock import now
 from messages.ids import Instant, NodeId
 from server.net.acceptor import Door
 from server.net.address import Address
-from server.net.clients import Clients
+from server.net.clients import Clients, Limits
 from server.net.poller import READ, poller
 from server.net.streams import Waker
 from server.net.tls import Tls
 from server.net.tls_handshake import Handshakes, Unsafe
-from server.net.x_cluster_limits import Limits
 from server.peers.inbound import Arrivals, Host
 
 SWEEP_S: Final = 1.0

@@ -21,6 +21,7 @@ from messages.socket_reader import Datagrams
 from messages.versions import NEWEST
 from messages.wire import InstallSnapshot, Outbound
 from server.net.address import Address
+from server.net.clients import Limits
 from server.net.errors import ClusterError
 from server.net.hello import (
     ATTACHMENTS,
@@ -37,8 +38,7 @@ from server.net.hello import (
 )
 from server.net.streams import frame
 from server.net.tls import Tls
-from server.net.x_cluster_limits import Limits
-from server.peers.admission import Admission, nobody
+from server.peers.admission import Admission, Vouching, nobody
 from server.peers.clock_skew import Clocks, Timekeeper, wall_ms
 from server.peers.dialer import Dialler, ask
 from server.peers.identity import Identity
@@ -47,7 +47,6 @@ from server.peers.listener import SWEEP_S, Port
 from server.peers.member_registry import Register
 from server.peers.outbound import Link
 from server.peers.relay import FEATURE, ONWARD, SIGHT, SIGHTS_EVERY_S, Detours, destination, onward
-from server.peers.x_cluster_vouching import Vouching
 from util.version import VERSION
 
 TCP: Final = Framing(frame_bytes_max=64 * 1024 * 1024)

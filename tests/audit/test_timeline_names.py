@@ -72,7 +72,7 @@ def test_a_name_that_there_is_not_is_no_run_to_follow(run: Path, capsys: pytest.
 
 def test_every_event_that_is_written_anywhere_is_known() -> None:
     """A dotted name in the source is one, if it is not that of a file."""
-    rooms = ("actors", "trail", "recording", "serving", "cluster")
+    rooms = ("actors", "trail", "recording", "kvstore", "server")
     sources = [ROOT / "node.py", *(path for room in rooms for path in (ROOT / room).rglob("*.py"))]
     named = {name for path in sources for name in re.findall(r'"([a-z_]+\.[a-z_]+)"', path.read_text(encoding="utf-8"))}
     assert {name for name in named if not name.endswith((".py", ".sqlite", ".json", ".pem", ".key"))} == EVENTS

@@ -1,7 +1,7 @@
 """A client that asks for much at once gets no more than it can be sent; nobody else is refused anything."""
 
 from actors.settings import CLUSTER
-from kvstore.store.x_serving_taken import SAID_AT_ONCE_MAX, TOO_MUCH
+from kvstore.store.leader import SAID_AT_ONCE_MAX, TOO_MUCH
 from messages.gateway import Received
 from tests.kvstore.commands.reference import request
 from tests.kvstore.stage import Stage

@@ -19,18 +19,13 @@ from tests.mutants.trial import Trial
 ROOT: Final = Path(__file__).resolve().parents[2]
 
 _NEEDED: Final = (
-    "capture",
     "messages",
     "actors",
     "storage",
     "trail",
     "recording",
     "linearizability",
-    "resp",
-    "scripting",
-    "commands",
-    "sessions",
-    "serving",
+    "kvstore",
     "audit",
     "simulator",
     "typed_raft",

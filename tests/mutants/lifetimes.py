@@ -6,8 +6,8 @@ from tests.mutants.mutant import Mutant
 
 _CLOCK: Final = "kvstore/cluster_clock.py"
 _LIFETIMES: Final = "kvstore/commands/expire.py"
-_OPTIONS: Final = "kvstore/commands/x_commands_deadline_options.py"
-_SETTING: Final = "kvstore/commands/x_commands_setting.py"
+_OPTIONS: Final = "kvstore/commands/expire.py"
+_SETTING: Final = "kvstore/commands/strings.py"
 _STORE: Final = "kvstore/store/actor.py"
 
 LIFETIMES: Final = (
@@ -44,7 +44,7 @@ LIFETIMES: Final = (
     ),
     Mutant(
         name="append-forgets-the-deadline",
-        file="kvstore/commands/x_commands_parts.py",
+        file="kvstore/commands/strings.py",
         right="(state.put(key, whole_text, deadline_ms=value and value.deadline_ms),)",
         wrong="(state.put(key, whole_text),)",
         bug="Whoever adds to a text takes away its deadline.",

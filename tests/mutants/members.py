@@ -6,10 +6,10 @@ from tests.mutants.mutant import Mutant
 
 _CHANCE: Final = "kvstore/commands/random_members.py"
 _COLLECTION: Final = "kvstore/keyspace/collection_view.py"
-_COMBINING: Final = "kvstore/commands/x_commands_combining.py"
+_COMBINING: Final = "kvstore/commands/sets.py"
 _FILLING: Final = "kvstore/execution/collections.py"
 _HASHES: Final = "kvstore/commands/hashes.py"
-_NAMES: Final = "kvstore/commands/x_commands_names.py"
+_NAMES: Final = "kvstore/commands/keys.py"
 _OWNERS: Final = "kvstore/keyspace/collection_table.py"
 _SETS: Final = "kvstore/commands/sets.py"
 

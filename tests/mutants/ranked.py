@@ -6,11 +6,11 @@ from tests.mutants.mutant import Mutant
 
 _LISTS: Final = "kvstore/commands/lists.py"
 _ORDER: Final = "kvstore/keyspace/sorted_index.py"
-_RANKS: Final = "kvstore/keyspace/x_commands_ranks.py"
+_RANKS: Final = "kvstore/keyspace/sorted_index.py"
 _SPANS: Final = "kvstore/execution/ranges.py"
 _SORTED_SETS: Final = "kvstore/commands/sorted_sets.py"
-_SORTED_COMBINING: Final = "kvstore/commands/x_commands_sorted_combining.py"
-_SORTED_POPPING: Final = "kvstore/commands/x_commands_sorted_popping.py"
+_SORTED_COMBINING: Final = "kvstore/commands/sorted_sets.py"
+_SORTED_POPPING: Final = "kvstore/commands/sorted_sets.py"
 
 RANKED: Final = (
     Mutant(
@@ -76,8 +76,8 @@ RANKED: Final = (
     Mutant(
         name="pushed-elements-are-turned-round",
         file=_LISTS,
-        right="    return {x_commands_positions.step(start, by * number): word for number, word in enumerate(words)}\n",
-        wrong="    return {x_commands_positions.step(start, by * number): word for number, word in enumerate(words[::-1])}\n",
+        right="    return {step(start, by * number): word for number, word in enumerate(words)}\n",
+        wrong="    return {step(start, by * number): word for number, word in enumerate(words[::-1])}\n",
         bug="Several elements that are pushed at once stand in the wrong order.",
         shows="LPOP gives the last of them first.",
     ),

@@ -80,8 +80,7 @@ def test_to_remember_some_seeds_keeps_the_others(tmp_path) -> None:
 
 
 def test_mutants_are_of_the_production_code() -> None:
-    served = {"serving", "sessions", "commands", "scripting", "resp"}
-    assert {Path(mutant.file).parts[0] for mutant in ALL} <= {"actors", "messages", *served}
+    assert {Path(mutant.file).parts[0] for mutant in ALL} <= {"actors", "messages", "kvstore"}
 
 
 @pytest.mark.parametrize("mutant", ALL, ids=lambda mutant: mutant.name)

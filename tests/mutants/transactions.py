@@ -6,7 +6,7 @@ from tests.mutants.mutant import Mutant
 
 _WORKED_OUT: Final = "kvstore/commands/transactions.py"
 _ASKED: Final = "kvstore/session/multi.py"
-_SETTING: Final = "kvstore/commands/x_commands_setting.py"
+_SETTING: Final = "kvstore/commands/strings.py"
 
 TRANSACTIONS: Final = (
     Mutant(

@@ -104,7 +104,7 @@ WORKING_OUT: Final = (
     ),
     Mutant(
         name="entry-tells-half-of-what-was-done",
-        file="kvstore/store/x_serving_taken.py",
+        file="kvstore/store/leader.py",
         right="        for request, answer in done\n",
         wrong="        for request, answer in done[::2]\n",
         bug="An entry does not tell of all requests that were done in it.",

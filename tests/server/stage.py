@@ -11,9 +11,8 @@ from messages.gateway import Traffic
 from messages.ids import NodeId
 from messages.socket_reader import Datagrams
 from server.net.address import Address
-from server.net.clients import Event
+from server.net.clients import Event, Limits
 from server.net.tls import Tls
-from server.net.x_cluster_limits import Limits
 from server.peers.identity import Identity
 from server.peers.transport import TCP, Network
 from tests.actors.probes import AuditProbe, Probe

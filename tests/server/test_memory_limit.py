@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from server import x_cluster_memory
+from server import resources
 
 
 @pytest.mark.parametrize(
@@ -21,10 +21,10 @@ def test_the_limit_is_that_of_the_container_if_there_is_one(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, limits: list[str | None], expected: int | None
 ) -> None:
     paths = [tmp_path / str(number) for number in range(2)]
-    monkeypatch.setattr(x_cluster_memory, "_LIMITS", ())
-    machine = x_cluster_memory.memory_limit()
+    monkeypatch.setattr(resources, "_LIMITS", ())
+    machine = resources.memory_limit()
     for path, text in zip(paths, limits, strict=False):
         if text is not None:
             path.write_text(text)
-    monkeypatch.setattr(x_cluster_memory, "_LIMITS", paths)
-    assert x_cluster_memory.memory_limit() == (machine if expected is None else expected)
+    monkeypatch.setattr(resources, "_LIMITS", paths)
+    assert resources.memory_limit() == (machine if expected is None else expected)

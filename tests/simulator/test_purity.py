@@ -27,7 +27,7 @@ FORBIDDEN = {
     "threading",
     "time",
 }
-OURS = {"actors", "audit", "messages", "node", "recording", "storage", "trail"}
+OURS = {"actors", "audit", "kvstore", "messages", "node", "recording", "server", "storage", "trail"}
 ROOMS = {"simulator.explore", "simulator.virtual"}
 """Those packages inside the simulator that know the replica."""
 WORLDLY = (FORBIDDEN - {"pathlib"}) | {"concurrent", "datetime", "importlib", "queue", "random", "uuid"}
@@ -86,7 +86,8 @@ def imported_at_once(path: Path) -> set[str]:
 
 
 def tops(names: Iterable[str]) -> set[str]:
-    return {name.partition(".")[0] for name in names}
+    """The root packages of these modules, except for the network trail, which does not depend on any replica."""
+    return {name.partition(".")[0] for name in names if not name.startswith("trail.network")}
 
 
 def rooms(names: Iterable[str]) -> set[str]:
@@ -149,7 +150,7 @@ def test_the_rooms_that_know_the_replica_are_entered_by_three_doors_and_only_whe
 
 
 def test_what_knows_the_replica_is_loaded_only_by_who_asks_for_it() -> None:
-    unwanted = sorted(OURS | ROOMS)
+    unwanted = sorted((OURS - {"trail"}) | ROOMS)
     script = f"import sys, simulator.console.program; sys.exit(', '.join(sys.modules.keys() & set({unwanted})))"
     done = subprocess.run(
         [sys.executable, "-c", script], cwd=PACKAGE.parent, capture_output=True, text=True, check=False

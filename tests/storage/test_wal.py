@@ -18,8 +18,7 @@ from actors.ports import Storage
 from messages.ids import Term
 from storage.connection import read_only
 from storage.schema import ACKNOWLEDGED, WAL
-from storage.wal import _summed, bytes_in, fault_in
-from storage.x_storage_wal_end import is_seen_to_its_end
+from storage.wal import _summed, bytes_in, fault_in, is_seen_to_its_end
 from tests.actors.samples import ME, OTHER, index, put, puts
 from tests.storage.contract import Kept, Model
 from tests.storage.places import IN_MEMORY, blanked, copied, flipped, found_in, opened

@@ -27,13 +27,12 @@ from server.net.tls import AUTHORITY, AUTHORITY_KEY, BESIDE, CREDENTIALS, KEY
 from server.peers.identity import FILE, Identity, Papers
 from server.peers.transport import Network
 from server.process import ENDS, SETTINGS, NodeProcess, Options
-from server.x_cluster_memory import memory_limit
+from server.resources import memory_limit
 from storage import StorageError
 from storage.lock import Lock
 from storage.permissions import make_private
 from trail import TrailError
-from typed_raft.cli.start_options import parser
-from typed_raft.cli.x_cluster_plan import Plan, plan_of
+from typed_raft.cli.start_options import Plan, parser, plan_of
 from util.log_message import LogMessage
 from util.log_stream import open_standard_streams
 from util.version import VERSION

@@ -1,13 +1,29 @@
-"""The command line of `typed-raft start`."""
+"""The command line of `typed-raft start`.
+
+What `typed-raft start` is to do: understood and checked as a whole, before anything is made.
+"""
 
 import argparse
+import sys
 from collections import Counter
+from dataclasses import dataclass
+from datetime import timedelta
 from pathlib import Path
 from typing import Final
 
+from messages.ids import HEXADECIMAL, NOBODY, NodeId
+from server.backup.restore import made
+from server.bootstrap.join import Entry, Joining
 from server.net.address import Address
+from server.net.bind import own_address
 from server.net.errors import ClusterError
+from server.net.tls import CREDENTIALS
+from server.peers.identity import FILE, Identity, Papers
+from server.security.invitation import Invitation
+from server.security.provider import Files, Protection, password_in
+from storage.schema import DATABASE, data_files
 from util.durations import seconds_of
+from util.text_files import text_of
 
 DEFAULT: Final = Address(host="127.0.0.1", port=7001)
 
@@ -132,3 +148,188 @@ def addresses(text: str) -> tuple[Address, ...]:
         if count > 1:
             raise ClusterError(f"{address} is in --cluster {count} times: each node has an address of its own.")
     return found
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Plan:
+    """`before` is who the node of `directory` was, if it ever was one; `joining` how it joins, if it has to.
+
+    `is_to_join` says that the command line names a cluster to join, also where the node belongs to one already.
+    """
+
+    directory: Path
+    before: Identity | None
+    address: Address
+    listens_at: Address | None
+    cluster: tuple[Address, ...]
+    joining: Entry | None
+    is_to_join: bool
+    protection: Protection
+    metrics: Address | None
+
+
+def plan_of(parsed: argparse.Namespace) -> Plan:
+    """What the command line asks for; raises ClusterError when that cannot be."""
+    try:
+        return _plan_of(parsed)
+    except PermissionError as error:  # mostly, somebody else has started the node before
+        raise ClusterError(
+            f"{error.filename} cannot be read: permission denied; start the node as the user who owns its directory."
+        ) from None
+
+
+def _plan_of(parsed: argparse.Namespace) -> Plan:
+    directory: Path = parsed.directory
+    _check_place(directory)
+    cluster = addresses(parsed.cluster)
+    _check_entry(parsed, cluster)
+    before = _known(directory) if (directory / FILE).exists() else None
+    invitation = _invitation(parsed) if before is None else None
+    address = _address(parsed, cluster, before, invitation)
+    listens_at = Address.parse(parsed.listen) if parsed.listen else None
+    metrics = Address.parse(parsed.metrics) if parsed.metrics else None
+    joining: Entry | None = _joining(parsed)
+    protection: Protection
+    if parsed.secure or _is_invited(parsed) or (directory / CREDENTIALS).is_dir():
+        protection, joining = _secured(parsed, before, address, invitation)
+    else:
+        protection = files = Files(parsed.tls, parsed.password_file)
+        for each in (address, listens_at or address, metrics or address):
+            files.check(each)
+    if before is None and joining is not None and set(joining.places) == {address}:
+        raise ClusterError(
+            f"{address} would be this node's own address, so it cannot join there: give it another --address, or name "
+            "another node to join."
+        )
+    return Plan(
+        directory=directory,
+        before=before,
+        address=address,
+        listens_at=listens_at,
+        cluster=cluster if joining is None else joining.places,
+        joining=joining,
+        is_to_join=bool(parsed.join) or _is_invited(parsed),
+        protection=protection,
+        metrics=metrics,
+    )
+
+
+def _check_place(directory: Path) -> None:
+    """Raise ClusterError for what is no node's directory, and is not to become one."""
+    if directory.is_file():
+        raise ClusterError(f"{directory} is a file; name a directory.")
+    above = directory.resolve().parent
+    if not (directory / FILE).exists() and (directory / DATABASE).exists() and (above / FILE).exists():
+        raise ClusterError(f"{directory} is only a part of a node's directory; name {above} to start that node.")
+
+
+def _known(directory: Path) -> Identity | None:
+    """Who the node of a directory is; raises ClusterError where what it has promised is gone."""
+    papers = Papers(directory)
+    who = papers.identity()
+    if who is not None and papers.has_begun and not data_files(directory / who.node):
+        way = "--invitation" if (directory / CREDENTIALS).is_dir() else "--join"
+        raise ClusterError(
+            f"{directory / who.node} is missing, with all that node {who.node} had promised, so it must not go on; "
+            f"remove {directory}, and start it with {way} and --replace {who.node}."
+        )
+    return who
+
+
+def _address(
+    parsed: argparse.Namespace, cluster: tuple[Address, ...], known: Identity | None, invitation: Invitation | None
+) -> Address:
+    """What was said, or what the directory knows, or where the machine is for who has invited it, or the default."""
+    if parsed.address:
+        return Address.parse(parsed.address)
+    if known is not None:
+        return known.members[known.node]
+    if invitation is not None:
+        return own_address(invitation.address, DEFAULT.port)
+    if len(cluster) > 1:
+        raise ClusterError("Several nodes need an --address each, so that it is known which of --cluster this one is.")
+    return cluster[0] if cluster else DEFAULT
+
+
+# --- how it comes to belong to a cluster ------------------------------------------------------------------------------
+
+
+def _check_entry(parsed: argparse.Namespace, cluster: tuple[Address, ...]) -> None:
+    """Raise ClusterError for ways that exclude one another."""
+    is_invited = _is_invited(parsed)
+    if not (parsed.join or is_invited) and (parsed.learner or parsed.replace):
+        raise ClusterError("--learner and --replace say how to join a cluster: give --join or an invitation, too.")
+    if parsed.join and cluster:
+        raise ClusterError("--cluster founds a cluster, and --join becomes a member of one; give one of them.")
+    if is_invited and (parsed.join or cluster or parsed.secure or parsed.tls):
+        raise ClusterError("An invitation says whom to join, and brings certificates: give no other way besides.")
+    if parsed.secure and (parsed.join or parsed.tls or len(cluster) > 1):
+        raise ClusterError(
+            "--secure begins a cluster with one node, and makes its certificates: leave --cluster, --join and --tls "
+            "out, and let the others join by what `typed-raft invite` prints."
+        )
+    if (parsed.join or is_invited) and made(parsed.directory):
+        raise ClusterError(
+            f"{parsed.directory} begins with a backup, and so founds a cluster: join with a new directory."
+        )
+
+
+def _joining(parsed: argparse.Namespace) -> Joining | None:
+    if not parsed.join:
+        return None
+    return Joining(places=addresses(parsed.join), votes=not parsed.learner, replaces=_replaced(parsed))
+
+
+def _replaced(parsed: argparse.Namespace) -> NodeId | None:
+    if parsed.replace is None:
+        return None
+    node = parsed.replace.upper()
+    if not (len(node) == len(NOBODY) and HEXADECIMAL.issuperset(node)):
+        raise ClusterError(f"{parsed.replace!a} is no node; `typed-raft members` names them, such as 0003.")
+    return NodeId(node)
+
+
+def _is_invited(parsed: argparse.Namespace) -> bool:
+    return parsed.invitation is not None or parsed.invitation_file is not None
+
+
+def _invitation(parsed: argparse.Namespace) -> Invitation | None:
+    path = parsed.invitation_file
+    if path is None:
+        return None if parsed.invitation is None else Invitation.parse(parsed.invitation)
+    try:
+        return Invitation.parse(text_of(sys.stdin.buffer.read() if path == "-" else Path(path).read_bytes()))
+    except (OSError, UnicodeDecodeError) as error:
+        reason = error.strerror if isinstance(error, OSError) else None
+        raise ClusterError(f"{path} cannot be read: {(reason or str(error)).lower()}.") from None
+
+
+def _secured(
+    parsed: argparse.Namespace, before: Identity | None, address: Address, invitation: Invitation | None
+) -> tuple[Protection, Entry | None]:
+    """Where the cluster makes its certificates itself; what that takes is imported only here."""
+    from server.security.credentials import Credentials  # noqa: PLC0415  # it takes long, and few starts need it
+    from server.security.invite_client import Invited  # noqa: PLC0415  # the same
+    from server.security.managed_provider import Own  # noqa: PLC0415  # the same
+
+    folder = parsed.directory / CREDENTIALS
+    if parsed.tls:
+        raise ClusterError(f"{folder} has the certificates of this node's cluster: leave --tls out.")
+    if before is not None and not folder.is_dir():
+        raise ClusterError(
+            f"{parsed.directory} belongs to a cluster that was begun without --secure, and stays so: to change that, "
+            "make a backup, and restore it to a new directory."
+        )
+    if before is None and invitation is None and not parsed.secure:
+        raise ClusterError(
+            f"{parsed.directory} belongs to no cluster yet: give an invitation to join one, or --secure to begin one."
+        )
+    names = tuple(each.strip() for each in parsed.names.split(",") if each.strip())
+    credentials = Credentials(folder, timedelta(seconds=parsed.certificate_lifetime), names)
+    password = None if parsed.password_file is None else password_in(parsed.password_file)
+    own = Own(credentials, address, password, founds=before is None and invitation is None)
+    if invitation is None:
+        return own, _joining(parsed)
+    return own, Invited(
+        invitation=invitation, credentials=credentials, votes=not parsed.learner, replaces=_replaced(parsed)
+    )

@@ -3,26 +3,26 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kvstore.commands import x_commands_positions
+from kvstore.commands import lists
 
 
 @given(choices=st.lists(st.tuples(st.integers(0, 40), st.booleans()), max_size=150))
 def test_there_is_room_between_any_two_names(choices: list[tuple[int, bool]]) -> None:
-    names = [x_commands_positions.FIRST, x_commands_positions.step(x_commands_positions.FIRST, 1)]
+    names = [lists.FIRST, lists.step(lists.FIRST, 1)]
     for number, leaves_room_above in choices:
         at = number % (len(names) - 1)
-        new = x_commands_positions.between(names[at], names[at + 1], leaves_room_above=leaves_room_above)
+        new = lists.between(names[at], names[at + 1], leaves_room_above=leaves_room_above)
         assert names[at] < new < names[at + 1]
-        assert x_commands_positions.step(names[0], -1) < names[0]
-        assert x_commands_positions.step(names[-1], 1) > names[-1]
+        assert lists.step(names[0], -1) < names[0]
+        assert lists.step(names[-1], 1) > names[-1]
         names.insert(at + 1, new)
 
 
 def test_names_stay_short_where_one_after_the_other_is_put_beside_the_same_element() -> None:
-    low, high = x_commands_positions.FIRST, x_commands_positions.step(x_commands_positions.FIRST, 1)
+    low, high = lists.FIRST, lists.step(lists.FIRST, 1)
     above, below = low, high
     for _ in range(100_000):
-        above = x_commands_positions.between(above, high, leaves_room_above=True)
-        below = x_commands_positions.between(low, below, leaves_room_above=False)
+        above = lists.between(above, high, leaves_room_above=True)
+        below = lists.between(low, below, leaves_room_above=False)
     assert len(above) <= 24
     assert len(below) <= 24

@@ -1,8 +1,7 @@
 """What a gateway passes on to the leader of a term, and how it numbers that."""
 
 from kvstore.gateway.actor import ANSWER_WITHIN_S, Gateway
-from kvstore.gateway.x_serving_fates import LOST, NOT_DONE, UNKNOWN, UNREAD
-from kvstore.gateway.x_serving_inquiries import INQUIRE_AFTER_S
+from kvstore.gateway.pending import INQUIRE_AFTER_S, LOST, NOT_DONE, UNKNOWN, UNREAD
 from kvstore.resp import replies
 from kvstore.session.node_port import QuietNode
 from messages.batch import Answered

@@ -5,7 +5,7 @@ import pytest
 
 from kvstore.commands.acl_users import DIGEST_CALL, UNCONFIRMED, digest_reply, password_hash
 from kvstore.gateway.actor import ANSWER_WITHIN_S, Gateway
-from kvstore.gateway.x_serving_fates import NOT_DONE
+from kvstore.gateway.pending import NOT_DONE
 from kvstore.session.node_port import QuietNode
 from messages.batch import Batch
 from messages.entry import Entry

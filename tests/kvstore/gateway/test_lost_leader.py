@@ -5,7 +5,7 @@ from itertools import pairwise
 import pytest
 
 from kvstore.gateway.actor import ANSWER_WITHIN_S
-from kvstore.gateway.x_serving_fates import NOT_DONE
+from kvstore.gateway.pending import NOT_DONE
 from kvstore.resp import replies
 from messages.gateway import Connected, Disconnected, LeaderHeard, Received, Serving, Traffic
 from messages.ids import Instant, NodeId, Term

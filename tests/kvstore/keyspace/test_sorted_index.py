@@ -11,8 +11,7 @@ from kvstore.keyspace import sorted_index
 from kvstore.keyspace.collection import Members
 from kvstore.keyspace.collection_view import Collection
 from kvstore.keyspace.records import SORTED_SET
-from kvstore.keyspace.sorted_index import Order
-from kvstore.keyspace.x_commands_ranks import BEHIND, rank_of, score_rank
+from kvstore.keyspace.sorted_index import BEHIND, Order, rank_of, score_rank
 
 TEXTS = st.lists(st.text("ab\xff", max_size=4), max_size=60)
 

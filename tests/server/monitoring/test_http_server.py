@@ -12,7 +12,7 @@ import pytest
 
 from kvstore.commands.acl_users import password_hash
 from kvstore.session.auth import Users
-from server.monitoring import auth, http_server, x_monitoring_visitors
+from server.monitoring import auth, http_server
 from server.monitoring.auth import Guard
 from server.monitoring.http_server import Answer, MetricsServer
 from server.net.tls import tls_from
@@ -129,7 +129,7 @@ def test_whoever_speaks_no_tls_where_it_is_needed_disturbs_nobody(serve, tmp_pat
 
 @pytest.mark.parametrize("is_safe", [False, True])
 def test_whoever_only_holds_a_place_makes_room(serve, monkeypatch, tmp_path, is_safe) -> None:
-    monkeypatch.setattr(x_monitoring_visitors, "VISITORS_MAX", 2)
+    monkeypatch.setattr(http_server, "VISITORS_MAX", 2)
     tls = tls_from(Authority().directory(tmp_path / "tls"))
     served = serve(context=tls.accepting if is_safe else None)
     context = ssl.create_default_context(cafile=tmp_path / "tls" / "authority.pem") if is_safe else None
@@ -143,8 +143,8 @@ def test_whoever_only_holds_a_place_makes_room(serve, monkeypatch, tmp_path, is_
 
 
 def test_who_comes_while_no_file_can_be_opened_takes_no_place_for_ever(monkeypatch) -> None:
-    monkeypatch.setattr(x_monitoring_visitors, "VISITORS_MAX", 1)
-    places, (one, other) = x_monitoring_visitors.Visitors(), socket.socketpair()
+    monkeypatch.setattr(http_server, "VISITORS_MAX", 1)
+    places, (one, other) = http_server.Visitors(), socket.socketpair()
     with one, other:
         closed = socket.socket()
         closed.close()  # the system has no second handle for this one, either
@@ -153,7 +153,7 @@ def test_who_comes_while_no_file_can_be_opened_takes_no_place_for_ever(monkeypat
 
 
 def test_who_is_being_answered_stays_and_the_next_one_is_closed(serve, monkeypatch) -> None:
-    monkeypatch.setattr(x_monitoring_visitors, "VISITORS_MAX", 1)
+    monkeypatch.setattr(http_server, "VISITORS_MAX", 1)
     begun, over = threading.Event(), threading.Event()
 
     def slow(_) -> Answer:

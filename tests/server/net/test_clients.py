@@ -12,9 +12,8 @@ from actors.clock import now
 from kvstore.session.session import UNREAD_MAX
 from messages.gateway import Connected, Disconnected, Received
 from messages.ids import Instant
-from server.net.clients import FULL, LEAVING_S
+from server.net.clients import FULL, LEAVING_S, NEWCOMERS, Limits
 from server.net.hello import Founder, written
-from server.net.x_cluster_limits import NEWCOMERS, Limits
 from tests.server.stage import Node, Stage
 
 

@@ -17,7 +17,7 @@ from server.net import tls
 from server.net.errors import ClusterError
 from server.net.hello import TLS_BEGINS, Link, Refusal, Sender, exchange
 from server.net.tls import Tls, tls_from
-from server.peers import x_cluster_news
+from server.peers import outbound
 from tests.server.bootstrap.founders import Founders
 from tests.server.certificates import DAY, Authority
 from tests.server.stage import Node, Stage, address_of, identity, listening, names
@@ -39,7 +39,7 @@ def authority() -> Authority:
 
 @pytest.fixture(autouse=True)
 def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(x_cluster_news, "PATIENCE_S", 0)
+    monkeypatch.setattr(outbound, "PATIENCE_S", 0)
 
 
 def pair(stage: Stage, one: Tls | None, two: Tls | None) -> tuple[Node, Node]:

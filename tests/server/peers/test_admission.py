@@ -11,7 +11,7 @@ import pytest
 
 from messages.members import Configuration, Member
 from server.net.hello import MEMBERS, Greeting, Joiner, Link, Refusal, Reply, Sender, Welcome, exchange
-from server.peers import inbound, listener, x_cluster_news
+from server.peers import inbound, listener, outbound
 from server.peers.identity import Identity, Papers
 from tests.server.stage import Node, Stage, address_of, identity, listening, names
 
@@ -152,7 +152,7 @@ def test_a_node_whose_machine_was_switched_off_is_soon_let_in_again(
 
 
 def test_nodes_of_two_clusters_both_say_what_is_wrong(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(x_cluster_news, "PATIENCE_S", 0)
+    monkeypatch.setattr(outbound, "PATIENCE_S", 0)
     bounds = listening(), listening()
     members = {A: address_of(bounds[0]), B: address_of(bounds[1])}
     who: list[Identity] = [identity(A, members, cluster="here"), identity(B, members, cluster="there")]

@@ -6,7 +6,7 @@ from contextlib import closing
 from unittest.mock import Mock
 
 from messages.gateway import Disconnected
-from server.net.x_cluster_limits import Limits
+from server.net.clients import Limits
 from server.peers.listener import Port
 
 

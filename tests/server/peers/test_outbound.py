@@ -12,7 +12,7 @@ from messages.framing import Framing
 from messages.ids import NOBODY, ClientId, Instant, LogIndex, NodeId, RequestId, Term
 from messages.wire import AppendEntries, LeaderCheck
 from server.net.streams import Frames, frame
-from server.peers import outbound, x_cluster_news
+from server.peers import outbound
 from server.peers.outbound import Link
 from tests.actors.probes import AuditProbe
 from tests.server.stage import Node, Stage, address_of, identity, listening, names
@@ -65,7 +65,7 @@ def test_what_is_larger_than_a_frame_may_be_is_not_sent(stage: Stage) -> None:
 def test_a_node_that_comes_back_is_linked_again_and_its_absence_is_told_once(
     stage: Stage, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(x_cluster_news, "PATIENCE_S", 0.2)
+    monkeypatch.setattr(outbound, "PATIENCE_S", 0.2)
     one, two = stage.cluster(2)
     who = identity(B, {A: address_of(one.bound), B: address_of(two.bound)})
     stage.nodes.remove(two)

@@ -9,7 +9,7 @@ from messages.ids import NodeId
 from messages.members import Configuration, Member
 from server.net.hello import Founder, Joiner, Link, Sender
 from server.net.tls import Tls, tls_from
-from server.peers import x_cluster_news
+from server.peers import outbound
 from server.peers.dialer import RefusedError, ask
 from server.security.ca import owner_of
 from tests.server.secured import Secured, credentials, meanwhile
@@ -26,7 +26,7 @@ def stage() -> Iterator[Stage]:
 
 @pytest.fixture(autouse=True)
 def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(x_cluster_news, "PATIENCE_S", 0)
+    monkeypatch.setattr(outbound, "PATIENCE_S", 0)
 
 
 def sender(node: NodeId, disk: str) -> Sender:

@@ -53,7 +53,7 @@ def test_a_branch_of_the_actors_is_found_in_their_source(event: str) -> None:
 
 def test_every_event_in_the_source_is_found() -> None:
     """Counted in another way: by the text."""
-    files = (*sorted((ROOT / "actors").rglob("*.py")), *sorted((ROOT / "serving").rglob("*.py")))
+    files = (*sorted((ROOT / "actors").rglob("*.py")), *sorted((ROOT / "kvstore").rglob("*.py")))
     text = "".join(path.read_text("utf-8") for path in files)
     assert {event.partition(":")[0] for event in EVENTS} == _named_in(text)
 

@@ -17,9 +17,8 @@ from storage.lock import Lock
 from storage.schema import DATABASE
 from tests.server.secured import credentials
 from typed_raft.cli.start import _options, check_stopped, main, remarks
-from typed_raft.cli.start_options import parser
+from typed_raft.cli.start_options import parser, plan_of
 from typed_raft.cli.status import access_from
-from typed_raft.cli.x_cluster_plan import plan_of
 
 INVITATION = f"db1:7001/{'0a' * 32}/{'A' * 43}"
 
@@ -177,7 +176,7 @@ def test_a_directory_of_another_user_is_named(tmp_path, monkeypatch, capfd) -> N
     def denied(path, **_) -> None:
         raise PermissionError(errno.EACCES, "Permission denied", str(path))
 
-    monkeypatch.setattr("typed_raft.cli.x_cluster_plan.Path.exists", denied)
+    monkeypatch.setattr("typed_raft.cli.start_options.Path.exists", denied)
     assert main([str(tmp_path)]) == 2
     assert capfd.readouterr().err.split(maxsplit=2)[2] == (
         f"{tmp_path / 'node.json'} cannot be read: permission denied; "
