@@ -1,11 +1,11 @@
-"""`python -m benchmarks.backup [MEGABYTES]`: how long a backup takes, and how much clients notice of it.
+"""Duration of a backup, and its effect on client latency.
 
-Three nodes on loopback with so much in values of 10 kB, and clients that read and write at each node, one request after
-another. A follower is asked for backups, in turns with times without one; then the last is restored, and compared with
-what the cluster has. A backup of 1 GB is to take less than 30 s, and to let clients wait at most 20 % longer, in the
-median.
+Three nodes on loopback hold MEGABYTES of data in 10 kB values, and one client per node reads and writes sequentially.
+Backups are taken from a follower, interleaved with periods without a backup. The last one is then restored and compared
+with the cluster's data.
 
-The exit code is 0 when all held, else 1.
+Targets: a backup of 1 GB takes at most 30 s and raises the median latency by at most 20 %. The exit code is 0 if both
+are met and the restored data is equal, otherwise 1.
 """
 
 import hashlib
@@ -30,11 +30,11 @@ QUIET_S: Final = 10.0
 ROUNDS: Final = 3
 DURATION_MAX_S: Final = 30.0
 SLOWDOWN_MAX: Final = 0.2
-"""What is asked for, for a gigabyte."""
+"""Maximum relative increase of the median latency during a backup of 1 GB."""
 
 
 def fill(node: Node, megabytes: int) -> None:
-    """Keys `0`, `1`, ... with values that do not shrink."""
+    """Write the keys `0`, `1`, ... with incompressible values."""
     random = Random(1)
     with node.endpoint.connect() as client:
         for first in range(0, megabytes * 1_000_000 // VALUE_BYTES, BATCH_SIZE):
@@ -45,7 +45,7 @@ def fill(node: Node, megabytes: int) -> None:
 
 
 def measure_latencies(nodes: Iterable[Node], is_over: Callable[[], bool]) -> list[float]:
-    """How long each request took, in milliseconds, until it is over."""
+    """Run one client per node until `is_over` returns true, and return all request latencies in milliseconds."""
     found: list[float] = []
 
     def ask(node: Node) -> None:
@@ -69,19 +69,19 @@ def measure_latencies(nodes: Iterable[Node], is_over: Callable[[], bool]) -> lis
 
 
 def print_latencies(what: str, found: list[float]) -> float:
-    """Say it; the median."""
+    """Print the median and the 99th percentile, and return the median."""
     last = quantiles(found, n=100)[98]
     sys.stdout.write(f"{what:24}median {median(found):.2f} ms, 99 % {last:.2f} ms, {len(found)} requests\n")
     return median(found)
 
 
 def run(*words: object) -> None:
-    """One command, whose words are shown."""
+    """Run a `typed-raft` subcommand with its output visible; raises CalledProcessError."""
     subprocess.run([sys.executable, "-m", "typed_raft", *map(str, words)], cwd=ROOT, check=True)  # noqa: S603  # our own
 
 
 def digest(node: Node) -> str:
-    """Of all keys and their values, in order, but for the one that went on changing."""
+    """Return a hash of all keys and values, except the counter that the clients keep changing."""
     found = hashlib.sha256()
     with redis.Redis(port=node.endpoint.port) as client:
         keys = sorted(key for key in client.scan_iter(count=1000) if key != b"count")
@@ -93,7 +93,7 @@ def digest(node: Node) -> str:
 
 
 def back_up(nodes: Nodes, follower: Node, file: Path) -> tuple[float, float]:
-    """Take one, in seconds; and by which share clients waited longer than just before."""
+    """Take one backup; return its duration in seconds and the relative increase of the median latency during it."""
     until = time.monotonic() + QUIET_S
     before = print_latencies("without a backup", measure_latencies(nodes.all, lambda: time.monotonic() > until))
     begun = time.monotonic()
@@ -108,7 +108,7 @@ def back_up(nodes: Nodes, follower: Node, file: Path) -> tuple[float, float]:
 
 
 def is_restored(file: Path, directory: Path, held: str) -> bool:
-    """Whether a new cluster that begins with the backup has the same."""
+    """Restore the backup into a new node, and return true if its data has the digest `held`."""
     begun = time.monotonic()
     run("restore", file, directory)
     sys.stdout.write(f"to restore it took {time.monotonic() - begun:.1f} s\n")
@@ -123,7 +123,7 @@ def is_restored(file: Path, directory: Path, held: str) -> bool:
 
 
 def main(arguments: list[str]) -> int:
-    """Print what was found."""
+    """Run the benchmark and return the exit code."""
     megabytes = int(arguments[0]) if arguments else 1000
     with tempfile.TemporaryDirectory(prefix="backup-") as name:
         directory = Path(name)

@@ -1,10 +1,9 @@
-"""What do clients that wait for something to take cost those who do not?
+"""Effect of blocked clients on the latency of other clients.
 
-    python -m benchmarks.blocked [--clients N]
+Three nodes run on loopback. One client sends sequential SETs, then GETs, in three interleaved settings: alone, with
+1,000 idle connections to the same node, and with 1,000 clients blocked there in BLPOP.
 
-Three nodes run on loopback. One client sets keys, and another one reads them, one request after the other: alone, while
-1,000 others are connected to the same node and ask nothing, and while they wait there with BLPOP, in turns. The exit
-code is 0 when those who wait make the median request a tenth longer at most than those who ask nothing, else 1.
+The exit code is 0 if the median latency with blocked clients is at most 10 % above that with idle ones, otherwise 1.
 """
 
 import argparse
@@ -31,7 +30,7 @@ WAITING: Final = b"BLPOP nothing:NUMBER 0\r\n"
 
 
 def connect_others(node: Node, count: int, options: bytes) -> ExitStack:
-    """So many clients have asked that, and are there until this is closed."""
+    """Open `count` connections and send the request on each. They stay open until the returned stack is closed."""
     with ExitStack() as opened:
         for number in range(count):
             stream = opened.enter_context(socket.create_connection((node.endpoint.host, node.endpoint.port)))
@@ -41,7 +40,7 @@ def connect_others(node: Node, count: int, options: bytes) -> ExitStack:
 
 
 def median_latency_us(ask: Callable[[], object]) -> float:
-    """The median of some requests, in microseconds."""
+    """Return the median latency of `REQUESTS` calls, in microseconds."""
     took = []
     for _ in range(REQUESTS):
         began = time.perf_counter()
@@ -51,7 +50,7 @@ def median_latency_us(ask: Callable[[], object]) -> float:
 
 
 def main() -> int:
-    """Compare, in turns."""
+    """Run the benchmark and return the exit code."""
     parser = argparse.ArgumentParser(
         prog="python -m benchmarks.blocked", description="What clients that wait cost others."
     )

@@ -1,10 +1,9 @@
-"""A follower that was away for long catches up by snapshot, while the others serve: who notices?
+"""Client latency while a follower catches up from a snapshot.
 
-    python -m benchmarks.catching_up [--missed N] [--rate N] [--rounds N]
+Of three durable replicas, one follower is killed and misses many entries, each for a different key. The latency of
+steady puts is measured before it restarts, and while it receives the snapshot and the later entries.
 
-Three durable replicas; one follower is killed, and misses so many entries, each of another key. Then, under steady
-puts, their latency is taken before it comes back, and while it takes the snapshot and what was written meanwhile. The
-99th percentile may double; the term may not change. The exit code is 1 when either is not so, in the median of rounds.
+The exit code is 1 if the p99 latency more than doubles (median over the rounds) or the term changes, otherwise 0.
 """
 
 import argparse
@@ -24,7 +23,7 @@ VALUE: Final = "v" * 100
 
 
 class Round(NamedTuple):
-    """One follower's return."""
+    """Measurements from one catch-up of a follower. `parts` is the number of snapshot chunks."""
 
     before_ms: float
     meanwhile_ms: float
@@ -35,7 +34,7 @@ class Round(NamedTuple):
 
 
 def arguments() -> argparse.Namespace:
-    """The command line."""
+    """Parse the command line."""
     prog = "python -m benchmarks.catching_up"
     parser = argparse.ArgumentParser(
         prog=prog,
@@ -48,12 +47,12 @@ def arguments() -> argparse.Namespace:
 
 
 def p99_ms(seconds: list[float]) -> float:
-    """The 99th percentile, in ms."""
+    """Return the 99th percentile of durations in seconds, converted to milliseconds."""
     return statistics.quantiles(seconds, n=100, method="inclusive")[98] * 1000
 
 
 def run_round(missed: int, rate: float) -> Round:
-    """Let a follower miss so much, and come back."""
+    """Kill a follower, write `missed` entries, restart it, and measure its catch-up."""
     with tempfile.TemporaryDirectory() as data:
         environment = {"RAFT_DATA": data, "RAFT_TRAIL_LEVEL": "off", "RAFT_START_WAIT_MS": "300"}
         with UdpCluster(environment) as cluster:
@@ -88,7 +87,7 @@ def _measure_catch_up(cluster: UdpCluster, away: str, client: SteadyClient) -> R
 
 
 def main() -> int:
-    """Measure, and say whether the bar is met."""
+    """Run the benchmark and return the exit code."""
     options = arguments()
     rounds: list[Round] = []
     for _ in range(options.rounds):

@@ -1,14 +1,12 @@
-"""Five machines whose cluster grows from one node, loses one, gets a new one, moves and is restarted, all under load.
+"""Membership changes under load, on five machines with TLS.
 
-    python -m benchmarks.changing_members [--clients N] [--turns N] [--seed N]
+The cluster grows from one node, removes one, replaces one, moves to new addresses and is restarted. In between, a fifth
+member repeatedly joins and leaves while one machine after another is isolated. The machines are network namespaces on a
+bridge, set up as in `docs/cluster.md`. redis-py clients count, read and write at every node.
 
-The machines are network namespaces on a bridge, and the nodes speak TLS, as in `docs/cluster.md`. In between, a fifth
-member comes and goes, so many turns, while one machine after the other is cut off from all others. Clients of redis-py
-count, read and write at every node meanwhile. Nothing acknowledged may be lost, nothing done twice, all must be
-linearizable, and no client whose node runs, in touch with a majority, may wait for more than 1.5 s.
-
-It needs `unshare`, `ip` and `openssl`. All that it makes is gone when it ends. The exit code is 0 when all of that
-held, else 1.
+No acknowledged write may be lost or executed twice, the history must be linearizable, and no client of a running node
+that reaches a majority may wait longer than 1.5 s. The exit code is 0 if all of that holds, otherwise 1. Requires
+`unshare`, `ip` and `openssl`; leaves nothing behind.
 """
 
 import argparse
@@ -37,15 +35,15 @@ from typed_raft.cli.members import changed
 NAMES: Final = ("db1", "db2", "db3", "db4", "db5")
 MOVED: Final = 7002
 GUESTS: Final = 7100
-"""The ports of those that come and go, from this on: each has an address of its own."""
+"""The first port of the temporary members; each gets its own address."""
 
 TURNS: Final = 5
 REPLIES: Final = 200
-"""So many between two steps."""
+"""The number of successful requests to wait for between two steps."""
 
 
 def main(arguments: list[str]) -> int:
-    """Begin where networks may be made; then play, judge, and report."""
+    """Re-execute this module inside new namespaces, run the scenario there, and return the exit code."""
     parser = argparse.ArgumentParser(
         prog="python -m benchmarks.changing_members", description="Change the members of a cluster under load."
     )
@@ -67,7 +65,7 @@ def main(arguments: list[str]) -> int:
 
 
 class _Scenario:
-    """What happens, step by step; clients ask all the while."""
+    """The sequence of membership changes, with clients running throughout."""
 
     def __init__(self, options: argparse.Namespace) -> None:
         self._directory: Final[Path] = options.inside
@@ -80,7 +78,7 @@ class _Scenario:
         self._nodes: GrowingCluster
 
     def run(self) -> bool:
-        """Whether nothing was wrong; all is told on stdout."""
+        """Run the scenario, print the results, and return true if there was no violation."""
         with machines(self._directory, NAMES) as self._links:
             authority, endpoints = self._directory / "certificates" / "authority.pem", self._links.endpoints
             self._access = Access(password=self._links.password, authority=authority)
@@ -109,7 +107,7 @@ class _Scenario:
         self._step("one after the other is restarted", lambda: self._restart_all(left))
 
     def _add_clients(self, asking: ExitStack, node: Node) -> None:
-        """From now on, clients ask this node."""
+        """Start clients for this node, which run until the end of the scenario."""
         clients = CheckedClients([node], each=self._each, seed=node.endpoint.host)
         self._groups.append((node, clients))
         asking.enter_context(clients)
@@ -133,7 +131,7 @@ class _Scenario:
             node.wait_until_serving()
 
     def _away(self, node: Node, do: Callable[[], object]) -> None:
-        """Nobody can expect anything of a node meanwhile."""
+        """Call `do`, and do not count the waiting time of the node's clients meanwhile."""
         waits = next(clients.gaps for each, clients in self._groups if each is node)
         waits.suspend([node])
         do()
@@ -160,7 +158,7 @@ class _Scenario:
         self._away(node, lose)
 
     def _come_and_go(self, others: list[Node]) -> None:
-        """Three of four, or of five, are always in touch, and so a majority."""
+        """Add and remove members while machines are isolated. Three of the four or five members stay connected."""
         waits = {node: clients.gaps for node, clients in self._groups if node in others}
         with RandomIsolation(self._links, waits, self._random) as cutting:
             for turn in range(self._turns):
@@ -172,7 +170,7 @@ class _Scenario:
         print(f"{self._turns} members have come and gone, and {cutting.count} times a machine was cut off.")
 
     def _named(self, node: Node, known: Node) -> str:
-        """What the cluster calls it, as soon as `known` can say that."""
+        """Return the node's id, waiting until it appears in the member list of `known`."""
         found: list[str] = []
 
         def is_found() -> bool:

@@ -1,12 +1,11 @@
-"""How many durable writes, and reads, a cluster answers in a second, in turns with etcd where that is installed.
+"""Throughput and latency of durable writes and linearizable reads, compared with etcd if that is installed.
 
-    python -m benchmarks.cluster [--rounds N]
+Three nodes and three etcd members run on loopback. Each leader is loaded by 1, 8, 64 and 512 connections with one
+request in flight on each: ours by `redis-benchmark`, etcd's by `h2load`. Keys and values have 32 bytes, and a write is
+on the disks of a majority before its reply.
 
-Three nodes run on loopback, and three members of etcd beside them. Each is asked by 1, 8, 64 and 512 connections, with
-one request under way on each, at its leader: `redis-benchmark` asks ours, `h2load` etcd's. Keys and values have 32
-bytes; writes are on the disks of a majority, and reads linearizable, before they are answered. Beside that stand what
-clients of a follower get, pipelines of 16 requests, and what two single processes answer that keep nothing on disk: the
-least program in Python (`benchmarks/least.py`), and Redis. Printed are the medians of all rounds.
+Also measured are requests through a follower, pipelines of 16 requests, and two single-process baselines without
+persistence: a minimal Python server (`benchmarks/least.py`) and Redis. The output has the medians of all rounds.
 """
 
 import argparse
@@ -39,14 +38,14 @@ BYTES: Final = 32
 
 
 class RedisEndpoint:
-    """Whoever speaks the Redis protocol at that port."""
+    """A server that speaks the Redis protocol on a loopback port."""
 
     def __init__(self, name: str, port: int) -> None:
         self.name: Final = name
         self._port: Final = port
 
     def run_load(self, load: Load) -> Throughput | None:
-        """Load it, as `redis-benchmark` does: one value under one key."""
+        """Measure the load with `redis-benchmark`, using a single key and value."""
         command = ["redis-benchmark", "-p", str(self._port), "-c", str(load.connections), "-P", str(load.pipeline)]
         arguments = ["K" * BYTES, "v" * BYTES][: 2 if load.kind == "SET" else 1]
         said = subprocess.run(  # noqa: S603  # as installed
@@ -62,16 +61,16 @@ class RedisEndpoint:
 
 
 class BaselineServer(RedisEndpoint):
-    """One process that keeps nothing on disk, and asks nobody; it ends with the `with` statement."""
+    """A single server process without persistence or replication, which is killed at the end of the `with` block."""
 
     def __init__(self, name: str, command: Callable[[int], Sequence[str]]) -> None:
-        """`command` starts it at a port."""
+        """Start the server on a free port. `command` returns its command line for a given port."""
         (port,) = free_ports(1)
         super().__init__(name, port)
         self._server: Final = subprocess.Popen(command(port), stdout=subprocess.DEVNULL, cwd=ROOT)  # noqa: S603  # ours
 
     def __enter__(self) -> "BaselineServer":
-        """Wait until it listens."""
+        """Wait until the server accepts connections."""
 
         def listens() -> bool:
             with socket.socket() as client:
@@ -83,23 +82,23 @@ class BaselineServer(RedisEndpoint):
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        """End it."""
+        """Kill the server."""
         self._server.kill()
         self._server.wait()
 
 
 def redis_command(port: int) -> Sequence[str]:
-    """A Redis without a disk."""
+    """Return the command line of a Redis server without persistence."""
     return "redis-server", "--port", str(port), "--bind", "127.0.0.1", "--save", ""
 
 
 def python_baseline_command(port: int) -> Sequence[str]:
-    """The least that Python can do."""
+    """Return the command line of the minimal Python server."""
     return sys.executable, "-m", "benchmarks.least", str(port)
 
 
 def measure(stores: list[Store], rounds: int) -> dict[tuple[Load, str], Throughput]:
-    """All of them in turns; the medians, by what was asked of whom."""
+    """Run every load against every store, interleaved, and return the medians by load and store name."""
     found: defaultdict[tuple[Load, str], list[Throughput]] = defaultdict(list)
     for store in stores:
         store.run_load(Load(kind="SET", connections=1))
@@ -113,7 +112,7 @@ def measure(stores: list[Store], rounds: int) -> dict[tuple[Load, str], Throughp
 
 
 def median(all_answers: list[Throughput]) -> Throughput:
-    """Of each figure by itself."""
+    """Combine several results by taking the median of each field separately."""
     return Throughput(
         per_s=statistics.median(each.per_s for each in all_answers),
         p50_ms=statistics.median(each.p50_ms for each in all_answers),
@@ -122,14 +121,14 @@ def median(all_answers: list[Throughput]) -> Throughput:
 
 
 def cell(answers: Throughput | None, name: str) -> str:
-    """All of it for a cluster, how many for others."""
+    """Format a table cell: rate and latencies for a cluster, only the rate for a baseline."""
     if answers is None:
         return ""
     return f"{answers.per_s:,.0f}" if name in BASELINES else answers.text
 
 
 def table(found: dict[tuple[Load, str], Throughput]) -> str:
-    """For people, and for `docs/performance.md`."""
+    """Format the results as the Markdown table of `docs/performance.md`."""
     names = list(dict.fromkeys(name for _, name in found))
     rows = [f"| | Connections | {' | '.join(names)} |", f"|---|---|{'---|' * len(names)}"]
     for load in LOADS:
@@ -140,7 +139,7 @@ def table(found: dict[tuple[Load, str], Throughput]) -> str:
 
 
 def main() -> int:
-    """Print what was found."""
+    """Run the benchmark and print the result table."""
     parser = argparse.ArgumentParser(
         prog="python -m benchmarks.cluster", description="How many requests a cluster answers in a second."
     )

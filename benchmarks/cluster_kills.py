@@ -1,18 +1,15 @@
-"""A real cluster under load, whose nodes are killed, stopped and cut off, again and again: is anything lost?
+"""Fault test of a real cluster under load: nodes are repeatedly killed, paused and partitioned.
 
-    python -m benchmarks.cluster_kills [--rounds N] [--seed N] [--minutes M] [--only WORDS] [--clients N]
-                                       [--retries] [--nodes N]
+The nodes run on loopback, connected through a relay (`benchmarks.relay`). Clients at each node increment shared
+counters and read and write shared registers. They never retry, unless `--retries` selects redis-py's default policy.
 
-Three nodes, or as many as one says, run on loopback, with a relay between them (`benchmarks.relay`). Clients of each
-count on shared counters, and write and read shared registers; they ask nothing twice, or with `--retries` as often as
-redis-py does by default. In a round, the leader or a follower is ended by SIGKILL, or by SIGTERM, and started again on
-its directory; or it is stopped for some seconds, and goes on as if nothing had happened; or all three are killed at
-once; or ways between nodes are cut, one or several, one way or both, so that connections close, or stay and pass
-nothing. Afterwards, each counter must be what was acknowledged, or more by what nobody knows, and the registers'
-history linearizable. No node may have ended by itself, and no client may have waited for more than 1.5 s where its node
-ran and reached a majority. 40 rounds take some three minutes.
+Each round injects one fault: the leader or a follower gets SIGKILL or SIGTERM and restarts on its directory; it is
+paused for some seconds; all nodes are killed at once; or links are cut in one or both directions, so that connections
+close or stall.
 
-The exit code is 0 when all of that held, else 1.
+Afterwards each counter must equal its acknowledged increments plus at most those with an unknown outcome, and the
+registers' history must be linearizable. No node may have crashed, and no client of a running node that reached a
+majority may have waited longer than 1.5 s. The exit code is 0 if all of that holds, otherwise 1.
 """
 
 import argparse
@@ -27,7 +24,7 @@ from benchmarks.support.nodes import Nodes
 
 
 def main() -> int:
-    """Play the rounds, judge, and report."""
+    """Run the fault test and return the exit code."""
     parser = argparse.ArgumentParser(
         prog="python -m benchmarks.cluster_kills",
         description="Kill, stop and cut off the nodes of a real cluster under load, again and again.",

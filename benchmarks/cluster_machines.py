@@ -1,16 +1,14 @@
-"""Three machines with TLS, killed and cut off under load: is anything lost, and can anybody between them read along?
+"""Fault test on three machines with TLS, which also checks that their traffic is encrypted.
 
-    python -m benchmarks.cluster_machines [--rounds N] [--seed N] [--minutes M] [--only WORDS] [--clients N]
-                                          [--retries]
+The machines are network namespaces on a bridge, with the certificates and the command of `docs/cluster.md`. The faults
+are those of `benchmarks.cluster_kills`, except that a cut link drops all packets.
 
-The machines are network namespaces on a bridge, the nodes run with the certificates and the command of
-`docs/cluster.md`, and the trial is that of `benchmarks.cluster_kills`, but for the ways that are cut: those lose all
-packets. Meanwhile `tcpdump` listens to the bridge, and must not see any key, value or password; it must see them when
-the same clients ask nodes on loopback that were started without TLS. At last, a node that comes back with a certificate
-of another authority must be refused, and both sides must say why.
+Meanwhile `tcpdump` captures the bridge and must not see any key, value or password. As a control, it must see them when
+the same clients use nodes without TLS on loopback. Finally, a node that restarts with a certificate from another CA
+must be rejected, and both sides must log the reason.
 
-It needs `unshare`, `ip`, `openssl` and `tcpdump`. All that it makes is gone when it ends. The exit code is 0 when all
-of that held, else 1.
+The exit code is 0 if all of that holds, otherwise 1. Requires `unshare`, `ip`, `openssl` and `tcpdump`; leaves nothing
+behind.
 """
 
 import argparse
@@ -30,14 +28,14 @@ from benchmarks.support.nodes import READY_TIMEOUT_S, Endpoint, Node, Nodes, fre
 from benchmarks.support.packet_capture import PacketCapture
 
 REPLIES: Final = 300
-"""So many are listened to in clear."""
+"""The number of requests to capture in the control run without TLS."""
 
 FOREIGN: Final = "its certificate is not from the authority of authority.pem"
 REFUSED: Final = "it says that this node's certificate is not from its authority"
 
 
 def main(arguments: list[str]) -> int:
-    """Begin where networks may be made; then play, judge, and report."""
+    """Re-execute this module inside new namespaces, run the test there, and return the exit code."""
     parser = argparse.ArgumentParser(
         prog="python -m benchmarks.cluster_machines",
         description="Kill and cut off three machines with TLS under load, and listen to what they say.",
@@ -73,7 +71,9 @@ def _run(options: argparse.Namespace, directory: Path) -> bool:
 
 
 def _check_plaintext_is_captured(directory: Path, links: Machines) -> Iterator[str]:
-    """What is not seen where all is said in clear: then it proves nothing that it was not seen elsewhere."""
+    """Run the control without TLS, and yield a message for each word that the capture misses: its absence with TLS
+    would prove nothing.
+    """
     password = directory / "certificates" / "password"
     endpoints = [
         Endpoint(port=port, options=("--password-file", str(password)), access={"password": links.password})
@@ -89,7 +89,9 @@ def _check_plaintext_is_captured(directory: Path, links: Machines) -> Iterator[s
 
 
 def _check_foreign_certificate(directory: Path, nodes: Nodes) -> Iterator[str]:
-    """A node comes back with a certificate of another authority."""
+    """Restart a node with a certificate from another CA, and yield a message for each node that does not log the
+    rejection.
+    """
     node, *others = nodes.all
     files = directory / "certificates" / node.endpoint.host
     other = create_certificates(directory / "other")

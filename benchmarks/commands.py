@@ -1,8 +1,6 @@
-"""What requests cost on one core: reading and keeping order, working out; and what a million keys cost.
+"""CPU cost of parsing and executing commands on one core, and the memory cost of a million keys.
 
-    python -m benchmarks.commands
-
-Times are those of the processor, so that other work on the machine counts little.
+All times are CPU times, so other load on the machine has little effect.
 """
 
 import time
@@ -26,7 +24,7 @@ REQUEST = {
 
 
 def pipelined(request: bytes) -> tuple[float, float]:
-    """Microseconds for each request: in the session, and in the batch."""
+    """Return the CPU microseconds per pipelined request spent in the session and in the batch executor."""
     data = b"".join(request % (number % 10_000) for number in range(REQUESTS))
     session, batch = Session(id=1, node=QuietNode()), Batch(Keyspace(), index=1, now_ms=1)
     began, working = time.process_time(), 0.0
@@ -44,12 +42,12 @@ def pipelined(request: bytes) -> tuple[float, float]:
 
 
 def resident_bytes() -> int:
-    """Of this process."""
+    """Return the resident memory of this process."""
     return int(Path("/proc/self/statm").read_text(encoding="ascii").split()[1]) * 4096
 
 
 def longest_ms(act: Callable[[], object], times: int = 100) -> float:
-    """The longest of several times."""
+    """Call `act` repeatedly and return the longest CPU time of a call, in milliseconds."""
     spent = []
     for _ in range(times):
         began = time.process_time()
@@ -59,7 +57,7 @@ def longest_ms(act: Callable[[], object], times: int = 100) -> float:
 
 
 def main() -> None:
-    """Print all of it."""
+    """Run the benchmark and print the results."""
     for name, request in REQUEST.items():
         session, batch = (min(each) for each in zip(*(pipelined(request) for _ in range(7)), strict=True))
         print(f"{name:5} {session:.1f} us in the session, {batch:.1f} us worked out")

@@ -1,10 +1,8 @@
-"""What the connections of clients cost a node: memory while they are idle, and the core's time for their requests.
+"""Cost of client connections to a node: memory while idle, and core thread time per request.
 
-    python -m benchmarks.connections [--count N]
-
-Clients are another process. Each connection has a session, as in a node; requests are taken from the sockets and handed
-on to where the gateway would be, which only counts them. Time is that of the thread which does so, so the clients, and
-whatever else the machine does, are not in it.
+The clients run in another process. Each connection has a session, as in a node; requests are read from the sockets and
+delivered to a stub gateway that only counts them. The time is the CPU time of that thread, so it excludes the clients
+and any other load on the machine.
 """
 
 import argparse
@@ -30,13 +28,13 @@ from trail import audit_log
 
 REQUEST: Final = b"*3\r\n$3\r\nSET\r\n$3\r\nkey\r\n$5\r\nvalue\r\n"
 BUSY: Final = 256
-"""So many of the clients send requests."""
+"""The number of connections that send requests; the others stay idle."""
 
 ROUNDS: Final = 200
 
 
 class Gateway:
-    """Gives each connection a session, and counts requests."""
+    """Stub gateway that creates a session for each connection and counts requests."""
 
     def __init__(self) -> None:
         self.sessions: Final[dict[int, Session]] = {}
@@ -44,7 +42,7 @@ class Gateway:
         self._node: Final = QuietNode()
 
     def tell(self, message: Traffic, /) -> None:
-        """Take what clients have done."""
+        """Handle a batch of client connection events."""
         for event in message.events:
             match event:
                 case Connected():
@@ -56,7 +54,9 @@ class Gateway:
 
 
 def clients(port: int, number: int, turns: Connection) -> None:
-    """Connect; then, at each turn, send so many requests at once on some of the connections."""
+    """Open `number` connections; then, for each count received from the pipe, send that many requests on each
+    busy one.
+    """
     streams = [socket.create_connection(("127.0.0.1", port)) for _ in range(number)]
     for stream in streams:
         stream.sendall(REQUEST)
@@ -66,7 +66,7 @@ def clients(port: int, number: int, turns: Connection) -> None:
 
 
 class Node:
-    """A network with a counting gateway, driven as the core's thread does."""
+    """A node's network layer with the stub gateway, polled in the same way as by the core thread."""
 
     def __init__(self, listener: socket.socket, clients_max: int) -> None:
         me, address = NodeId("0001"), Address(host="127.0.0.1", port=listener.getsockname()[1])
@@ -83,7 +83,7 @@ class Node:
         self._network.clients = self.gateway
 
     def serve(self, requests: int) -> float:
-        """Hand on so many requests; the seconds that this thread has worked."""
+        """Poll until `requests` more requests have arrived, and return this thread's CPU time in seconds."""
         end, began = self.gateway.requests + requests, time.thread_time()
         while self.gateway.requests < end:
             if self._network.look() or self._network.wait():
@@ -92,12 +92,12 @@ class Node:
 
 
 def resident_bytes() -> int:
-    """The memory of this process."""
+    """Return the resident memory of this process."""
     return int(Path("/proc/self/statm").read_text().split()[1]) * resource.getpagesize()
 
 
 def main() -> None:
-    """Print the figures."""
+    """Run the benchmark and print the results."""
     parser = argparse.ArgumentParser(
         prog="python -m benchmarks.connections", description="What the connections of clients cost."
     )

@@ -1,14 +1,12 @@
-"""Power cuts, by the hundred: durable replicas as real processes, ended by SIGKILL under load, again and again.
+"""Crash test: durable replicas, as real processes, are repeatedly killed with SIGKILL under load.
 
-    python -m benchmarks.crash [--rounds N] [--seed N] [--json OUT]
+Each round kills one, two or all five replicas at a random moment and restarts them from their disks up to a second
+later. A run has twenty rounds, during which clients read and write the same keys; after the last round every key is
+read about ten more times.
 
-A round ends one replica, two, or all five of them at once, at a random moment, and starts them again from their disks,
-up to a second later. Twenty rounds make a run, in which clients read and write the same keys all the time; behind the
-last round, every key is read some ten times more. The simulator checks each run's history for linearizability, so a
-write that was acknowledged and is gone shows in what is read. And each run's trails are verified: every process is run
-again, and Raft's rules are checked, one of which is that what was durable comes back. 200 rounds take some 13 minutes.
-
-The exit code is 0 when nothing was lost, and nobody ended by himself, else 1.
+The simulator checks each run's history for linearizability, so a lost acknowledged write shows in the reads. The audit
+trails are verified too: every process is replayed and Raft's invariants are checked, including that durable state
+survives a restart. The exit code is 0 if nothing was lost and no replica crashed, otherwise 1.
 """
 
 import argparse
@@ -44,18 +42,18 @@ _DATA_LOSS_CHECKS: Final = (
     "no replica died by itself",
     "trails verify",
 )
-"""Checks of a run that say whether anything was lost."""
+"""Names of the simulator's checks that detect lost data or a crashed replica."""
 
 
 def failed_checks(run: Report) -> list[str]:
-    """What should have held, and did not."""
+    """Return a message for each data loss check that failed in this run."""
     return [
         f"{check.name}: {check.detail}" for check in run.checks if check.name in _DATA_LOSS_CHECKS and not check.held
     ]
 
 
 class Result(msgspec.Struct, frozen=True, kw_only=True):
-    """What `--json` writes."""
+    """The contents of the `--json` file."""
 
     rounds: int
     processes_killed: int
@@ -65,7 +63,7 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def scenario(rounds: int, seed: int) -> tuple[Config, Counter[str]]:
-    """A run of so many rounds, and how many there are of each kind."""
+    """Generate the simulator configuration of one run, and count its rounds by kind."""
     rng = Random(f"{seed}/crash")
     kinds: Counter[str] = Counter()
     events: list[AnyEvent] = []
@@ -87,7 +85,7 @@ def scenario(rounds: int, seed: int) -> tuple[Config, Counter[str]]:
 
 
 def _round(rng: Random, at: float, kinds: Counter[str]) -> Iterator[AnyEvent]:
-    """Who is ended, and for how long."""
+    """Generate the restart events of one round, with random replicas and downtimes."""
     at += rng.uniform(0, 0.5)
     kind = rng.choice(("the leader", "one", "two", "all"))
     kinds[kind] += 1
@@ -100,7 +98,7 @@ def _round(rng: Random, at: float, kinds: Counter[str]) -> Iterator[AnyEvent]:
 
 
 def simulate(config: Config, seed: int, directory: Path) -> Report:
-    """One run under the simulator; exits when it could not be played."""
+    """Run the configuration under the simulator and return its report; exits if the simulator could not run."""
     file, out = directory / "crash.json", directory / f"crash-{seed}-report.json"
     file.write_bytes(msgspec.json.encode(config))
     command = [sys.executable, "-m", "simulator", str(file), "--seed", str(seed), "--plain", "--verify"]
@@ -113,7 +111,7 @@ def simulate(config: Config, seed: int, directory: Path) -> Report:
 
 
 def arguments() -> argparse.Namespace:
-    """The command line."""
+    """Parse the command line."""
     parser = argparse.ArgumentParser(
         prog="python -m benchmarks.crash",
         description="Cut the power by the hundred: durable replicas, ended by SIGKILL under load, again and again.",
@@ -125,7 +123,7 @@ def arguments() -> argparse.Namespace:
 
 
 def main() -> int:
-    """Cut the power, count, and say whether anything was lost."""
+    """Run the crash test and return the exit code."""
     options = arguments()
     kinds: Counter[str] = Counter()
     runs: list[Report] = []

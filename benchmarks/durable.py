@@ -1,13 +1,13 @@
-"""What a disk costs: entries to a commit under saturation, and the latency of a single put.
+"""Cost of durability: entries per disk commit under saturation, and the latency of a single put.
 
-    python -m benchmarks.durable [--rounds N] [--seconds S]
+Group commit: three durable replicas have 64 puts in flight. The mean number of entries per commit, read from the
+counters that each replica stores with its log, must be at least 30.
 
-Three durable replicas with 64 puts under way at any time: how many entries one commit to the disk holds on average
-(group commit), read from the count that each replica keeps beside its log; the bar is 30. Steady writes under the
-simulator, volatile and durable replicas in turns, and bare commits of one entry beside them: the median latency of
-durable ones must be at most that of volatile ones plus 2.5 commits. A commit is made as often as the puts come: after
-60 ms of rest it takes several times as long as one behind another, which is printed, too. The exit code is 1 when
-either bar is not met.
+Latency: steady writes run under the simulator with volatile and durable replicas, interleaved with bare commits of one
+entry. The durable median may exceed the volatile one by at most 2.5 commits. The bare commits are paced like the puts,
+because a commit after 60 ms of idleness takes several times as long as back-to-back commits; both are printed.
+
+The exit code is 1 if a target is missed, otherwise 0.
 """
 
 import argparse
@@ -38,7 +38,7 @@ COMMITS_AT_REST: Final = 150
 
 
 def arguments() -> argparse.Namespace:
-    """The command line."""
+    """Parse the command line."""
     parser = argparse.ArgumentParser(
         prog="python -m benchmarks.durable",
         description="Measure what a disk costs: entries to a commit under saturation, and the latency of a single put.",
@@ -49,7 +49,7 @@ def arguments() -> argparse.Namespace:
 
 
 def entries_per_commit() -> float:
-    """One turn under saturation; entries to a commit, over all replicas."""
+    """Saturate a cluster once, and return the mean number of entries per disk commit over all replicas."""
     with tempfile.TemporaryDirectory() as data:
         environment = {"RAFT_DATA": data, "RAFT_TRAIL_LEVEL": "off", "RAFT_START_WAIT_MS": "300"}
         rate = puts_per_second(environment, SATURATED_S)
@@ -61,14 +61,14 @@ def entries_per_commit() -> float:
 
 
 def _counts(database: Path) -> tuple[int, int]:
-    """How many transactions a replica has committed, and how long its log is."""
+    """Return a replica's number of committed disk transactions and its last log index."""
     with closing(sqlite3.connect(f"file:{database}?mode=ro", uri=True)) as connection:
         commits, entries = connection.execute("SELECT transactions, last_index FROM state").fetchone()
     return int(commits), int(entries)
 
 
 def bare_commit_ms(directory: Path, count: int, *, rest_s: float = 0.0) -> float:
-    """The median of many commits of one entry, each after so much rest."""
+    """Return the median duration of a one-entry disk commit in milliseconds, sleeping `rest_s` before each."""
     storage = SqliteStorage.open(directory, me=NodeId("0000"), cluster=[NodeId("0001"), NodeId("0002")])
     took: list[float] = []
     for number in range(count):
@@ -83,7 +83,7 @@ def bare_commit_ms(directory: Path, count: int, *, rest_s: float = 0.0) -> float
 
 
 def latencies(rounds: int, seconds: int) -> tuple[float, float, float, bool]:
-    """The medians of volatile and durable replicas and of a bare commit at rest, and whether all runs held."""
+    """Return the median volatile latency, durable latency and paced commit time in ms, and whether all runs passed."""
     runs: dict[str, list[Report]] = {"volatile": [], "durable": []}
     commits: list[float] = []
     with tempfile.TemporaryDirectory() as directory:
@@ -107,7 +107,7 @@ def latencies(rounds: int, seconds: int) -> tuple[float, float, float, bool]:
 
 
 def main() -> int:
-    """Measure, compare, and say whether the bars are met."""
+    """Run the benchmark and return the exit code."""
     options = arguments()
     entries = statistics.median(entries_per_commit() for _ in range(options.rounds))
     volatile, durable, commit, held = latencies(options.rounds, options.seconds)

@@ -1,12 +1,10 @@
-"""Many keys that run out in the same second: how soon are they gone, and how long does any client wait meanwhile?
+"""Mass expiry: the time to remove many keys that expire in the same second, and client latency meanwhile.
 
-    python -m benchmarks.expiry [--keys N]
+Three nodes run on loopback, and all keys get the same expiry time. One reader and one writer per node run throughout;
+their latency during the removal is printed next to that in the seconds before.
 
-Three nodes run on loopback. All keys are given the same deadline; clients of each node, one that reads and one that
-writes, ask all the time. They are compared with themselves in the seconds before the deadline. Of 1,000,000 keys, all
-are to be gone within 30 s, and no client is to wait for more than 50 ms on that account.
-
-The exit code is 0 when both held, else 1.
+Targets: 1,000,000 keys are gone within 30 s, and no request takes longer than 50 ms meanwhile. The exit code is 0 if
+both are met, otherwise 1.
 """
 
 import argparse
@@ -27,25 +25,25 @@ from benchmarks.support.nodes import Node, Nodes
 
 GONE_S: Final = 30.0
 WAIT_S: Final = 0.05
-"""What is asked for, for `KEYS`."""
+"""Maximum latency of a request while the keys are removed, in seconds."""
 
 KEYS: Final = 1_000_000
 LOADERS: Final = 3
 BATCH_SIZE: Final = 2_000
-"""So many keys are set by one message of a client that makes them."""
+"""The number of SET commands per pipeline when the keys are loaded."""
 
 BEFORE_S: Final = 10.0
-"""So long clients are watched before the deadline, once all keys are there."""
+"""Seconds for which the baseline latency is measured, between loading and expiry."""
 
 KEYS_A_SECOND: Final = 10_000
-"""No machine is expected to make them more slowly."""
+"""Minimum loading rate expected of any machine; it determines how far ahead the expiry time is set."""
 
 PAUSE_S: Final = 0.003
 OK: Final = b"+OK\r\n"
 
 
 def load_keys(node: Node, keys: int, deadline_ms: int) -> None:
-    """Set all keys, from several connections."""
+    """Set all keys with the given expiry time, on several connections in parallel."""
     size = -(-keys // LOADERS)
     with ThreadPoolExecutor(LOADERS) as threads:
         shares = [range(start, min(start + size, keys)) for start in range(0, keys, size)]
@@ -54,7 +52,7 @@ def load_keys(node: Node, keys: int, deadline_ms: int) -> None:
 
 
 def load_range(node: Node, keys: range, deadline_ms: int) -> None:
-    """Set these, in lots."""
+    """Set a range of keys with the given expiry time, in pipelined batches."""
     deadline = str(deadline_ms).encode()
     with socket.create_connection(("127.0.0.1", node.endpoint.port)) as stream:
         for start in range(0, len(keys), BATCH_SIZE):
@@ -75,18 +73,18 @@ def load_range(node: Node, keys: range, deadline_ms: int) -> None:
 
 
 def key_count(node: Node) -> int:
-    """How many keys this node has, whether they are overdue or not."""
+    """Return the number of keys on this node, including expired keys that are not yet removed."""
     with node.endpoint.connect() as client:
         return int(client.info("keyspace").get("db0", {"keys": 0})["keys"])
 
 
 class LatencyClients(Background):
-    """One that reads and one that writes, at each node."""
+    """One reading and one writing client per node, which record the latency of each request."""
 
     def __init__(self, nodes: Nodes) -> None:
         super().__init__(partial(self._ask, node, name) for node in nodes.all for name in ("GET", "SET"))
         self.waits: Final[list[tuple[float, float]]] = []
-        """When each was answered, and after what time."""
+        """The reply time and the latency of each request, in seconds."""
 
     def _ask(self, node: Node, name: str, is_over: threading.Event) -> None:
         words = (name, f"asked:{node.endpoint.port}", *(("value",) if name == "SET" else ()))
@@ -98,17 +96,19 @@ class LatencyClients(Background):
                 self.waits.append((at, at - began))
 
     def between(self, start: float, end: float) -> list[float]:
-        """How long those waited who were answered then, the shortest first."""
+        """Return the latencies of the requests that completed in this interval, in ascending order."""
         return sorted(wait for at, wait in self.waits if start <= at <= end)
 
 
 def cpu_wait_s(nodes: Nodes) -> float:
-    """How long threads of the nodes have wanted a processor and had none, together: where others use it, too."""
+    """Return the total seconds that the nodes' threads have waited for a CPU, which reveals other load on the
+    machine.
+    """
     return sum(node.waited_s for node in nodes.all)
 
 
 def format_latencies(name: str, waits: list[float], cpu_waited_s: float) -> str:
-    """A line for people; the nodes' threads `cpu_waited_s` a processor meanwhile."""
+    """Format one line with the statistics of sorted latencies and the time that the nodes waited for a CPU."""
     median, p99 = (waits[int(share * (len(waits) - 1))] * 1000 for share in (0.5, 0.99))
     longest = f"longest {waits[-1] * 1000:.1f} ms"
     found = f"{len(waits):>7,} answers: median {median:.1f} ms, p99 {p99:.1f} ms, {longest}"
@@ -116,7 +116,7 @@ def format_latencies(name: str, waits: list[float], cpu_waited_s: float) -> str:
 
 
 def measure(nodes: Nodes, keys: int) -> bool:
-    """Make them, wait for the deadline, and watch; whether all held."""
+    """Load the keys, measure their expiry, and return true if both targets are met."""
     began = time.monotonic()
     due_s = time.time() + keys / KEYS_A_SECOND + BEFORE_S
     load_keys(nodes.leader(), keys, int(due_s) * 1000)
@@ -143,7 +143,7 @@ def measure(nodes: Nodes, keys: int) -> bool:
 
 
 def main() -> int:
-    """Print what was found."""
+    """Run the benchmark and return the exit code."""
     parser = argparse.ArgumentParser(
         prog="python -m benchmarks.expiry", description="Many keys that run out in the same second."
     )

@@ -1,7 +1,9 @@
-"""`python -m benchmarks.figures [MINUTES]`: what Prometheus has scraped under load and kills, against what happened.
+"""Accuracy of the metrics that Prometheus scrapes from a cluster under load and kills.
 
-Three nodes on loopback, clients that count their answers, and a leader or a follower killed every ten seconds. Whatever
-was counted between the last scrape and a kill is lost, so sums may lack that; and nothing may be too much.
+Three nodes run on loopback, clients count their replies, and a leader or a follower is killed every ten seconds. Counts
+between the last scrape and a kill are lost, so a sum may be too low by that much, but never too high.
+
+The exit code is 0 if every metric matches, 1 if one does not, and 2 if Prometheus is not installed.
 """
 
 import contextlib
@@ -27,11 +29,11 @@ from typed_raft.cli.client import Access, Asking
 EVERY_S: Final = 10.0
 AWAY_S: Final = 3.0
 PAUSE_S: Final = 0.005
-"""A client thinks for so long, so that all of them together ask some hundred times a second."""
+"""Pause between two requests of a client in seconds, which gives a few hundred requests per second in total."""
 
 
 class Comparison(NamedTuple):
-    """One figure: what happened, what Prometheus knows of it, and by how much that may be less, and more."""
+    """The actual and the scraped value of one metric, with the tolerances below (`less`) and above (`more`)."""
 
     name: str
     happened: float
@@ -41,12 +43,12 @@ class Comparison(NamedTuple):
 
     @property
     def holds(self) -> bool:
-        """Whether it says what happened."""
+        """True if the scraped value is within the tolerances of the actual value."""
         return self.happened - self.less <= self.scraped <= self.happened + self.more
 
 
 class Load:
-    """A client for each node, which counts what it was answered, and no request more."""
+    """One client per node that counts its replies, and sends no requests other than the counted ones."""
 
     def __init__(self, nodes: Iterable[Node]) -> None:
         self.answered: Final = Counter[str]()
@@ -54,13 +56,13 @@ class Load:
         self._threads: Final = [threading.Thread(target=self._ask, args=(node,)) for node in nodes]
 
     def __enter__(self) -> "Load":
-        """Begin."""
+        """Start the client threads."""
         for thread in self._threads:
             thread.start()
         return self
 
     def __exit__(self, *_: object) -> None:
-        """End."""
+        """Stop the client threads."""
         self._is_over.set()
         for thread in self._threads:
             thread.join()
@@ -79,7 +81,7 @@ class Load:
 
 
 def counter_increase(values: Iterable[float]) -> float:
-    """How much a counter has grown that begins anew with each process."""
+    """Return the total increase of a counter that resets to zero whenever its process restarts."""
     total = last = 0.0
     for value in values:
         total += value - last if value >= last else value
@@ -88,7 +90,7 @@ def counter_increase(values: Iterable[float]) -> float:
 
 
 def compare_metrics(minutes: float, directory: Path) -> Iterator[Comparison]:
-    """Play, and compare."""
+    """Run the load and the kills, and yield each scraped metric with its actual value."""
     ports = free_ports(6)
     endpoints = [
         Endpoint(port=port, options=("--metrics", f"127.0.0.1:{metrics}"))
@@ -104,12 +106,12 @@ def compare_metrics(minutes: float, directory: Path) -> Iterator[Comparison]:
         time.sleep(2)
         with Load(nodes.all) as load:
             kills, away = _kill_repeatedly(nodes, minutes)
-        time.sleep(3)  # the last scrape is behind the last answer
+        time.sleep(3)  # let Prometheus scrape once more after the last reply
         answered = prometheus.samples(f"typed_raft_clients_requests_total{span}")
         rate = sum(load.answered.values()) / len(targets) / (60 * minutes)
         for target, name in targets.items():
             lost = 2 * rate * kills + 10
-            # whoever asks whether a node serves, or who leads, adds some requests for each kill
+            # Polling for readiness and for the leader adds some requests per kill.
             yield Comparison(
                 f"requests {name}", load.answered[name], counter_increase(answered[target]), lost, 100 * kills
             )
@@ -127,7 +129,7 @@ def compare_metrics(minutes: float, directory: Path) -> Iterator[Comparison]:
 
 
 def _kill_repeatedly(nodes: Nodes, minutes: float) -> tuple[int, Counter[str]]:
-    """Kill the leader, and then anybody, in turns; how often, and for how many seconds each node was away."""
+    """Kill the leader and a random node alternately; return the number of kills and each node's downtime in seconds."""
     random, kills, away = Random(1), 0, Counter[str]()
     until = time.monotonic() + 60 * minutes
     while time.monotonic() < until:
@@ -144,7 +146,7 @@ def _kill_repeatedly(nodes: Nodes, minutes: float) -> tuple[int, Counter[str]]:
 
 
 def _compare_gauges(nodes: Nodes, prometheus: Prometheus, targets: Mapping[str, str]) -> Iterator[Comparison]:
-    """What holds at the end; `targets` says where each node shows its figures."""
+    """Compare the gauges at the end of the run. `targets` maps each metrics address to its node's address."""
     yield Comparison("leaders now", 1, prometheus.query("sum(typed_raft_server_is_leader)")[""])
     with nodes.all[0].endpoint.connect() as client:
         facts, keys = client.info(), client.dbsize()
@@ -162,7 +164,7 @@ def _resident(process: int) -> int:
 
 
 def _elections(nodes: Path) -> set[int]:
-    """The terms in which somebody was elected, as the trails have them."""
+    """Return the terms in which a leader was elected, according to the audit trails."""
     found = set()
     for path in nodes.glob("*/trail/*.jsonl"):
         for line in path.read_text(encoding="utf-8", errors="replace").splitlines():
@@ -172,7 +174,7 @@ def _elections(nodes: Path) -> set[int]:
 
 
 def _transactions(path: Path) -> int:
-    """So many were ever committed there."""
+    """Return the number of disk transactions ever committed in this storage directory."""
     with contextlib.closing(read_only(path)) as connection:
         state = state_of(connection)
     assert state is not None
@@ -180,7 +182,7 @@ def _transactions(path: Path) -> int:
 
 
 def main(arguments: list[str]) -> int:
-    """0 when every figure says what happened."""
+    """Run the comparison and return the exit code."""
     if not is_installed():
         sys.stderr.write("This needs Prometheus: apt-get install prometheus\n")
         return 2

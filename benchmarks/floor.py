@@ -1,7 +1,8 @@
-"""The least program that keeps the contract's messages: what any replica's latency is compared with.
+"""Latency baseline: the smallest replica that speaks the simulator protocol.
 
-Replica 0000 leads for good. It answers a put once a majority, itself included, has acknowledged it, and gets from its
-map; all others redirect to it. There is no log, no election, no retransmission: a lost message is a lost request.
+Replica 0000 is the permanent leader. It replies to a put once a majority, itself included, has acknowledged it, and
+serves gets from its map; the others redirect to it. There is no log, election or retransmission, so a lost message is a
+lost request.
 """
 
 from __future__ import annotations
@@ -13,11 +14,11 @@ import msgspec
 
 LEADER = "0000"
 SEND_BUFFER_BYTES = 256 * 1024
-"""Some systems send no datagram that is larger."""
+"""Socket send buffer size; some systems do not send a datagram that is larger than the buffer."""
 
 
 class Message(msgspec.Struct, omit_defaults=True):
-    """Every message of the contract, and the two between replicas: `copy` and `copied`."""
+    """Any message of the simulator protocol, or one of the two between replicas: `copy` and `copied`."""
 
     src: str
     dst: str
@@ -29,7 +30,7 @@ class Message(msgspec.Struct, omit_defaults=True):
 
 
 def main() -> None:
-    """Run one replica until it is ended."""
+    """Run one replica until the process is killed."""
     port, me, others = int(sys.argv[1]), sys.argv[2], sys.argv[3:]
     net = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     net.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, SEND_BUFFER_BYTES)

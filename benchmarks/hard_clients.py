@@ -1,12 +1,11 @@
-"""Clients that are many, slow, greedy or gone half way: what do they cost a node, and what do the others notice?
+"""Effect of numerous, slow or misbehaving clients on a node's memory and on other clients.
 
-    python -m benchmarks.hard_clients [--only WORD]
+Three nodes run on loopback. One kind of client after another connects to the leader, while an ordinary client writes
+and reads there. Each kind has a limit for the node's additional memory, and no ordinary request may take longer than
+500 ms.
 
-Three nodes run on loopback. The leader has visitors of one kind after another, while an ordinary client writes and
-reads there. For each kind, the memory that the node takes in addition has a bar, and no ordinary answer may take over
-500 ms. Then a node of its own, with little memory, is filled up: what grows is refused, and the rest goes on.
-
-The exit code is 1 when any of that is not so.
+Then a separate node with a low memory limit is filled: it must reject further writes and keep serving reads and
+deletions. The exit code is 1 if any of that fails, otherwise 0.
 """
 
 import argparse
@@ -35,7 +34,10 @@ Streams = list[socket.socket]
 
 
 class Kind(NamedTuple):
-    """Who comes; what they do with connections that are closed afterwards; the bar for the node's memory."""
+    """A kind of client: its name, its behaviour, and the limit for the node's additional memory.
+
+    `visit` receives the port and a list to which it adds its connections, which the caller closes.
+    """
 
     name: str
     visit: Callable[[int, Streams], None]
@@ -43,12 +45,12 @@ class Kind(NamedTuple):
 
 
 def connect(port: int) -> socket.socket:
-    """A connection on which nothing takes long."""
+    """Open a loopback connection with a timeout of 5 s."""
     return socket.create_connection(("127.0.0.1", port), timeout=5)
 
 
 def idle(port: int, streams: Streams) -> None:
-    """10,000 that have said something once."""
+    """Open nearly 10,000 connections that send one PING each and then stay idle."""
     for _ in range(10_000 - 10):
         stream = connect(port)
         streams.append(stream)
@@ -59,7 +61,7 @@ def idle(port: int, streams: Streams) -> None:
 
 
 def announce(port: int, streams: Streams) -> None:
-    """Announce a value of 512 MB, and send what the node takes of it, until it closes."""
+    """Declare a value of 512 MB on 50 connections, and send data until the node closes them."""
     streams.extend(connect(port) for _ in range(50))
     for stream in streams:
         with contextlib.suppress(OSError):
@@ -69,7 +71,7 @@ def announce(port: int, streams: Streams) -> None:
 
 
 def send_half(port: int, streams: Streams) -> None:
-    """Send all but the end of the longest requests that are allowed, on many connections."""
+    """Send all but the end of a request of the maximum size, on 50 connections."""
     value = b"$%d\r\n%b\r\n" % (LARGE, bytes(LARGE))
     streams.extend(connect(port) for _ in range(50))
     for stream in streams:
@@ -81,7 +83,7 @@ def send_half(port: int, streams: Streams) -> None:
 
 
 def never_read(port: int, streams: Streams) -> None:
-    """Ask for much, again and again, and read nothing."""
+    """Request a large value repeatedly on 50 connections, and never read the replies."""
     with Endpoint(port=port).connect() as client:
         client.set("large", "v" * LARGE)
     streams.extend(connect(port) for _ in range(50))
@@ -95,7 +97,7 @@ def never_read(port: int, streams: Streams) -> None:
 
 
 def reconnect(port: int, streams: Streams) -> None:
-    """Connect and close, as fast as possible."""
+    """Connect and disconnect as fast as possible."""
     del streams
     until = time.monotonic() + LASTS_S
     while time.monotonic() < until:
@@ -103,7 +105,7 @@ def reconnect(port: int, streams: Streams) -> None:
 
 
 def send_slowly(port: int, streams: Streams) -> None:
-    """Send a request byte by byte, on many connections."""
+    """Send a request byte by byte on 500 connections."""
     streams.extend(connect(port) for _ in range(500))
     for byte in b"*3\r\n$3\r\nSET\r\n$4\r\nslow\r\n$5\r\nvalue\r\n":
         for stream in streams:
@@ -122,7 +124,9 @@ KINDS: Final = (
 
 
 def measure(kind: Kind, node: Node) -> bool:
-    """Let them come; whether the node and its other clients bore it."""
+    """Run one kind of client against the node, and return true if memory and other clients' latency stay within
+    limits.
+    """
     streams: Streams = []
     before_mb = resident_mb(node)
     with LatencyProbe([node]) as watch:
@@ -141,7 +145,7 @@ def measure(kind: Kind, node: Node) -> bool:
 
 
 def fill_up(node: Node) -> bool:
-    """Write until it is refused; then reads and removals go on, and make room."""
+    """Write until the memory limit rejects it; return true if reads still work and deletions free up memory."""
     with redis.Redis(port=node.endpoint.port, socket_timeout=10) as client:
         written = 0
         refused = ""
@@ -159,7 +163,7 @@ def fill_up(node: Node) -> bool:
 
 
 def arguments() -> argparse.Namespace:
-    """The command line."""
+    """Parse the command line."""
     parser = argparse.ArgumentParser(
         prog="python -m benchmarks.hard_clients",
         description="Let clients come that are many, slow, greedy or gone half way: what do the others notice?",
@@ -169,7 +173,7 @@ def arguments() -> argparse.Namespace:
 
 
 def main() -> int:
-    """Receive all kinds, and say whether the bars are met."""
+    """Run the benchmark and return the exit code."""
     options = arguments()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     raise_file_limit()

@@ -1,15 +1,14 @@
-"""Three machines that become a cluster by invitations alone, renew their certificates, and refuse one that was removed.
+"""End-to-end test of invitations, certificate renewal and the rejection of a removed node, on three machines.
 
-    python -m benchmarks.invitations [--lifetime SECONDS]
+The machines are network namespaces on a bridge. The first node starts with `--secure`, and the others with the commands
+that `typed-raft invite` prints. redis-py clients count, read and write meanwhile.
 
-The machines are network namespaces on a bridge. The first node is started with `--secure`, and the others by the lines
-that `typed-raft invite` prints, as they are. Clients of redis-py count, read and write at every node meanwhile. Nothing
-acknowledged may be lost while certificates are renewed, and the nodes must find one another when those of the beginning
-have expired. Who was removed is refused, and so is who has its copy of the authority's key. `tcpdump` listens to the
-bridge, and must see no secret; it must see what is said there in clear.
+No acknowledged write may be lost while certificates are renewed, and the nodes must reconnect after the original
+certificates have expired. A removed node must be rejected, and so must a new node that uses its copy of the CA key.
+`tcpdump` captures the bridge: it must see no secret, but must see a plaintext marker.
 
-It needs `unshare`, `ip`, `openssl` and `tcpdump`. All that it makes is gone when it ends. The exit code is 0 when all
-of that held, else 1.
+The exit code is 0 if all of that holds, otherwise 1. Requires `unshare`, `ip`, `openssl` and `tcpdump`; leaves nothing
+behind.
 """
 
 import argparse
@@ -40,19 +39,19 @@ from typed_raft.cli.client import Access
 from typed_raft.cli.members import changed
 
 REPLIES: Final = 200
-"""So many between two steps."""
+"""The number of successful requests to wait for after the last step."""
 
 SLOW_PAUSE_S: Final = 0.1
-"""While they wait for certificates to expire, clients think for so long at most: load shows nothing there."""
+"""Maximum pause between requests while waiting for certificates to expire, in seconds; more load adds nothing there."""
 
 EXIT_TIMEOUT_S: Final = 120.0
-"""A node that has just been started may first have to wait for a busy machine."""
+"""Maximum wait for a node to exit, in seconds; generous because start-up is slow on a busy machine."""
 
 PLAINTEXT_MARKER: Final = "can-anybody-read-this"
 
 
 def main(arguments: list[str]) -> int:
-    """Begin where networks may be made; then play, judge, and report."""
+    """Re-execute this module inside new namespaces, run the scenario there, and return the exit code."""
     parser = argparse.ArgumentParser(
         prog="python -m benchmarks.invitations", description="Let machines join by invitations, renew and refuse."
     )
@@ -72,7 +71,7 @@ def main(arguments: list[str]) -> int:
 
 
 class _Scenario:
-    """What happens, step by step; each raises RuntimeError, or TimeoutError, where it does not hold."""
+    """The steps of the test. A step that fails raises RuntimeError or TimeoutError."""
 
     def __init__(self, directory: Path, lifetime_s: int) -> None:
         self._directory: Final = directory
@@ -83,7 +82,7 @@ class _Scenario:
         self._nodes: tuple[Node, ...] = ()
 
     def run(self) -> bool:
-        """Whether all did; it is told on stdout."""
+        """Run the scenario, print the results, and return true if it passed."""
         with machines(self._directory, NAMES) as links, ExitStack() as stack:
             self._nodes = tuple(
                 Node(
@@ -106,7 +105,9 @@ class _Scenario:
             return not wrong
 
     def _run_steps(self, asking: ExitStack) -> tuple[CheckedClients, ...]:
-        """A packet capture has to know what to look for: so each step has one of its own."""
+        """Run all steps and return the clients. Each step has its own packet capture, which needs the secrets in
+        advance.
+        """
         one, two, three = self._nodes
         self._step("the first node makes the authority", self._begin)
         self._secrets.extend(self._shared())
@@ -131,7 +132,10 @@ class _Scenario:
 
     @contextmanager
     def _listened(self, *secrets: str) -> Iterator[None]:
-        """None of these may be seen meanwhile. At last, something is said in clear: when that was seen, all was."""
+        """Capture the bridge during the block, and raise RuntimeError if a secret appears.
+
+        A plaintext marker is sent at the end: once it has been captured, so have all earlier packets.
+        """
         with PacketCapture(BRIDGE, (PORT,), (*secrets, PLAINTEXT_MARKER)) as listener:
             yield
             with socket.create_connection((self._nodes[0].endpoint.host, PORT)) as stream:
@@ -142,7 +146,7 @@ class _Scenario:
             raise RuntimeError(f"Between the machines, this could be read: {seen}.")
 
     def _shared(self) -> tuple[str, ...]:
-        """The password, and the lines of the authority's key."""
+        """Return the cluster's shared secrets: the password and the lines of the CA key."""
         files = self._nodes[0].directory / CREDENTIALS
         key = (files / "authority.key").read_text("ascii").splitlines()[1:-1]
         return (files / "password").read_text("ascii").strip(), *key
@@ -158,13 +162,15 @@ class _Scenario:
         one.wait_until_serving()
 
     def _invited(self, by: Node) -> str:
-        """The line that is to be run on the new machine."""
+        """Run `typed-raft invite` and return the join command that it prints."""
         files = str(self._nodes[0].directory / CREDENTIALS)
         command = (sys.executable, "-m", "typed_raft", "invite", by.name, "--tls", files)
         return subprocess.run(command, cwd=ROOT, check=True, capture_output=True, text=True).stdout  # noqa: S603
 
     def _join(self, by: Node, node: Node) -> None:
-        """The line is run as it is, but for the directory's name; its secret is looked for from now on."""
+        """Run the printed join command, changing only the directory, and check that its secret is neither visible nor
+        reusable.
+        """
         line = self._invited(by)
         program, verb, _, *options = shlex.split(line)
         if (program, verb) != ("typed-raft", "start"):
@@ -176,7 +182,7 @@ class _Scenario:
         self._refused(("--invitation", options[-1]), "the invitation was used already, by another node")
 
     def _refused(self, options: tuple[str, ...], sentence: str) -> None:
-        """Start a new directory on the last machine at another port: it must end with the reason."""
+        """Start a fresh node on the last machine, and check that it exits with code 2 and logs `sentence`."""
         endpoint = Endpoint(host=address_of(2), port=PORT + 1, inside=self._nodes[2].endpoint.inside)
         stranger = Node(self._directory / "stranger", endpoint, None)
         shutil.rmtree(stranger.directory, ignore_errors=True)
@@ -188,7 +194,7 @@ class _Scenario:
             stranger.kill()
 
     def _shown(self) -> frozenset[bytes]:
-        """The certificates that clients trust now, one for each node that has such a one."""
+        """Return the certificates that the nodes present now, omitting those that a client does not trust."""
         context, found = ssl.create_default_context(cafile=self._access["ssl_ca_certs"]), set()
         for node in self._nodes:
             with (
@@ -200,7 +206,9 @@ class _Scenario:
         return frozenset(found)
 
     def _renew(self, *clients: CheckedClients) -> None:
-        """Wait until all that was there has expired; then a node that was away finds the others, and they find it."""
+        """Wait until the original certificates have expired; then check that a restarted node reconnects to the
+        others.
+        """
         before, until_s = self._shown(), time.monotonic() + self._lifetime_s
         for each in clients:
             each.pause_s = SLOW_PAUSE_S
@@ -231,7 +239,9 @@ class _Scenario:
             raise RuntimeError(f"It was not refused: {three.output}")
 
     def _forge(self) -> None:
-        """Whoever has that key can make a certificate, and `--tls` takes it; it is that of no member."""
+        """Issue a certificate with the removed node's copy of the CA key. `--tls` loads it, but the cluster must reject
+        it, because its key belongs to no member.
+        """
         stolen = self._directory / "stolen"
         for name in ("node.key", "node.pem"):
             (stolen / name).unlink()

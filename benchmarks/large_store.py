@@ -1,14 +1,14 @@
-"""A gigabyte of values: how soon is a node back, and what do clients of the others notice?
+"""Recovery times with a gigabyte of data, and client latency on the other nodes meanwhile.
 
-    python -m benchmarks.large_store [--keys N] [--bytes N] [--binary] [--missed N] [--only PART] [--cold]
+Three nodes run on loopback, and clients of the unaffected nodes write and read throughout. The parts:
 
-Three nodes run on loopback, and hold so many keys. A follower is killed and started again (`kill`); with `--cold`, the
-system has forgotten its files by then, as when the machine was switched off. Then one is stopped, as by SIGSTOP, until
-the others have written so much that the log behind it is gone; and goes on, so that it needs a snapshot (`stop`). At
-last a fourth node joins (`join`). Meanwhile clients of the others write and read. The bars: 15 s, 60 s, 60 s until it
-has all, and no answer that takes longer than 500 ms.
+- `kill`: a follower is killed and restarted. With `--cold` its files are first dropped from the page cache, as after a
+  power cycle. Target: 15 s.
+- `stop`: a follower is paused with SIGSTOP until the entries that it lacks are compacted, so that it needs a snapshot
+  when it resumes. Target: 60 s.
+- `join`: a fourth node joins and receives all data. Target: 60 s.
 
-The exit code is 1 when any of that is not so.
+No request may take longer than 500 ms. The exit code is 1 if a target is missed, otherwise 0.
 """
 
 import argparse
@@ -35,14 +35,14 @@ CATCH_UP_MAX_S: Final = 60.0
 LATENCY_MAX_S: Final = 0.5
 GIVE_UP_S: Final = 180.0
 BATCH_SIZE: Final = 50
-"""So many keys are written by one request."""
+"""The number of keys per MSET when the data is loaded."""
 
 PAUSE_S: Final = 0.01
 PARTS: Final = ("kill", "stop", "join")
 
 
 class LatencyProbe(Background):
-    """A client of each of these nodes that writes and reads small values; how long its answers take."""
+    """One client per node that writes and reads a small value, and records latencies and errors."""
 
     def __init__(self, nodes: Iterable[Node]) -> None:
         super().__init__(partial(self._ask, node) for node in nodes)
@@ -65,14 +65,14 @@ class LatencyProbe(Background):
         self._took.append(time.monotonic() - began)
 
     def collect(self) -> tuple[float, str]:
-        """The longest answer since this was asked last, in seconds; and more figures for people."""
+        """Return the maximum latency since the last call in seconds and a summary text, and reset the samples."""
         took, self._took[:] = sorted(self._took), []
         p99 = took[len(took) * 99 // 100]
         return took[-1], f"{len(took):,} answers, p99 {p99 * 1000:.0f} ms, longest {took[-1] * 1000:.0f} ms"
 
 
 def arguments() -> argparse.Namespace:
-    """The command line."""
+    """Parse the command line."""
     parser = argparse.ArgumentParser(
         prog="python -m benchmarks.large_store",
         description="Hold a gigabyte: how soon is a node back, and what do clients of the others notice?",
@@ -87,7 +87,7 @@ def arguments() -> argparse.Namespace:
 
 
 def fill(node: Node, keys: Iterable[int], size: int, *, binary: bool) -> float:
-    """Write so many values; in seconds."""
+    """Write a value of `size` bytes under each key, and return the seconds that this took."""
     dice, began = random.Random(1), time.monotonic()
     numbers = list(keys)
     with redis.Redis(port=node.endpoint.port, socket_timeout=30) as client:
@@ -99,19 +99,19 @@ def fill(node: Node, keys: Iterable[int], size: int, *, binary: bool) -> float:
 
 
 def resident_mb(node: Node) -> float:
-    """The memory that a node has now."""
+    """Return the resident memory of a node's process."""
     with node.endpoint.connect() as client:
         process = client.info("server")["process_id"]
     return int(Path(f"/proc/{process}/statm").read_text().split()[1]) * 4096 / 1e6
 
 
 def directory_mb(node: Node) -> float:
-    """All that lies in a node's directory."""
+    """Return the total size of the files in a node's directory."""
     return sum(path.stat().st_size for path in node.directory.rglob("*") if path.is_file()) / 1e6
 
 
 def applied(node: Node) -> int:
-    """How far a node is; -1 while it does not say."""
+    """Return a node's applied index, or -1 if the node cannot be queried."""
     try:
         with node.endpoint.connect() as client:
             return int(client.info("raft")["applied_index"])
@@ -120,7 +120,9 @@ def applied(node: Node) -> int:
 
 
 def wait_for_catch_up(node: Node, leader: Node) -> float:
-    """How long it takes until a node has all that the leader has now; raises TimeoutError."""
+    """Wait until the node reaches the leader's current applied index; return the seconds taken, or raise
+    TimeoutError.
+    """
     began, goal = time.monotonic(), applied(leader)
     while time.monotonic() < began + GIVE_UP_S:
         if applied(node) >= goal:
@@ -130,16 +132,16 @@ def wait_for_catch_up(node: Node, leader: Node) -> float:
 
 
 def drop_page_cache(directory: Path) -> None:
-    """Have the system read these files from the disk when they are read next."""
+    """Evict the files in this directory from the page cache, so that the next read goes to the disk."""
     for path in directory.rglob("*"):
         if path.is_file():
             with path.open("rb") as file:
-                os.fsync(file.fileno())  # only what is on the disk is forgotten
+                os.fsync(file.fileno())  # dirty pages cannot be evicted
                 os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
 
 def restart(node: Node, leader: Node, *, cold: bool) -> float:
-    """Kill it, start it again, and wait until it serves with all that there is."""
+    """Kill and restart a node, and wait until it has caught up; return the seconds until it served again."""
     node.kill()
     if cold:
         drop_page_cache(node.directory)
@@ -152,7 +154,7 @@ def restart(node: Node, leader: Node, *, cold: bool) -> float:
 
 
 def lose_contact(node: Node, leader: Node, options: argparse.Namespace) -> float:
-    """Stop it until the log behind it is gone, and wait until it is back."""
+    """Pause a node while the leader writes enough to compact the log; return the seconds that it needs to catch up."""
     node.signal(signal.SIGSTOP)
     fill(leader, range(options.missed), options.bytes, binary=options.binary)
     node.signal(signal.SIGCONT)
@@ -160,13 +162,13 @@ def lose_contact(node: Node, leader: Node, options: argparse.Namespace) -> float
 
 
 def join(node: Node, leader: Node) -> float:
-    """Let it join, and wait until it has all."""
+    """Start a node with `--join`, and return the seconds until it has all data."""
     node.start("--join", leader.name)
     return wait_for_catch_up(node, leader)
 
 
 class Trial:
-    """Plays the parts, one after another; `held` says whether all bars were met."""
+    """Runner for the selected parts. Afterwards, `held` is true if all targets were met."""
 
     def __init__(self, nodes: Nodes, newcomer: Node, options: argparse.Namespace) -> None:
         self._options: Final = options
@@ -176,7 +178,7 @@ class Trial:
         self.held = True
 
     def _parts(self) -> dict[str, tuple[str, float, Callable[[], float]]]:
-        """What people call each, its bar, and what to do."""
+        """Return, for each part, its label, its target in seconds, and the function that measures it."""
         cold = self._options.cold
         return {
             "kill": ("Back from a kill", RESTART_MAX_S, lambda: restart(self._first, self._leader, cold=cold)),
@@ -189,7 +191,7 @@ class Trial:
         }
 
     def run(self) -> None:
-        """All that is asked for."""
+        """Run the selected parts and print a line for each."""
         with LatencyProbe([self._leader, self._second]) as watch:
             time.sleep(5)
             print(f"At rest: {watch.collect()[1]}", flush=True)
@@ -204,7 +206,7 @@ class Trial:
 
 
 def main() -> int:
-    """Measure, and say whether the bars are met."""
+    """Run the benchmark and return the exit code."""
     options = arguments()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     with tempfile.TemporaryDirectory() as directory, Nodes(Path(directory)) as nodes, ExitStack() as ending:
@@ -224,7 +226,7 @@ def main() -> int:
 
 
 def show(nodes: Iterable[Node]) -> None:
-    """What each of them takes."""
+    """Print each node's memory and disk usage."""
     for node in nodes:
         print(f"  node {node.name}: memory {resident_mb(node):,.0f} MB, directory {directory_mb(node):,.0f} MB")
 

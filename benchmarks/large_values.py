@@ -1,12 +1,10 @@
-"""Values of 8 MB among small ones: what do the others' clients wait for, and does the leader stay?
+"""Effect of 8 MB values on the latency of small requests and on the leader's stability.
 
-    python -m benchmarks.large_values [--bytes N] [--seconds S] [--text]
+Three nodes run on loopback, each with one client that reads a small key and one that writes another. After a baseline
+period, a further client writes one large value per second through a follower and reads it back.
 
-Three nodes run on loopback. At each, one client reads a small key, and one writes another, all the time. After a while
-one more client writes large values of any bytes (or text), one a second, through a follower, and reads them back. Then
-no read may take more than 50 ms longer than the longest before, and nobody else may be elected.
-
-The exit code is 1 when either is not so. Run it on a machine that does nothing else.
+The exit code is 1 if the slowest read is then more than 50 ms slower than before or there is an election, otherwise 0.
+Run it on an otherwise idle machine.
 """
 
 import argparse
@@ -32,7 +30,7 @@ KEYS: Final = 8
 
 
 class SmallValueClients(Background):
-    """Clients of small values, one that reads and one that writes at each node; how long their answers take."""
+    """One reader and one writer of small values per node, which record their latencies."""
 
     def __init__(self, nodes: Nodes) -> None:
         self._reads: Final[list[float]] = []
@@ -54,16 +52,16 @@ class SmallValueClients(Background):
                 took.append(time.monotonic() - began)
 
     def forget(self) -> None:
-        """Begin anew."""
+        """Discard the latencies recorded so far."""
         for took in self._kinds:
             took.clear()
 
     def longest_read_s(self) -> float:
-        """The longest that anybody has waited for a read."""
+        """Return the maximum latency of the recorded reads."""
         return max(self._reads)
 
     def __str__(self) -> str:
-        """All of it, for people."""
+        """Summarize the read and write latencies in one line."""
         return "; ".join(f"{name} {_figures(took)}" for name, took in (("GET", self._reads), ("SET", self._writes)))
 
 
@@ -74,7 +72,7 @@ def _figures(took: list[float]) -> str:
 
 
 def arguments() -> argparse.Namespace:
-    """The command line."""
+    """Parse the command line."""
     parser = argparse.ArgumentParser(
         prog="python -m benchmarks.large_values",
         description="Write values of 8 MB among small ones: who waits for them?",
@@ -86,7 +84,7 @@ def arguments() -> argparse.Namespace:
 
 
 def write_large(node: Node, size: int, seconds: int, *, text: bool) -> list[float]:
-    """Write and read back large values; how long each write took that was acknowledged."""
+    """Write and read back large values; return the latency of each acknowledged write, in seconds."""
     dice, took = random.Random(1), []
     with redis.Redis(port=node.endpoint.port, socket_timeout=10) as client:
         for number in range(int(seconds / EVERY_S)):
@@ -106,13 +104,13 @@ def write_large(node: Node, size: int, seconds: int, *, text: bool) -> list[floa
 
 
 def current_term(nodes: Nodes) -> int:
-    """How many there have been."""
+    """Return the Raft term that the first node reports."""
     with nodes.all[0].endpoint.connect() as client:
         return int(client.info("raft")["term"])
 
 
 def main() -> int:
-    """Measure, and say whether the bars are met."""
+    """Run the benchmark and return the exit code."""
     asked = arguments()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     with tempfile.TemporaryDirectory() as directory, Nodes(Path(directory)) as nodes:

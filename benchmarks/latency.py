@@ -1,10 +1,10 @@
-"""Median latency of steady writes, in turns with the least program that could do it.
+"""Median latency of steady writes under the simulator, relative to a minimal baseline.
 
-    python -m benchmarks.latency [--rounds N] [--seconds S]
+Each round runs the baseline (`benchmarks/floor.py`) and then the replica, with 5 replicas, at the rate of 400 puts and
+100 gets in 30 s. The result is the ratio of the two medians over all rounds, so that other load on the machine affects
+both alike.
 
-Each round runs the floor program and then the replica under the simulator: 5 replicas, four puts to one get, as many
-requests a second as 400 puts and 100 gets in 30 s. What counts is the ratio of the two medians over all rounds: the
-machine's mood is in both. The bar is 1.5; the exit code is 1 above it, and when a run did not hold.
+The exit code is 1 if the ratio exceeds 1.5 or a run fails its checks, otherwise 0.
 """
 
 import argparse
@@ -28,7 +28,7 @@ RATIO_MAX: Final = 1.5
 
 
 def measure(program: Path, configuration: Path, seed: int, out: Path, **environment: str) -> Report:
-    """Run `program` once under the simulator, in `environment`; exits when the simulator could not run it."""
+    """Run `program` once under the simulator with additional environment variables; exits if it could not be run."""
     command = [sys.executable, "-m", "simulator", str(configuration), "--replica", str(program), "--seed", str(seed)]
     command += ["--plain", "--json", str(out)]
     done = subprocess.run(  # noqa: S603  # our own words
@@ -40,12 +40,12 @@ def measure(program: Path, configuration: Path, seed: int, out: Path, **environm
 
 
 def read_report(file: Path) -> Report:
-    """What the simulator's `--json` has written of one run."""
+    """Read the report of a single run from a file that the simulator's `--json` wrote."""
     return msgspec.json.decode(file.read_bytes(), type=ReportFile).runs[0]
 
 
 def arguments() -> argparse.Namespace:
-    """The command line."""
+    """Parse the command line."""
     parser = argparse.ArgumentParser(
         prog="python -m benchmarks.latency",
         description="Measure the median latency of steady writes, in turns with the least program that could do it.",
@@ -56,7 +56,7 @@ def arguments() -> argparse.Namespace:
 
 
 def steady_writes(directory: Path, seconds: int) -> Path:
-    """A configuration file of the family, so many seconds long."""
+    """Write a simulator configuration for steady writes of this duration, and return its path."""
     path = directory / "steady-writes.json"
     wanted = {"lifetime": seconds, "replicas": 5, "requests": round(REQUESTS_PER_S * seconds), "mix": 0.2}
     path.write_text(json.dumps(wanted), encoding="utf-8")
@@ -64,7 +64,7 @@ def steady_writes(directory: Path, seconds: int) -> Path:
 
 
 def rounds(count: int, seconds: int) -> dict[str, list[Report]]:
-    """Run each program in turns, `count` times, and print a line for each."""
+    """Run the baseline and the replica alternately, `count` times each, and print a line per run."""
     runs: dict[str, list[Report]] = {name: [] for name in PROGRAMS}
     with tempfile.TemporaryDirectory() as directory:
         configuration = steady_writes(Path(directory), seconds)
@@ -79,7 +79,7 @@ def rounds(count: int, seconds: int) -> dict[str, list[Report]]:
 
 
 def main() -> int:
-    """Measure, compare, and say whether the bar is met."""
+    """Run the benchmark and return the exit code."""
     chosen = arguments()
     runs = rounds(chosen.rounds, chosen.seconds)
     medians = {name: statistics.median(run.answers.median_ms for run in of_one) for name, of_one in runs.items()}

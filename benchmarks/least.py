@@ -1,7 +1,7 @@
-"""The least program in Python that answers Redis clients: `python -m benchmarks.least PORT`.
+"""Throughput baseline: a minimal Redis protocol server in Python, run as `python -m benchmarks.least PORT`.
 
-One thread, one dictionary; nothing is checked, kept on disk, or agreed upon. What speaks this protocol in Python is
-no faster on the same machine: two system calls for each request take most of its time.
+It has one thread and one dictionary, and no validation, persistence or replication. That makes it an upper bound for
+Python on the same machine: most of its time goes to two system calls per request.
 """
 
 import select
@@ -15,7 +15,7 @@ RECEIVE_BYTES: Final = 64 * 1024
 
 
 def reply_to(request: list[bytes], values: dict[bytes, bytes]) -> bytes:
-    """SET and GET; to anything else it says nothing of use."""
+    """Execute a SET or GET and return the encoded reply; any other command gets an empty array."""
     match request:
         case [b"GET", key]:
             value = values.get(key)
@@ -28,7 +28,7 @@ def reply_to(request: list[bytes], values: dict[bytes, bytes]) -> bytes:
 
 
 def serve(port: int) -> Never:
-    """Answer until somebody ends the process."""
+    """Serve clients on a loopback port until the process is killed."""
     listener = socket.create_server(("127.0.0.1", port), backlog=1024)
     poller = select.epoll()
     poller.register(listener, select.EPOLLIN)

@@ -1,12 +1,10 @@
-"""Do clients get on with the installed package? Three nodes of it, and clients of several kinds at a follower.
+"""Compatibility of Redis clients with a three-node cluster of the installed package.
 
-    python -m benchmarks.libraries [--versions 6,7,8] [--stay]
+`redis-cli`, `redis-benchmark` and several versions of redis-py connect to a follower, and their replies are checked.
+The package and each redis-py version are installed with pip into separate virtual environments outside the checkout.
+With `--stay` the nodes keep running until Ctrl-C, for trying other clients.
 
-The clients are `redis-cli`, `redis-benchmark`, and redis-py in several versions. The checkout and each version are
-installed into environments of their own, with pip, outside of the checkout. Every answer is compared with what it must
-be. With `--stay`, the nodes run on until Ctrl-C, for other clients.
-
-The exit code is 0 when all worked, else 1.
+The exit code is 0 if all clients work, otherwise 1.
 """
 
 import argparse
@@ -30,7 +28,7 @@ BENCHMARK: Final = ("-t", "ping,set,get,incr,mset", "-n", "10000", "-c", "50", "
 
 
 def environment(folder: Path, *packages: str) -> Path:
-    """A new one with these packages; its folder of programs."""
+    """Create a virtual environment with these packages, and return its `bin` directory."""
     venv.create(folder, with_pip=True)
     pip = [str(folder / "bin" / "python"), "-m", "pip", "install", "--quiet", "--disable-pip-version-check"]
     subprocess.run([*pip, *packages], check=True, cwd=folder)  # noqa: S603  # what the command line names
@@ -39,7 +37,7 @@ def environment(folder: Path, *packages: str) -> Path:
 
 @contextmanager
 def nodes(program: Path, directory: Path) -> Iterator[tuple[int, ...]]:
-    """Three nodes, whose ports these are; they end with the `with` statement."""
+    """Run three nodes for the duration of the `with` block, and yield their ports."""
     ports = free_ports(3)
     cluster = ",".join(f"127.0.0.1:{port}" for port in ports)
     with ExitStack() as stack:
@@ -52,7 +50,7 @@ def nodes(program: Path, directory: Path) -> Iterator[tuple[int, ...]]:
 
 
 def follower(program: Path, ports: Sequence[int], directory: Path) -> int:
-    """The port of a node that does not lead, once the cluster serves; raises TimeoutError."""
+    """Wait until the cluster serves, and return the port of a follower; raises TimeoutError."""
     until = time.monotonic() + SERVES_S
     while time.monotonic() < until:
         said = subprocess.run(  # noqa: S603  # our own
@@ -67,7 +65,7 @@ def follower(program: Path, ports: Sequence[int], directory: Path) -> int:
 
 
 def check_client(name: str, command: Sequence[str | Path], directory: Path, *, expected: str | None = None) -> bool:
-    """Run a client; say what came of it, and whether that is right."""
+    """Run a client command, print its result, and return true if it succeeded with the expected output."""
     done = subprocess.run(command, capture_output=True, text=True, check=False, cwd=directory)  # noqa: S603
     said = done.stdout.strip()
     works = done.returncode == 0 and "rror" not in said and expected in {None, said}
@@ -76,7 +74,7 @@ def check_client(name: str, command: Sequence[str | Path], directory: Path, *, e
 
 
 def check_all(directory: Path, versions: Sequence[str], *, stay: bool) -> bool:
-    """Install, start, and try all clients."""
+    """Install the package, start a cluster, and return true if all clients work with it."""
     program = environment(directory / "installed", str(ROOT)) / "typed-raft"
     with nodes(program, directory) as ports:
         port = follower(program, ports, directory)
@@ -98,7 +96,7 @@ def check_all(directory: Path, versions: Sequence[str], *, stay: bool) -> bool:
 
 
 def main() -> int:
-    """Print what worked."""
+    """Run the check and return the exit code."""
     parser = argparse.ArgumentParser(
         prog="python -m benchmarks.libraries", description="Try Redis clients on a cluster of the installed package."
     )

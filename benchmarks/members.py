@@ -1,13 +1,11 @@
-"""Keys with very many members: what does one more cost, and who waits when such a key is deleted?
+"""Cost of adding to a very large collection, and client latency while one is deleted.
 
-    python -m benchmarks.members [--members N]
+Three nodes run on loopback. Members are added to hashes, sets, sorted sets and lists, alternating between a key with 10
+members and one with 1,000,000. Then the large keys are deleted or overwritten while clients at each node read and write
+other keys; their latency is compared with that in the seconds before.
 
-Three nodes run on loopback. Fields are set, members added, and elements pushed, in a key that has 10 and in one that
-has 1,000,000, in turns. Then the large keys are removed in different ways, while clients of each node read and write
-others, and are compared with themselves in the seconds before. One more is to cost 3 times as much at most, and a
-deletion is to hold up nobody for more than 50 ms.
-
-The exit code is 0 when both held, else 1.
+Targets: adding to the large key costs at most 3 times as much, and a deletion delays no request by more than 50 ms. The
+exit code is 0 if both are met, otherwise 1.
 """
 
 import argparse
@@ -27,33 +25,33 @@ MEMBERS: Final = 1_000_000
 FEW: Final = 10
 RATIO_MAX: Final = 3.0
 WAIT_S: Final = 0.05
-"""What is asked for, for `MEMBERS`."""
+"""Maximum additional latency that deleting a key with `MEMBERS` members may cause, in seconds."""
 
 BATCH_SIZE: Final = 1_000
 ROUNDS: Final = 15
 WATCHED_S: Final = 5.0
-"""So long clients are watched before a deletion, and behind it."""
+"""Seconds for which client latency is measured before and after each deletion."""
 
 Words = tuple[str, ...]
 
 
 def field(key: str, numbers: Iterable[int]) -> Iterator[Words]:
-    """Set these in a hash."""
+    """Generate one HSET command per number."""
     return (("HSET", key, f"field:{number:07d}", "value") for number in numbers)
 
 
 def member(key: str, numbers: Iterable[int]) -> Iterator[Words]:
-    """Add these to a set."""
+    """Generate one SADD command per number."""
     return (("SADD", key, f"member:{number:07d}") for number in numbers)
 
 
 def scored(key: str, numbers: Iterable[int]) -> Iterator[Words]:
-    """Add these to a sorted set, all over it."""
+    """Generate one ZADD command per number, with scores scattered over the whole set."""
     return (("ZADD", key, str(number * 7919 % 1_000_003), f"member:{number:07d}") for number in numbers)
 
 
 def element(key: str, numbers: Iterable[int]) -> Iterator[Words]:
-    """Push these to a list."""
+    """Generate one LPUSH command per number."""
     return (("LPUSH", key, f"element:{number:07d}") for number in numbers)
 
 
@@ -64,11 +62,11 @@ KINDS: Final[dict[str, Callable[[str, Iterable[int]], Iterator[Words]]]] = {
     "LPUSH": element,
 }
 UNDONE_BY: Final = {"HSET": "HDEL", "SADD": "SREM", "ZADD": "ZREM"}
-"""What takes members away by their names; elements are taken from where they were pushed."""
+"""The command that removes members by name, for each command that adds them. Lists use LPOP instead."""
 
 
 def fill(node: Node, key: str, count: int, words: Callable[[str, Iterable[int]], Iterator[Words]]) -> None:
-    """Give a key so many, in large commands."""
+    """Add `count` members to a key, many per command."""
     with node.endpoint.connect() as client:
         for start in range(0, count, BATCH_SIZE):
             single = list(words(key, range(start, min(start + BATCH_SIZE, count))))
@@ -76,7 +74,7 @@ def fill(node: Node, key: str, count: int, words: Callable[[str, Iterable[int]],
 
 
 def time_pipeline(node: Node, commands: Iterable[Words]) -> float:
-    """Ask all of it at once; how long a command took, in microseconds."""
+    """Send the commands in one pipeline, and return the mean time per command in microseconds."""
     with node.endpoint.connect() as client, client.pipeline(transaction=False) as pipeline:
         for words in commands:
             pipeline.execute_command(*words)
@@ -86,7 +84,7 @@ def time_pipeline(node: Node, commands: Iterable[Words]) -> float:
 
 
 def compare(node: Node, members: int) -> float:
-    """What one more costs, in turns; the largest ratio."""
+    """Measure additions to a small and a large key of each type, and return the highest ratio of large to small."""
     ratios = []
     with node.endpoint.connect() as client:
         for name, words in KINDS.items():
@@ -95,7 +93,7 @@ def compare(node: Node, members: int) -> float:
             took: dict[int, list[float]] = {FEW: [], members: []}
             for turn in range(ROUNDS):
                 for count, found in took.items():
-                    # New ones in both, which are then taken away: so that one stays small, and the other large.
+                    # The new members are removed again, so that both keys keep their size.
                     key, new = f"{name}:{count}", range(count + turn * BATCH_SIZE, count + (turn + 1) * BATCH_SIZE)
                     found.append(time_pipeline(node, words(key, new)))
                     if name == "LPUSH":
@@ -113,10 +111,10 @@ def compare(node: Node, members: int) -> float:
 
 
 def delete(nodes: Nodes, members: int) -> float:
-    """Remove the large keys one by one; by how much longer than without that anybody waited, in seconds.
+    """Remove the large keys one by one, and return the resulting increase of the maximum latency in seconds.
 
-    The longest wait behind all removals is compared with the longest in as many periods before them: on a machine that
-    others use, too, single answers are late in any case.
+    The maximum after the removals is compared with the maximum in equally many periods before them, because on a shared
+    machine some replies are late anyway.
     """
     removals: tuple[Words, ...] = (
         ("DEL", f"HSET:{members}"),
@@ -127,7 +125,7 @@ def delete(nodes: Nodes, members: int) -> float:
     with nodes.leader().endpoint.connect() as client, LatencyClients(nodes) as clients:
 
         def watched(name: str, *words: str) -> float:
-            """Do that, and see for a while how long clients wait; the longest."""
+            """Execute the command, and return the maximum latency of the other clients in the following seconds."""
             began, cpu_waited_s = time.monotonic(), cpu_wait_s(nodes)
             client.execute_command(*words)
             took_ms = (time.monotonic() - began) * 1000
@@ -142,7 +140,7 @@ def delete(nodes: Nodes, members: int) -> float:
 
 
 def main() -> int:
-    """Print what was found."""
+    """Run the benchmark and return the exit code."""
     parser = argparse.ArgumentParser(prog="python -m benchmarks.members", description="Keys with very many members.")
     parser.add_argument("--members", type=int, default=MEMBERS, metavar="N", help=f"so many (default: {MEMBERS:,})")
     options = parser.parse_args()

@@ -1,20 +1,20 @@
-"""A relay between the nodes of a cluster on loopback, whose ways can be cut one by one; a process of its own.
+"""A TCP relay between the nodes of a loopback cluster, which can cut each directed link separately.
 
     python -m benchmarks.relay ADVERTISED=LISTENING [...]
 
-Both are ports of 127.0.0.1, a pair for each node: others are told the first one (`--address`), and the node listens at
-the second one (`--listen`). Each connection between nodes carries messages one way only, and its first frame says whose
-they are; so the way from one node to another can be cut, and the way back not.
+Each argument is one node's pair of ports on 127.0.0.1: the one advertised to its peers (`--address`), and the one on
+which it listens (`--listen`). A peer connection carries messages in one direction only, and its first frame identifies
+the sender, so a link can be cut without affecting the reverse direction.
 
-It reads from its input how a way is to be, a line each: `FROM TO HOW`, with the advertised ports of both nodes.
+Commands are read from stdin, one per line: `FROM TO STATE`, with the advertised ports of the two nodes.
 
-| HOW | What becomes of connections, old and new |
+| STATE | Effect on existing and new connections |
 |---|---|
-| `open` | all is passed on, also what was held back |
-| `closed` | each is closed, behind a part of what comes next, and so mostly in the midst of a frame |
-| `stalled` | each stays, or is accepted, and nothing passes |
+| `open` | all data is forwarded, including data held back earlier |
+| `closed` | each is closed after a random prefix of its next data, usually in the middle of a frame |
+| `stalled` | each stays open or is accepted, but no data is forwarded |
 
-It answers with an empty line when it is ready, and when a way is as it should be; it ends with its input.
+The relay prints an empty line when it is ready and after each command, and exits at the end of its input.
 """
 
 import asyncio
@@ -32,27 +32,27 @@ LinkState: TypeAlias = Literal["open", "closed", "stalled"]
 LINK_STATES: Final[tuple[LinkState, ...]] = get_args(LinkState)
 
 CLOSE_DELAY_S: Final = 0.15
-"""Who says nothing for so long, once the way is closed, is cut off between two frames."""
+"""Seconds after which a silent connection on a closed link is closed anyway, then between two frames."""
 
 HOST: Final = "127.0.0.1"
 
 
 class RelayLink:
-    """From one node to another: how it is, and the connections that use it."""
+    """A directed link between two nodes: its state and the connections that use it."""
 
     def __init__(self) -> None:
         self.state: LinkState = "open"
         self.used: Final[set[RelayedConnection]] = set()
 
     def set_state(self, state: LinkState) -> None:
-        """Treat all connections so, and those that come."""
+        """Set the link's state, for existing and future connections."""
         self.state = state
         for connection in tuple(self.used):
             connection.apply_state()
 
 
 class Side(asyncio.Protocol):
-    """One side of a connection through the relay: the one that was accepted, or the one that was dialled for it."""
+    """One socket of a relayed connection: the accepted (downstream) one, or the one to the node (upstream)."""
 
     transport: asyncio.Transport
     other: "Side | None" = None
@@ -62,31 +62,31 @@ class Side(asyncio.Protocol):
         self._is_writable = True
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """It is there."""
+        """Store the transport."""
         assert isinstance(transport, asyncio.Transport)
         self.transport = transport
 
     def data_received(self, data: bytes) -> None:
-        """Something is to be passed on."""
+        """Hand received data to the relayed connection for forwarding."""
         self._connection.take(self, data)
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """One side has gone, and so the other one goes, too."""
+        """Close the other side as well."""
         del exc
         self._connection.end()
 
     def pause_writing(self) -> None:
-        """It takes less than the other side sends."""
+        """Apply backpressure: stop reading from the other side while this side's write buffer is full."""
         self._is_writable = False
         self._connection.apply_state()
 
     def resume_writing(self) -> None:
-        """It has caught up."""
+        """Resume reading from the other side, because this side's write buffer has drained."""
         self._is_writable = True
         self._connection.apply_state()
 
     def watch(self, *, passes: bool) -> None:
-        """Read only while the way is open, and the other side takes what comes."""
+        """Pause or resume reading: read only if data `passes` the link and the other side is writable."""
         if passes and (self.other is None or self.other._is_writable):  # another one of the same class
             self.transport.resume_reading()
         else:
@@ -94,7 +94,7 @@ class Side(asyncio.Protocol):
 
 
 class RelayedConnection:
-    """A connection to one node, from another one, or from a client; all of a way are treated alike."""
+    """A connection from a peer or a client to a node. It follows the state of its link."""
 
     def __init__(
         self, links: defaultdict[tuple[int, int], RelayLink], advertised: int, listening: int, random: Random
@@ -111,7 +111,7 @@ class RelayedConnection:
         self._connecting: asyncio.Task[None] | None = None
 
     def take(self, end: Side, data: bytes) -> None:
-        """Pass `data` on; or a part of it, when the way is closed."""
+        """Forward data to the other side. On a closed link, forward only a random prefix and then disconnect."""
         if self._way is None:
             self._begin += data
             if (sender := self._sender(data)) is not None:
@@ -126,7 +126,9 @@ class RelayedConnection:
                 end.other.transport.write(data)
 
     def _sender(self, data: bytes) -> int | None:
-        """The advertised port of who has dialled, once it is known; 0 when it is no node."""
+        """Return the sender's advertised port, 0 if the sender is not a node, or None until the first frame is
+        complete.
+        """
         try:
             payload = self._first.receive(data)
             if payload is None:
@@ -139,7 +141,7 @@ class RelayedConnection:
         return Address.parse(greeting.sender.address if isinstance(greeting, Link) else greeting.address).port
 
     def apply_state(self) -> None:
-        """Do what the way demands now."""
+        """Close, pause or resume this connection according to the current state of its link."""
         if self._way is None:
             return
         if self._way.state == "closed":
@@ -150,7 +152,7 @@ class RelayedConnection:
             end.watch(passes=self._way.state != "stalled" and self._upstream is not None)
 
     async def _connect(self) -> None:
-        """Dial the node itself; who has dialled is not read meanwhile."""
+        """Connect to the node's listening port. The downstream side is not read meanwhile."""
         try:
             await asyncio.get_running_loop().create_connection(self._dial, HOST, self._listening)
         except OSError:
@@ -160,14 +162,14 @@ class RelayedConnection:
         return _UpstreamSide(self)
 
     def joined(self, end: Side) -> None:
-        """The node has accepted: it hears now what was said first."""
+        """Attach the upstream side once the node has accepted, and forward the buffered first bytes."""
         self._upstream = end
         end.other, self.downstream.other = self.downstream, end
         end.transport.write(self._begin)
         self.apply_state()
 
     def end(self) -> None:
-        """Close both sides; what was passed on already still arrives."""
+        """Close both sides; data already forwarded is still delivered."""
         if self._way is not None:
             self._way.used.discard(self)
         for end in filter(None, (self.downstream, self._upstream)):
@@ -175,10 +177,10 @@ class RelayedConnection:
 
 
 class _UpstreamSide(Side):
-    """The side of the node."""
+    """The relay's socket to the destination node."""
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """It has accepted."""
+        """Attach this socket to its relayed connection."""
         super().connection_made(transport)
         self._connection.joined(self)
 
@@ -188,7 +190,7 @@ def _accept(links: defaultdict[tuple[int, int], RelayLink], random: Random, adve
 
 
 async def main(pairs: list[str]) -> None:
-    """Relay until the input ends."""
+    """Run the relay and apply commands from stdin until it is closed."""
     loop, random = asyncio.get_running_loop(), Random(1)
     links: defaultdict[tuple[int, int], RelayLink] = defaultdict(RelayLink)
     for pair in pairs:

@@ -1,10 +1,10 @@
-"""A long history: does the directory grow, does the memory, and how long does a replica take to start again?
+"""Disk usage, memory usage and restart time after a long history of writes.
 
-    python -m benchmarks.restarts [--entries N] [--keys N]
+Three durable replicas overwrite the same keys until the log has had the given number of entries. One replica's
+directory size and memory are sampled ten times; the maximum of the second half may exceed that of the first by at most
+10 %. Then all replicas are killed and restarted, and each must send its `hello` within 3 s.
 
-Three durable replicas overwrite the same keys until the log has so many entries. Ten times on the way, the sizes of
-one replica's directory and memory are taken: in the second half neither may be more than a tenth above the most of the
-first. Then all are killed, and started again: each must say hello in under 3 s. The exit code is 1 when any is not so.
+The exit code is 1 if a target is missed, otherwise 0.
 """
 
 import argparse
@@ -25,7 +25,7 @@ WATCHED: Final = NAMES[0]
 
 
 def arguments() -> argparse.Namespace:
-    """The command line."""
+    """Parse the command line."""
     parser = argparse.ArgumentParser(
         prog="python -m benchmarks.restarts",
         description="Write a long history: do directory and memory stay bounded, and how soon is a replica back?",
@@ -36,12 +36,12 @@ def arguments() -> argparse.Namespace:
 
 
 def directory_mb(directory: Path) -> float:
-    """All that lies in a replica's directory, in MB."""
+    """Return the total size of the files in a replica's directory."""
     return sum(file.stat().st_size for file in directory.iterdir()) / 1e6
 
 
 def write(cluster: UdpCluster, data: Path, entries: int, keys: int) -> tuple[list[float], list[float]]:
-    """Overwrite the keys until there are so many entries; directory and memory of a replica on the way, in MB."""
+    """Write `entries` entries, and return the samples of one replica's directory size and memory, in MB."""
     client = SaturatingClient(cluster, keys=keys, value=VALUE)
     directories: list[float] = []
     memories: list[float] = []
@@ -58,13 +58,13 @@ def write(cluster: UdpCluster, data: Path, entries: int, keys: int) -> tuple[lis
 
 
 def growth(sizes: list[float]) -> float:
-    """The most of the second half, in terms of the most of the first."""
+    """Return the maximum of the second half of the samples divided by the maximum of the first half."""
     half = len(sizes) // 2
     return max(sizes[half:]) / max(sizes[:half])
 
 
 def restart(cluster: UdpCluster) -> list[float]:
-    """Kill all, start one after the other; how many seconds each took to say hello."""
+    """Kill all replicas, restart them one by one, and return the seconds until each sent its `hello`."""
     for name in NAMES:
         cluster.kill(name)
     took: list[float] = []
@@ -76,7 +76,7 @@ def restart(cluster: UdpCluster) -> list[float]:
 
 
 def main() -> int:
-    """Measure, and say whether the bars are met."""
+    """Run the benchmark and return the exit code."""
     options = arguments()
     with tempfile.TemporaryDirectory() as data:
         environment = {"RAFT_DATA": data, "RAFT_TRAIL_LEVEL": "off", "RAFT_START_WAIT_MS": "300"}

@@ -1,20 +1,18 @@
-"""Every bar that the replica is held against under the simulator, in one command.
+"""All performance targets under the simulator: message counts, latency, failover time and cluster size.
 
-    python -m benchmarks.simulator [--rounds N] [--failovers N] [--only PART[,PART]] [--seconds S] [--json OUT]
+Runs of the scenario families are interleaved, and the baseline runs right before the replica where their latencies are
+compared, so that other load on the machine affects all alike. A line is printed per run, and at the end a table with
+one row per target. The parts:
 
-Families of runs take turns, and the floor program goes before the replica where their latencies are compared: the
-machine's mood is in all of them. A line is printed as each run is done, and at the end a table, a row for each bar.
-All of it takes some 26 minutes. The parts:
-
-    messages    between replicas: steady writes and reads, 15 % loss, a leader killed, two hard partitions
-    latency     of steady writes and reads, against the floor program
-    loss        the median answer with 15 and 30 % loss, while leaders are killed
-    failover    how long nobody answers when the leader is killed, in each profile of settings
-    follower    the latest answer when a follower is killed
+    messages    messages between replicas: steady writes and reads, 15 % loss, a killed leader, two hard partitions
+    latency     latency of steady writes and reads, relative to the baseline (benchmarks/floor.py)
+    loss        median latency with 15 and 30 % packet loss, while leaders are killed
+    failover    time without replies after the leader is killed, for each settings profile
+    follower    maximum latency when a follower is killed
     size        21 replicas on two cores keep their first leader
 
-The exit code is 0 when every bar that was judged held, else 1. `--seconds` is for a trial: turns are shorter, and the
-bars on messages are not judged.
+The exit code is 0 if every evaluated target is met, otherwise 1. `--seconds` shortens the runs for a quick try; the
+targets for messages are then not evaluated.
 """
 
 import sys
@@ -32,7 +30,7 @@ from benchmarks.support.simulator_targets import Verdict, summary, table, verdic
 
 
 class Result(msgspec.Struct, frozen=True, kw_only=True):
-    """What `--json` writes."""
+    """The contents of the `--json` file."""
 
     held: bool
     verdicts: list[Verdict]
@@ -40,14 +38,14 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def families_for(options: Options) -> tuple[Family, ...]:
-    """The families that are asked for, as long as they are asked for."""
+    """Return the families selected by `--only`, shortened according to `--seconds`."""
     timeouts = {profile: settings.election_timeout_max_ms for profile, settings in PROFILES.items()}
     wanted = chosen((*FAMILIES, *failover_families(timeouts)), options.only)
     return wanted if options.seconds is None else tuple(shortened(family, options.seconds) for family in wanted)
 
 
 def run_all(families: Sequence[Family], options: Options) -> list[FamilyRun]:
-    """Run all of it, and print a line for each run."""
+    """Execute all scheduled runs and print a line for each."""
     turns: list[FamilyRun] = []
     with tempfile.TemporaryDirectory() as directory:
         for family, seed in schedule(families, options.rounds, options.failovers):
@@ -58,7 +56,7 @@ def run_all(families: Sequence[Family], options: Options) -> list[FamilyRun]:
 
 
 def evaluate(families: Sequence[Family], turns: Sequence[FamilyRun], options: Options) -> list[Verdict]:
-    """Hold each family against its bars."""
+    """Evaluate each family's runs against its targets."""
     return [
         verdict
         for family in families
@@ -67,7 +65,7 @@ def evaluate(families: Sequence[Family], turns: Sequence[FamilyRun], options: Op
 
 
 def main() -> int:
-    """Measure, judge, and say whether all held."""
+    """Run the benchmark and return the exit code."""
     options = parse(None, "Measure every bar that the replica is held against under the simulator.")
     families = families_for(options)
     turns = run_all(families, options)

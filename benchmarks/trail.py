@@ -1,11 +1,10 @@
-"""What the audit trail costs: latency with everything recorded, throughput with the named events.
+"""Overhead of the audit trail: latency at level `full`, and throughput at level `events`.
 
-    python -m benchmarks.trail [--rounds N] [--seconds S]
+Runs with and without the trail are interleaved, so that other load on the machine affects both alike. For steady writes
+under the simulator, the median latency with `full` must be at most 1.15 times that with `off`. For three replicas with
+64 puts in flight, the throughput with `events` must be at least 0.9 times that with `off`.
 
-Each round measures one level and then the other, so that the machine's mood is in both. Steady writes under the
-simulator, `off` and `full`: the median latency with `full` must be at most 1.15 times that with `off`. Three replicas
-with 64 puts under way at any time, `off` and `events`: the throughput with `events` must be at least 0.9 of that with
-`off`. The exit code is 1 when either is not so, or when a run did not hold.
+The exit code is 1 if a target is missed or a run fails its checks, otherwise 0.
 """
 
 import argparse
@@ -27,7 +26,7 @@ RUN_S: Final = 2.0
 
 
 def arguments() -> argparse.Namespace:
-    """The command line."""
+    """Parse the command line."""
     parser = argparse.ArgumentParser(
         prog="python -m benchmarks.trail",
         description="Measure what the audit trail costs: latency with all recorded, throughput with the named events.",
@@ -38,7 +37,7 @@ def arguments() -> argparse.Namespace:
 
 
 def latencies(rounds: int, seconds: int) -> tuple[float, bool]:
-    """The ratio of the medians, `full` to `off`, and whether all runs held."""
+    """Return the ratio of the median latencies, `full` to `off`, and whether all runs passed."""
     runs: dict[str, list[Report]] = {"off": [], "full": []}
     with tempfile.TemporaryDirectory() as directory:
         configuration = steady_writes(Path(directory), seconds)
@@ -57,7 +56,7 @@ def latencies(rounds: int, seconds: int) -> tuple[float, bool]:
 
 
 def throughputs(rounds: int) -> float:
-    """The ratio of the median rates, `events` to `off`; short turns, and many of them, for rates change quickly."""
+    """Return the ratio of the median throughputs, `events` to `off`, from many short runs because rates fluctuate."""
     rates: dict[str, list[float]] = {"off": [], "events": []}
     for _ in range(RUNS_PER_ROUND * rounds):
         for level, of_one in rates.items():
@@ -68,7 +67,7 @@ def throughputs(rounds: int) -> float:
 
 
 def main() -> int:
-    """Measure, compare, and say whether the bars are met."""
+    """Run the benchmark and return the exit code."""
     chosen = arguments()
     latency, held = latencies(chosen.rounds, chosen.seconds)
     throughput = throughputs(chosen.rounds)

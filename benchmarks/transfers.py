@@ -1,12 +1,10 @@
-"""Leadership is handed over again and again: how long do clients wait for their writes?
+"""Write interruption during leadership transfers.
 
-    python -m benchmarks.transfers [--times N]
+Three nodes run on loopback, each with a client that writes continuously and moves to the next node if its own exits.
+The longest gap between each client's replies is measured without a transfer, during `typed-raft transfer`, and when the
+leader gets SIGTERM and transfers leadership by itself.
 
-Three nodes run on loopback, each with a client that writes all the time. First nothing happens; then leadership goes
-to the next node, as by `typed-raft transfer`; then the leader is ended by SIGTERM, and hands it over by itself. What is
-measured is the longest time that each client had no answer. One whose node ends goes on at the next node.
-
-The exit code is 0 when that was below 100 ms each time, and no write was refused, else 1.
+The exit code is 0 if every gap during a transfer is below 100 ms and no write is rejected, otherwise 1.
 """
 
 import argparse
@@ -36,17 +34,17 @@ from typed_raft.cli.members import changed, members_of
 TIMES: Final = 10
 GAP_MAX_MS: Final = 100.0
 PAUSE_S: Final = 0.001
-"""A client thinks for so long."""
+"""Pause between two writes of a client, in seconds."""
 
 AROUND_S: Final = 0.5
-"""Clients ask for so long before and behind it."""
+"""Seconds for which the clients write before and after each transfer."""
 
 Gaps: TypeAlias = defaultdict[str, list[float]]
-"""In ms, by what a client's node was."""
+"""Reply gaps in milliseconds, keyed by the role of the client's node before the transfer."""
 
 
 class Writers(Background):
-    """A client of each node, which sets one key after another, and goes on at the next node when its own is lost."""
+    """One client per node that writes continuously, and moves to the next node when its connection is lost."""
 
     def __init__(self, nodes: Sequence[Node]) -> None:
         super().__init__(partial(self._write, number) for number in range(len(nodes)))
@@ -68,12 +66,12 @@ class Writers(Background):
                 current = (current + 1) % len(self._nodes)
 
     def longest_ms(self) -> tuple[float, ...]:
-        """For the client of each node, the longest time between two answers."""
+        """Return each client's longest gap between two replies."""
         return tuple(1000 * max(later - earlier for earlier, later in pairwise(at)) for at in self._answered_at)
 
 
 class Transfers:
-    """Has leadership handed over in one way after another, and keeps what clients noticed."""
+    """Driver that triggers leadership transfers under write load, and collects reply gaps and rejected writes."""
 
     def __init__(self, nodes: GrowingCluster) -> None:
         self._nodes: Final = nodes
@@ -85,11 +83,11 @@ class Transfers:
         return next(node for node in self._nodes.all if node.name == address)
 
     def rest(self) -> Gaps:
-        """Nothing happens."""
+        """Measure the reply gaps without a transfer, as a baseline."""
         return self._watched(lambda _: None)
 
     def transfer(self) -> Gaps:
-        """To the next node."""
+        """Measure the reply gaps while leadership is transferred to the next node."""
         names = {node: self._nodes.name(node) for node in self._nodes.all}
 
         def to_the_next(leader: Node) -> None:
@@ -101,7 +99,7 @@ class Transfers:
         return self._watched(to_the_next)
 
     def end(self) -> Gaps:
-        """By SIGTERM; the node is started again when clients have been looked at."""
+        """Measure the reply gaps while the leader shuts down on SIGTERM, and restart it afterwards."""
         ended: list[Node] = []
 
         def end(leader: Node) -> None:
@@ -129,7 +127,7 @@ class Transfers:
 
 
 def print_gaps(name: str, measured: Sequence[Gaps]) -> float:
-    """Print what clients have waited, by the node that they asked; the longest of it."""
+    """Print the median and the maximum gap per role of the client's node, and return the overall maximum."""
     longest_ms = 0.0
     for whose in measured[0]:
         each = [gap_ms for gaps in measured for gap_ms in gaps[whose]]
@@ -140,7 +138,7 @@ def print_gaps(name: str, measured: Sequence[Gaps]) -> float:
 
 
 def main() -> int:
-    """Measure, and say whether the bar is met."""
+    """Run the benchmark and return the exit code."""
     parser = argparse.ArgumentParser(
         prog="python -m benchmarks.transfers", description="Hand leadership over under load: how long do clients wait?"
     )

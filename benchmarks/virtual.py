@@ -1,7 +1,7 @@
-"""How much faster than real time one core plays runs in virtual time: `python -m benchmarks.virtual [TURNS]`.
+"""Speed of the virtual-time simulator on one core, relative to real time.
 
-The typical load of the contract, five replicas and 500 requests in 30 s, mostly writes and mostly reads, in turns, with
-every check at every step. Times are those of the processor, so that what else the machine does matters little.
+The typical load of the simulator (five replicas, 500 requests in 30 s) is run with mostly writes and with mostly reads,
+interleaved, with all checks at every step. Times are CPU times, so other load on the machine has little effect.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ NAMES: Final = ("steady-writes", "steady-reads")
 
 
 def speed(name: str, seed: int) -> float:
-    """Seconds of virtual time for a second of the processor's."""
+    """Run a scenario once, and return the seconds of virtual time per second of CPU time."""
     began = time.process_time()
     played = play(SCENARIOS[name].config, seed, scenario=name)
     took_s = time.process_time() - began
@@ -29,7 +29,7 @@ def speed(name: str, seed: int) -> float:
 
 
 def main(turns: int) -> None:
-    """Play in turns, and print medians."""
+    """Run each scenario repeatedly after one warm-up run, and print the median speeds."""
     speeds = {name: [speed(name, 0)] for name in NAMES}
     for seed in range(1, turns + 1):
         for name in NAMES:

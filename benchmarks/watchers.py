@@ -1,12 +1,10 @@
-"""Does everybody who watches see each change once, in the same order, while nodes are killed?
+"""Fault test of the change feed: every watcher must see each change once and in the same order, despite kills.
 
-    python -m benchmarks.watchers [--kills N] [--watchers N] [--writers N] [--pause-ms MS]
+Three nodes run on loopback. Writers set a new key with each request, at any node, and watchers follow all changes. One
+node after another is killed with SIGKILL and restarted. Finally the watchers' sequences are compared with each other
+and with the acknowledged writes.
 
-Three nodes run on loopback. Writers set a new key each time, at any node, and watchers follow all changes. One node
-after the other is killed with SIGKILL and started again. In the end, what the watchers have seen is compared with one
-another, and with what was acknowledged.
-
-The exit code is 0 when all have seen the same, each change once, and all that was acknowledged, else 1.
+The exit code is 0 if all watchers saw the same sequence, with each acknowledged write exactly once, otherwise 1.
 """
 
 import argparse
@@ -33,17 +31,17 @@ KILLS: Final = 200
 CLIENTS: Final = 10
 DOWN_S: Final = 0.5
 UP_S: Final = 0.5
-"""A node that has come back is left alone for so long."""
+"""Seconds between a node's recovery and the next kill."""
 PAUSE_MS: Final = 2.0
-"""Between two writes of a writer. A node reads all keys when it starts: the more are written, the longer that takes."""
+"""Default pause between a writer's requests. It bounds the number of keys, all of which a restarting node must load."""
 PAUSE_MS_MAX: Final = 1000
 LAST: Final = "last"
 DRAIN_TIMEOUT_S: Final = 60.0
-"""By then, each watcher has seen the last change."""
+"""Maximum wait for the watchers to receive the last change, in seconds."""
 
 
 class Writer(threading.Thread):
-    """Sets a new key each time, and notes what was acknowledged, and of what nobody knows."""
+    """Thread that sets a new key with each request, and records acknowledged keys and those with an unknown outcome."""
 
     def __init__(self, name: str, nodes: Nodes, pause_s: float) -> None:
         super().__init__(daemon=True)
@@ -55,7 +53,7 @@ class Writer(threading.Thread):
         self.is_over = False
 
     def run(self) -> None:
-        """Write at one node until it is lost, and go on at another."""
+        """Write at a random node until the connection fails, and then pick another."""
         random = Random(self._prefix)
         numbers = itertools.count()
         while not self.is_over:
@@ -71,7 +69,7 @@ class Writer(threading.Thread):
 
 
 class WatcherThread(threading.Thread):
-    """Follows all changes until the last."""
+    """Thread that records the change feed until the key `LAST` appears."""
 
     def __init__(self, address: Address, since: int) -> None:
         super().__init__(daemon=True)
@@ -80,7 +78,7 @@ class WatcherThread(threading.Thread):
         self.error = ""
 
     def run(self) -> None:
-        """Note each change."""
+        """Record each change, or the error that ends the feed."""
         try:
             for change in self._watcher.changes():
                 self.seen.append(_noted(change))
@@ -95,7 +93,7 @@ def _noted(change: Change) -> tuple[int, str | None]:
 
 
 def violations(viewers: list[WatcherThread], writers: list[Writer]) -> list[str]:
-    """What does not hold, a sentence each."""
+    """Return a message for each missing, duplicated, unexpected or reordered change, and for each failed watcher."""
     found = [f"A watcher has given up: {viewer.error}" for viewer in viewers if viewer.error]
     found += ["A watcher has not seen the last change." for viewer in viewers if viewer.is_alive()]
     first = viewers[0].seen
@@ -114,7 +112,7 @@ def violations(viewers: list[WatcherThread], writers: list[Writer]) -> list[str]
 
 
 def main() -> int:
-    """Kill, and say what was seen."""
+    """Run the fault test and return the exit code."""
     parser = argparse.ArgumentParser(
         prog="python -m benchmarks.watchers", description="Watchers, while nodes are killed."
     )

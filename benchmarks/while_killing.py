@@ -1,10 +1,9 @@
-"""Run any client of a cluster while its nodes are killed: does it bear that?
+"""Harness that runs any client command against a cluster whose nodes are being killed.
 
-    python -m benchmarks.while_killing [--every S] COMMAND ...
+Three nodes run on loopback. In COMMAND, `{port}` is replaced by the port of a node that starts as a follower and is
+never killed. The other two are killed alternately, one every 10 seconds, and restarted at once.
 
-Three nodes run on loopback. In COMMAND, `{port}` stands for one that follows at first, and that is never killed. The
-other two are killed in turns, one every 10 seconds, and come back at once. It ends with COMMAND and its exit code; of
-these, 0 says also that no node has ended by itself.
+The exit code is that of COMMAND, or 1 if a node crashed.
 """
 
 import argparse
@@ -24,7 +23,7 @@ EVERY_S: Final = 10.0
 
 
 def kill_in_turns(nodes: list[Node], every_s: float, over: threading.Event) -> int:
-    """Kill one after another, until it is over; how often."""
+    """Kill and restart the nodes in rotation until `over` is set, and return the number of kills."""
     kills = 0
     for node in cycle(nodes):
         if over.wait(every_s):
@@ -36,7 +35,7 @@ def kill_in_turns(nodes: list[Node], every_s: float, over: threading.Event) -> i
 
 
 def main() -> int:
-    """Start, run, and report."""
+    """Start the cluster, run the command, and return the exit code."""
     parser = argparse.ArgumentParser(
         prog="python -m benchmarks.while_killing", description="Run a client of a cluster whose nodes are killed."
     )

@@ -1,4 +1,4 @@
-"""Clients that go on asking while something else is tried."""
+"""Background threads that generate load while a benchmark does something else."""
 
 import threading
 from collections.abc import Callable, Iterable
@@ -7,7 +7,7 @@ from typing import Self
 
 
 class Background:
-    """Each of these works in a thread of its own, until it sees that it is over: when the `with` statement ends."""
+    """Context manager that runs each function on its own thread, and passes it an event that is set on exit."""
 
     def __init__(self, works: Iterable[Callable[[threading.Event], None]]) -> None:
         self._works = tuple(works)
@@ -16,12 +16,12 @@ class Background:
         self._working: list[Future[None]] = []
 
     def __enter__(self) -> Self:
-        """Begin."""
+        """Start the threads."""
         self._working = [self._threads.submit(work, self._is_over) for work in self._works]
         return self
 
     def __exit__(self, *_: object) -> None:
-        """Wait for the last of them; raise what one has died of."""
+        """Stop the threads, wait for them, and re-raise any exception from them."""
         self._is_over.set()
         self._threads.shutdown()
         for each in self._working:

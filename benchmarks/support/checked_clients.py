@@ -1,4 +1,4 @@
-"""Clients that ask a cluster all the time, each at a node of its own, and what they can tell of it afterwards."""
+"""Clients that load a real cluster and record their operations, to check afterwards for lost or duplicated writes."""
 
 import contextlib
 import threading
@@ -20,20 +20,20 @@ from linearizability import Operation, check
 COUNTERS: Final = 3
 REGISTERS: Final = 4
 LARGE_SUFFIX: Final = "x" * 200_000
-"""Behind some values, so that there are large messages between the nodes, too."""
+"""Appended to some values, so that the nodes also exchange large messages."""
 
 LARGE_EVERY: Final = 40
-"""One in so many writes has it."""
+"""One write in this many gets `LARGE_SUFFIX`."""
 
 PAUSE_S: Final = 0.02
-"""A client thinks for so long at most before it asks again."""
+"""Maximum pause between two requests of a client, in seconds."""
 
 Outcome: TypeAlias = Literal["done", "not done", "unknown", "lost"]
-"""`lost`: the connection, and so nobody knows either."""
+"""The outcome of a request. `lost` means that the connection was lost, so the outcome is unknown too."""
 
 
 def outcome_of(error: redis.RedisError) -> Outcome:
-    """What an error says of the request that it answers."""
+    """Classify a failed request by its error: only `UNAVAILABLE` guarantees that it was not executed."""
     if isinstance(error, redis.ConnectionError | redis.TimeoutError):
         return "lost"
     return "not done" if str(error).startswith("UNAVAILABLE") else "unknown"
@@ -41,19 +41,19 @@ def outcome_of(error: redis.RedisError) -> Outcome:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Increment:
-    """One INCR that was not refused; `value` and `returned_at` are None when nobody knows what became of it."""
+    """An INCR that was or may have been executed. `value` and `returned_at` are None if the outcome is unknown."""
 
     counter: str
     value: int | None
     asked_at: float
     returned_at: float | None
     sends: int = 1
-    """So often it was sent, and may have been done."""
+    """The number of times that the command was sent, and so the maximum number of executions."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Attempt:
-    """What came of one request."""
+    """The outcome, reply and timing of one request."""
 
     outcome: Outcome
     answer: str
@@ -63,15 +63,15 @@ class _Attempt:
 
     @property
     def returned_at(self) -> float | None:
-        """None when nobody knows whether it was done."""
+        """The time of the successful reply, or None if there was none."""
         return self.at if self.outcome == "done" else None
 
 
 class CheckedClients:
-    """So many for each node, half of which count, and half read and write; they stop with the `with` statement.
+    """Client threads, `each` per node, that run for the duration of a `with` block and record their operations.
 
-    Those of each `seed` have keys of their own. With `retries`, they are as redis-py makes them by default, and send a
-    command up to 11 times; without, they ask nothing twice.
+    Half of them increment counters, and half read and write registers. Each `seed` has its own keys. With `retries`
+    they use redis-py's default policy, which sends a command up to 11 times; otherwise they never retry.
     """
 
     def __init__(self, nodes: Iterable[Node], *, each: int = 4, seed: int | str = 1, retries: bool = False) -> None:
@@ -80,11 +80,11 @@ class CheckedClients:
         self.history: Final[list[Operation]] = []
         self.outcomes: Final[Counter[Outcome]] = Counter()
         self.pause_s = PAUSE_S
-        """It may be changed while they ask."""
+        """Maximum pause between two requests, in seconds; may be changed while the clients run."""
         self.repeated = 0
-        """So often a request was sent once more."""
+        """The number of times that a request was resent."""
         self.errors: Final[Counter[str]] = Counter()
-        """What clients were told, by its first words."""
+        """Error counts, keyed by the first six words of the error."""
         self._nodes: Final = tuple(nodes)
         self._is_over: Final = threading.Event()
         self._news: Final = threading.Condition()
@@ -95,7 +95,7 @@ class CheckedClients:
         self._asking: Final[list[Future[None]]] = []
 
     def __enter__(self) -> "CheckedClients":
-        """Begin to ask."""
+        """Start the client threads."""
         for node in self._nodes:
             for number in range(self._each):
                 name, counts = f"{node.name}.{number}", number % 2 == 0
@@ -103,7 +103,7 @@ class CheckedClients:
         return self
 
     def __exit__(self, *_: object) -> None:
-        """Wait for the last answers; raise what a client has died of."""
+        """Stop the clients, wait for their last replies, and re-raise any exception from their threads."""
         self._is_over.set()
         self._threads.shutdown()
         for each in self._asking:
@@ -111,18 +111,18 @@ class CheckedClients:
 
     @property
     def words(self) -> tuple[str, ...]:
-        """What is in every key, and what is in the values that clients of each node write."""
+        """Substrings that occur in the clients' keys and values, to search for in a packet capture."""
         return f"count{self._seed}.", f"register{self._seed}.", *(f"{node.name}." for node in self._nodes)
 
     def wait_for_replies(self, count: int) -> None:
-        """Return when so many more requests were answered well; raises TimeoutError."""
+        """Wait until `count` more requests have succeeded; raises TimeoutError."""
         with self._news:
             wanted = self.outcomes["done"] + count
             if not self._news.wait_for(lambda: self.outcomes["done"] >= wanted, READY_TIMEOUT_S):
                 raise TimeoutError(f"Fewer than {count} requests were answered within {READY_TIMEOUT_S:.0f} s.")
 
     def _ask(self, node: Node, name: str, counts: bool, seed: int | str) -> None:
-        """Ask one thing after another, on a new connection whenever the old one is lost."""
+        """Send requests one at a time until stopped, and reconnect whenever the connection is lost."""
         random, numbers = Random(f"{seed}/{name}"), count(1)
         while not self._is_over.wait(random.uniform(0, self.pause_s)):
             with contextlib.suppress(redis.RedisError), node.endpoint.connect(retries=self._retries) as client:
@@ -135,7 +135,7 @@ class CheckedClients:
                         outcome = self._use(client, node, key, name, f"{name}.{next(numbers)}", writes=writes)
 
     def _do(self, client: Client, node: Node, ask: Callable[[], object]) -> "_Attempt":
-        """Ask once, and see what comes of it."""
+        """Send one request, and record its outcome in the statistics."""
         asked_at, sent = time.monotonic(), client.sends
         answer = ""
         outcome: Outcome = "done"
@@ -183,12 +183,14 @@ class CheckedClients:
                 returned_at=asked.returned_at,
             )
             self.history.append(operation)
-            if writes:  # each other sending may have been done, too, and at any time
+            if writes:  # each resend may also have executed, at any later time
                 self.history.extend([replace(operation, returned_at=None)] * (asked.sends - 1))
         return asked.outcome
 
     def violations(self) -> Iterator[str]:
-        """What did not hold, once all clients have stopped and all nodes serve: a sentence each."""
+        """Yield a message for each consistency violation. Call this after the clients have stopped and all
+        nodes serve.
+        """
         for node in self._nodes:
             with node.endpoint.connect() as client:
                 for number in range(REGISTERS):
@@ -211,7 +213,7 @@ class CheckedClients:
 
 
 def counter_violations(increments: Iterable[Increment], final: dict[str, int]) -> Iterator[str]:
-    """Whether counters tell of an increment that was lost, done twice, or answered out of order; a sentence each."""
+    """Yield a message for each sign of an increment that was lost, executed twice or reordered."""
     by_counter: defaultdict[str, list[Increment]] = defaultdict(list)
     for each in increments:
         by_counter[each.counter].append(each)

@@ -1,4 +1,7 @@
-"""Three etcd members on loopback, for Debian's etcd-server, etcd-client and nghttp2-client; they sync to disk."""
+"""A three-member etcd cluster on loopback that syncs to disk, for comparison.
+
+Requires Debian's etcd-server, etcd-client and nghttp2-client.
+"""
 
 import re
 import shutil
@@ -20,12 +23,12 @@ _METHOD: Final = {"SET": "Put", "GET": "Range"}
 
 
 def is_installed() -> bool:
-    """Whether there is something to compare with."""
+    """Return true if etcd, etcdctl and h2load are all on the PATH."""
     return all(shutil.which(program) for program in PROGRAMS)
 
 
 class Etcd:
-    """A cluster of three; its processes end with the `with` statement."""
+    """A three-member etcd cluster whose processes are killed at the end of the `with` block."""
 
     name: Final = "etcd"
 
@@ -37,7 +40,7 @@ class Etcd:
         self._leader = ""
 
     def __enter__(self) -> "Etcd":
-        """Start them, and wait until somebody leads."""
+        """Start the members and wait until one is the leader."""
         self._directory.mkdir()
         for name, message in (("SET", _field(1, KEY) + _field(2, VALUE)), ("GET", _field(1, KEY))):
             (self._directory / name).write_bytes(b"\0" + len(message).to_bytes(4, "big") + message)
@@ -76,7 +79,7 @@ class Etcd:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        """End them."""
+        """Kill the members."""
         self._end()
 
     def _end(self) -> None:
@@ -86,7 +89,9 @@ class Etcd:
             member.wait()
 
     def run_load(self, load: Load) -> Throughput | None:
-        """Load the leader; its protocol has no pipelines."""
+        """Measure the load at the leader with `h2load`. Returns None for a pipelined load, which etcd's
+        protocol lacks.
+        """
         if load.pipeline > 1:
             return None
         kind, connections, requests = load.kind, load.connections, load.requests
@@ -114,12 +119,12 @@ _ENVIRONMENT: Final = {"ETCDCTL_API": "3", "PATH": "/usr/bin:/bin:/usr/local/bin
 
 
 def _field(number: int, text: bytes) -> bytes:
-    """A field of a protocol buffer."""
+    """Encode a length-delimited protobuf field of fewer than 128 bytes."""
     return bytes([number << 3 | 2, len(text)]) + text
 
 
 def free_ports(count: int) -> tuple[int, ...]:
-    """Ports where nobody listens now."""
+    """Return loopback ports that are currently unused."""
     probes = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
     ports = tuple(probe.getsockname()[1] for probe in probes)
     for probe in probes:

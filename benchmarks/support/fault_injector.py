@@ -1,4 +1,4 @@
-"""What happens to a cluster in one round: nodes are killed, ended or stopped, or the ways between them are cut."""
+"""Faults for a real cluster: nodes are killed, terminated or paused, or the links between them are cut."""
 
 import signal
 import time
@@ -21,17 +21,17 @@ NETWORK_FAULTS: Final = (
     *("cut what the leader says", "cut what the leader hears", "cut any ways", "cut any ways, again and again"),
 )
 AWAY_S: Final = (0.0, 3.0)
-"""So long a node is away, or a way cut, from - to."""
+"""Minimum and maximum duration of a fault, in seconds."""
 
 FLICKER_S: Final = (0.0, 0.4)
-"""The same, where it happens again and again."""
+"""Minimum and maximum duration of each cut when links are flapping, in seconds."""
 
 QUIET_S: Final = (0.0, 1.0)
-"""Between two rounds, from - to: some begin while the last one is hardly over."""
+"""Minimum and maximum pause between faults in seconds; short, so that some faults hit during recovery."""
 
 
 class FaultInjector:
-    """Plays them on running nodes, with clients who must not notice more than they can expect."""
+    """Injector of one fault at a time, which also marks the periods in which a node's clients cannot expect replies."""
 
     def __init__(self, nodes: Nodes, links: Links, clients: CheckedClients, random: Random) -> None:
         self._nodes: Final = nodes
@@ -40,7 +40,7 @@ class FaultInjector:
         self._random: Final = random
 
     def run(self, kind: str) -> None:
-        """One round; return when all nodes serve again."""
+        """Inject one fault of the named kind, and wait until the affected nodes serve again."""
         leader = self._nodes.leader()
         if kind.startswith("cut"):
             self._cut(kind, self._nodes.all.index(leader))
@@ -48,7 +48,7 @@ class FaultInjector:
             self._end(kind, leader)
         time.sleep(self._random.uniform(*QUIET_S))
 
-    # --- nodes -------------------------------------------------------------------------------------------------
+    # --- node faults ---
 
     def _end(self, kind: str, leader: Node) -> None:
         followers = [node for node in self._nodes.all if node is not leader]
@@ -77,7 +77,9 @@ class FaultInjector:
             node.start()
 
     def _power_off(self, node: Node, away_s: float) -> None:
-        """Unlike a process that is killed, a machine that is gone closes no connection."""
+        """Simulate a power failure: stall the node's links before killing it, so that its peers see no connection
+        close.
+        """
         links = [link for link in self._links.all if self._nodes.all.index(node) in link]
         for link in links:
             self._links.set_state(link, "stalled")
@@ -88,14 +90,14 @@ class FaultInjector:
         node.start()
 
     def _come_back(self, nodes: Sequence[Node]) -> None:
-        """From the moment that these run, and reach a majority, their clients can expect an answer soon."""
+        """Wait until the nodes run, count their clients' reply gaps again from then on, and wait until they serve."""
         for node in nodes:
             node.wait_until_running()
         self._clients.gaps.resume(nodes)
         for node in nodes:
             node.wait_until_serving()
 
-    # --- ways --------------------------------------------------------------------------------------------------
+    # --- network faults ---
 
     def _cut(self, kind: str, leader: int) -> None:
         until = time.monotonic() + self._random.uniform(*AWAY_S)
@@ -116,7 +118,7 @@ class FaultInjector:
                 return
 
     def _chosen(self, kind: str, leader: int) -> Iterator[Link]:
-        """Which ways are cut."""
+        """Yield the links to cut for this kind of fault."""
         follower = self._random.choice([node for node in range(len(self._nodes.all)) if node != leader])
         for link in self._links.all:
             match kind:

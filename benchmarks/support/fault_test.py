@@ -1,4 +1,6 @@
-"""A cluster and its clients, put to some rounds of trouble, and judged."""
+"""The fault test shared by `cluster_kills` and `cluster_machines`: random faults under load, then consistency
+checks.
+"""
 
 import argparse
 import time
@@ -13,14 +15,14 @@ from benchmarks.support.links import Links
 from benchmarks.support.nodes import Nodes
 
 GAP_S: Final = 1.5
-"""No client waits longer where its node runs and reaches a majority."""
+"""Maximum gap between replies, in seconds, for clients of a running node that reaches a majority."""
 
 OUTPUT_MAX: Final = 4000
-"""Of a node that has failed, so many characters are told."""
+"""Maximum number of characters of a crashed node's output in the report."""
 
 
 def add_arguments(parser: argparse.ArgumentParser, rounds: int) -> None:
-    """What a trial is asked for."""
+    """Add the fault test's options to a parser; `rounds` is the default of `--rounds`."""
     parser.add_argument("--rounds", type=int, default=rounds, metavar="N", help=f"so many at most (default: {rounds})")
     parser.add_argument("--seed", type=int, default=1, metavar="N", help="of what happens, and when (default: 1)")
     parser.add_argument("--minutes", type=float, default=10, metavar="M", help="no round begins later (default: 10)")
@@ -30,7 +32,7 @@ def add_arguments(parser: argparse.ArgumentParser, rounds: int) -> None:
 
 
 class FaultTest:
-    """Plays the rounds that were asked for, then judges, and reports."""
+    """A test that injects random faults into a cluster under load, and then checks consistency and availability."""
 
     def __init__(self, options: argparse.Namespace, nodes: Nodes, links: Links) -> None:
         self._options: Final = options
@@ -42,7 +44,7 @@ class FaultTest:
         )
 
     def run(self) -> bool:
-        """Whether nothing was wrong; all is told on stdout."""
+        """Run the test, print the report, and return true if there was no violation."""
         random = Random(f"{self._options.seed}/kills")
         until = time.monotonic() + self._options.minutes * 60
         chosen = [kind for kind in NODE_FAULTS + NETWORK_FAULTS if self._options.only in kind]
@@ -59,7 +61,7 @@ class FaultTest:
         return not broken
 
     def _violations(self) -> Iterator[str]:
-        """What did not hold."""
+        """Yield a message for each crashed node, excessive reply gap and consistency violation."""
         for node in self._nodes.failed:
             yield f"Node {node.name} has ended by itself, and has said:\n{node.output[-OUTPUT_MAX:]}"
             node.start()

@@ -1,4 +1,4 @@
-"""Real nodes that join and leave a cluster, each a process on a directory of its own; for benchmarks, and for tests."""
+"""Launcher for a cluster of real processes that nodes join and leave; used by benchmarks and tests."""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -12,7 +12,7 @@ from typed_raft.cli.members import members_of
 
 
 class GrowingCluster(NodeGroup):
-    """Begins with one node; `access` is what commands need to speak with them."""
+    """A cluster that starts with one node. `access` holds the credentials for administrative commands."""
 
     def __init__(self, directory: Path, endpoints: Sequence[Endpoint] = (), access: Access | None = None) -> None:
         self._directory: Final = directory
@@ -21,11 +21,11 @@ class GrowingCluster(NodeGroup):
         self.all: list[Node] = []
 
     def _begin(self) -> None:
-        """The first one founds the cluster."""
+        """Bootstrap the cluster with its first node."""
         self.start().wait_until_serving()
 
     def start(self, *options: str) -> Node:
-        """Start one more, at the next place; it joins by way of the nodes that `options` name."""
+        """Start another node at the next endpoint, without waiting. `options` name the members to join through."""
         number = len(self.all)
         node = Node(self._directory / f"node{number + 1}", self._places[number], None, options)
         node.before_signal = self.elections.end
@@ -34,14 +34,14 @@ class GrowingCluster(NodeGroup):
         return node
 
     def joined(self, *options: str, by: Node | None = None) -> Node:
-        """Start one more, and return when it votes."""
+        """Start another node that joins through `by` (default: the first node), and wait until it is a voter."""
         known = by or self.all[0]
         node = self.start("--join", known.endpoint.advertised, *options)
         until(lambda: self.standing(known).get(node.endpoint.advertised) == "voter", "it has no vote")
         return node
 
     def members(self, asked: Node) -> list[dict[str, Any]]:
-        """Who belongs, as `typed-raft members` says it; nobody where that cannot be asked."""
+        """Return the member list as `typed-raft members` reports it, or an empty list if the node cannot be queried."""
         try:
             found: list[dict[str, Any]] = members_of(Address.parse(asked.endpoint.advertised), self._access)["members"]
         except ClusterError:
@@ -49,10 +49,10 @@ class GrowingCluster(NodeGroup):
         return found
 
     def standing(self, asked: Node) -> dict[str, str]:
-        """By address, whether each votes."""
+        """Return each member's voting status, such as `voter`, by address."""
         return {each["address"]: each["standing"] for each in self.members(asked)}
 
     def name(self, node: Node, asked: Node | None = None) -> str:
-        """What the cluster calls a node."""
+        """Return a node's id in the cluster, according to `asked` (default: the node itself)."""
         known = self.members(asked or node)
         return next(str(each["node"]) for each in known if each["address"] == node.endpoint.advertised)

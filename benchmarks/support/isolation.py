@@ -1,4 +1,4 @@
-"""Cutting one machine after another off from all others, while something else happens."""
+"""Background fault injection that isolates one random machine at a time from all others."""
 
 import time
 from collections.abc import Mapping
@@ -12,14 +12,16 @@ from benchmarks.support.nodes import Node
 from benchmarks.support.reply_gaps import ReplyGaps
 
 AWAY_S: Final = (0.5, 2.5)
-"""So long a machine is cut off, from - to."""
+"""Minimum and maximum duration of an isolation, in seconds."""
 
 QUIET_S: Final = (0.0, 1.5)
-"""So long none is, from - to."""
+"""Minimum and maximum pause between two isolations, in seconds."""
 
 
 class RandomIsolation(Background):
-    """Until the `with` statement ends. `waits` has the clients of those machines that it may be, in their order."""
+    """Context manager that keeps isolating random machines. `waits` lists the candidates in machine order, each with
+    its clients' reply gaps.
+    """
 
     def __init__(self, links: Links, waits: Mapping[Node, ReplyGaps], random: Random) -> None:
         super().__init__((self._go_on,))
@@ -34,7 +36,9 @@ class RandomIsolation(Background):
             self.count += 1
 
     def _cut_off(self, machine: int) -> None:
-        """Return when it serves again; its clients can expect nothing before it is in touch with others."""
+        """Isolate a machine, reconnect it, and wait until its node serves. Its clients' gaps do not count while it is
+        isolated.
+        """
         node, waits = tuple(self._waits.items())[machine]
         links = [link for link in self._links.all if machine in link]
         waits.suspend([node])

@@ -1,4 +1,4 @@
-"""The ways between the nodes of a cluster, each of which can be cut: who still reaches a majority?"""
+"""Directed links between the nodes of a real cluster, which can be cut to create network partitions."""
 
 import subprocess
 import sys
@@ -12,18 +12,18 @@ from benchmarks.relay import LinkState
 from benchmarks.support.nodes import ROOT, Endpoint, free_ports
 
 Link: TypeAlias = tuple[int, int]
-"""From one node to another, by their places in the cluster."""
+"""A directed link, as the indexes of the sending and the receiving node."""
 
 
 class Links(ABC):
-    """All of them between `count` nodes, open at first."""
+    """All directed links between `count` nodes, initially open."""
 
     def __init__(self, count: int) -> None:
         self.all: Final[tuple[Link, ...]] = tuple(permutations(range(count), 2))
         self._count: Final = count
 
     def reaching(self, cut: Iterable[Link]) -> tuple[int, ...]:
-        """Which nodes reach a majority, there and back, when these ways are cut."""
+        """Return the nodes that still have two-way links to a majority when these links are cut."""
         gone = set(cut)
         return tuple(
             node
@@ -33,16 +33,16 @@ class Links(ABC):
 
     @abstractmethod
     def set_state(self, link: Link, state: LinkState) -> None:
-        """Cut it, or open it again; return when that is so."""
+        """Cut or reopen a link, and return once the change is in effect."""
 
     def open(self) -> None:
-        """Open all."""
+        """Reopen all links."""
         for link in self.all:
             self.set_state(link, "open")
 
 
 class RelayedLinks(Links):
-    """Those through `benchmarks.relay`, a process that ends with this one."""
+    """Links that pass through a `benchmarks.relay` process, which exits when this process does."""
 
     def __init__(self, relay: "subprocess.Popen[str]", advertised: tuple[int, ...], listening: tuple[int, ...]) -> None:
         super().__init__(len(advertised))
@@ -54,7 +54,7 @@ class RelayedLinks(Links):
         )
 
     def set_state(self, link: Link, state: LinkState) -> None:
-        """Tell the relay, and wait until it has answered."""
+        """Send the new state to the relay and wait for its confirmation."""
         sender, receiver = (self._advertised[node] for node in link)
         assert self._relay.stdin is not None
         self._relay.stdin.write(f"{sender} {receiver} {state}\n")
@@ -62,7 +62,7 @@ class RelayedLinks(Links):
         self.ready()
 
     def ready(self) -> None:
-        """Return when it has done what it was told."""
+        """Wait for the relay's next confirmation line; raises RuntimeError if the relay has exited."""
         assert self._relay.stdout is not None
         if self._relay.stdout.readline() != "\n":
             raise RuntimeError("The relay has ended.")
@@ -70,7 +70,7 @@ class RelayedLinks(Links):
 
 @contextmanager
 def relayed(count: int = 3) -> Iterator[RelayedLinks]:
-    """A relay between so many nodes on loopback, whose places are its `endpoints`."""
+    """Run a relay for `count` loopback nodes. Start the nodes at the `endpoints` of the yielded links."""
     ports = free_ports(2 * count)
     advertised, listening = ports[:count], ports[count:]
     pairs = (f"{outside}={inside}" for outside, inside in zip(advertised, listening, strict=True))

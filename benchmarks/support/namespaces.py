@@ -1,7 +1,7 @@
-"""Three machines on this one: network namespaces on a bridge, with the names and certificates of `docs/cluster.md`.
+"""Simulated machines: network namespaces on a bridge, with the host names and certificates of `docs/cluster.md`.
 
-All is inside namespaces of one process, which `run_in_namespaces` starts. When that ends, the system
-removes them, and all processes in them.
+Everything is nested in the namespaces of one process, which `run_in_namespaces` starts. However that process exits, the
+kernel removes the namespaces and all processes in them.
 """
 
 import os
@@ -22,7 +22,7 @@ NAMES: Final = ("db1", "db2", "db3")
 
 
 def address_of(number: int) -> str:
-    """As the document has them."""
+    """Return the IP address of a machine (counted from 0), as in `docs/cluster.md`."""
     return f"10.0.0.{number + 1}"
 
 
@@ -31,22 +31,22 @@ BRIDGE: Final = "bridge"
 CLIENTS: Final = "10.0.0.254"
 
 UNUSED_MAC: Final = "02:00:00:00:00:01"
-"""An Ethernet address that no machine has: what is sent there is lost without a word."""
+"""An Ethernet address that no machine has, so packets sent to it are silently dropped."""
 
 
 def _unshare() -> tuple[str, ...]:
-    """How a command begins that may make networks, and that takes all its processes along when it ends."""
+    """Return the `unshare` prefix for a command that may create networks, and whose children die with it."""
     as_root = () if os.getuid() == 0 else ("--user", "--map-root-user")
     return "unshare", *as_root, "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"
 
 
 def namespaces_available() -> bool:
-    """Whether the system lets this user make networks of his own."""
+    """Return true if the system allows this user to create network namespaces."""
     return subprocess.run((*_unshare(), "true"), check=False, stderr=subprocess.DEVNULL).returncode == 0  # noqa: S603
 
 
 def run_in_namespaces(module: str, arguments: Sequence[str]) -> int:
-    """Run a module where it may make networks that nobody else sees; its exit code. Return when all of it is gone."""
+    """Run a module in private namespaces, and return its exit code once all its processes are gone."""
     command = (*_unshare(), sys.executable, "-m", module, *arguments)
     with subprocess.Popen(command, cwd=ROOT, start_new_session=True) as process:  # noqa: S603  # our own
         try:
@@ -56,7 +56,7 @@ def run_in_namespaces(module: str, arguments: Sequence[str]) -> int:
 
 
 def _end(process: "subprocess.Popen[bytes]") -> None:
-    """Who is inside ends with `unshare`; when the first process there is gone, all others are."""
+    """Kill `unshare` and wait for the init process of its PID namespace, whose exit ends all other processes there."""
     if process.poll() is None:
         children = Path(f"/proc/{process.pid}/task/{process.pid}/children").read_text("ascii").split()
         inside = [os.pidfd_open(int(child)) for child in children]
@@ -71,7 +71,7 @@ def _run(*command: str) -> None:
 
 
 def create_certificates(directory: Path, names: Sequence[str] = NAMES) -> Path:
-    """Make an authority and the files of each node, with the commands that the document tells people to use."""
+    """Create a CA and each node's certificate by running the commands given in `docs/cluster.md`."""
     text = (ROOT / "docs" / "cluster.md").read_text("utf-8")
     found = re.search(r"^```sh\n(openssl req -x509.*?)^```", text, re.DOTALL | re.MULTILINE)
     assert found is not None, "the document says how"
@@ -85,7 +85,7 @@ def create_certificates(directory: Path, names: Sequence[str] = NAMES) -> Path:
 
 
 class Machines(Links):
-    """The network between them. A way that is cut loses all packets, those of connections that are open, too."""
+    """The machines and the links between them. A cut link drops all packets, including those of open connections."""
 
     def __init__(self, certificates: Path, processes: Sequence[int], names: Sequence[str] = NAMES) -> None:
         super().__init__(len(names))
@@ -107,7 +107,7 @@ class Machines(Links):
         )
 
     def set_state(self, link: Link, state: LinkState) -> None:
-        """Let one machine send to nobody what is for the other, or to that again."""
+        """Cut a link by pointing the sender's ARP entry for the receiver at an unused address, or restore it."""
         sender, receiver = link
         neighbour = (address_of(receiver), "dev", "eth0")
         if state == "open":
@@ -120,11 +120,11 @@ class Machines(Links):
 
 @contextmanager
 def _machine(address: str) -> Iterator[int]:
-    """A namespace that is linked to the bridge; the process that keeps it."""
+    """Create a network namespace attached to the bridge, and yield the id of the process that keeps it alive."""
     command = ("unshare", "--net", "sh", "-c", "echo; exec cat")
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:  # noqa: S603
         assert process.stdout is not None
-        process.stdout.readline()  # it is there
+        process.stdout.readline()  # wait until the namespace exists
         port, inside = f"port{address.rpartition('.')[2]}", ("nsenter", f"--net=/proc/{process.pid}/ns/net", "ip")
         _run("ip", "link", "add", port, "type", "veth", "peer", "name", "eth0", "netns", str(process.pid))
         _run("ip", "link", "set", port, "master", BRIDGE, "up")
@@ -136,7 +136,7 @@ def _machine(address: str) -> Iterator[int]:
 
 @contextmanager
 def machines(directory: Path, names: Sequence[str] = NAMES) -> Iterator[Machines]:
-    """Three of them, or more, in the namespaces of this process."""
+    """Create the bridge and one machine per name. Must be called from a process that `run_in_namespaces` started."""
     files, addresses = create_certificates(directory / "certificates", names), [*map(address_of, range(len(names)))]
     with ExitStack() as stack:
         _run("ip", "link", "set", "lo", "up")

@@ -1,4 +1,4 @@
-"""Nodes of a cluster as processes on loopback, each on a directory of its own; for benchmarks, and for tests."""
+"""Launchers for real node processes, each with its own data directory; used by benchmarks and tests."""
 
 import os
 import signal
@@ -25,50 +25,50 @@ from simulator.real.processes import waited_s
 
 ROOT: Final = Path(__file__).resolve().parents[2]
 PORTS: Final = range(20_000, 32_000)
-"""The system gives none of these to a connection that leaves, so a node finds its own free when it comes back."""
+"""Ports below the ephemeral range, so that no outgoing connection takes a node's port while the node restarts."""
 
 REPLY_TIMEOUT_S: Final = 6.0
-"""A node answers within 4 s whatever has happened, unless it is stopped."""
+"""Client socket timeout in seconds. A node that is not paused always replies within 4 s."""
 
 READY_TIMEOUT_S: Final = 30.0
-"""A machine may be busy; no node takes longer to come back."""
+"""Maximum wait for a node to start or recover, in seconds; generous enough for a busy machine."""
 
 
 class Client(redis.Redis):
-    """Says how often it has sent a command: redis-py repeats one by itself when the connection closes."""
+    """A Redis client that counts its sends, because redis-py silently resends a command when the connection closes."""
 
     sends = 0
 
     def _send_command_parse_response(self, conn, command_name, *args, **options):  # type: ignore[no-untyped-def]  # noqa: ANN001, ANN002, ANN003, ANN202  # as it is there
         if not conn.is_connected:
-            conn.connect()  # what finds no connection is not sent
+            conn.connect()  # a command that fails to connect does not count as sent
         self.sends += 1
         return super()._send_command_parse_response(conn, command_name, *args, **options)  # type: ignore[no-untyped-call]  # its
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Endpoint:
-    """Where a node runs, and what clients need there."""
+    """The address of a node, and the settings needed to start it there and to connect to it."""
 
     port: int
-    """It listens there."""
+    """The port on which the node listens."""
     host: str = "127.0.0.1"
     address: str = ""
-    """What others are told, when it is something else."""
+    """The address advertised to other nodes, if it differs from `host:port`."""
     inside: tuple[str, ...] = ()
-    """What a command begins with that is to run there."""
+    """Command prefix that runs a program in the node's network namespace."""
     options: tuple[str, ...] = ()
-    """More for `typed-raft start`."""
+    """Additional options for `typed-raft start`."""
     access: Mapping[str, Any] = field(default_factory=dict)
-    """More for `redis.Redis`."""
+    """Additional keyword arguments for `redis.Redis`."""
 
     @property
     def advertised(self) -> str:
-        """Where the other nodes find it."""
+        """The address at which the other nodes reach this node."""
         return self.address or f"{self.host}:{self.port}"
 
     def connect(self, *, retries: bool = False) -> Client:
-        """One that asks nothing twice, on a connection that is there now; or with `retries`, as redis-py makes it.
+        """Return a connected client that never retries, or with `retries` one with redis-py's defaults.
 
         Raises redis.ConnectionError.
         """
@@ -80,13 +80,13 @@ class Endpoint:
 
 
 class Node:
-    """One node: started, ended and started again on the same directory."""
+    """A node process that can be started, stopped and restarted on the same data directory."""
 
     def __init__(self, directory: Path, endpoint: Endpoint, cluster: str | None, more: tuple[str, ...] = ()) -> None:
-        """`cluster` are the addresses of all founders; None where it founds none with others."""
+        """Prepare a node. `cluster` lists the addresses of all initial members, or is None to omit `--cluster`."""
         self.endpoint = endpoint
         self.program: tuple[str, ...] = (sys.executable, "-m", "typed_raft")
-        """What starts it: another release may go on with its directory."""
+        """The command that runs `typed-raft`; replace it to restart the node with another release."""
         self.directory: Final = directory
         self._log: Final = directory.with_suffix(".log")
         self._more: Final = (*(() if cluster is None else ("--cluster", cluster)), *more)
@@ -95,23 +95,23 @@ class Node:
         """Called before each signal, which is a fault for the cluster."""
 
     def start(self, *more: str) -> None:
-        """Start it, perhaps with more options, and do not wait."""
+        """Start the node with its configured options and `more`, without waiting for it."""
         self.run("--address", self.name, *self.endpoint.options, *self._more, *more)
 
     def run(self, *options: str) -> None:
-        """Start it with these options, and no others."""
+        """Start the node with exactly these options, without waiting for it."""
         command = (*self.endpoint.inside, *self.program, "start", str(self.directory), *options)
         with self._log.open("ab") as log:
             self._process = subprocess.Popen(command, cwd=ROOT, stdout=log, stderr=log)  # noqa: S603  # our own
 
     @property
     def name(self) -> str:
-        """What others call it: its address."""
+        """The node's advertised address."""
         return self.endpoint.advertised
 
     @property
     def waited_s(self) -> float:
-        """How long its threads have wanted a processor and had none, together; 0 where the system does not tell."""
+        """Total seconds that the node's threads have waited for a CPU; 0 if the system does not report it."""
         return 0.0 if self._process is None else waited_s(self._process.pid) or 0.0
 
     @property
@@ -120,40 +120,42 @@ class Node:
         return None if self._process is None else self._process.pid
 
     def move(self, port: int) -> None:
-        """It is at another port when it is started again; it must have ended."""
+        """Change the port for the next start. The node must not be running."""
         self.endpoint = replace(self.endpoint, port=port, address="")
 
     def signal(self, number: signal.Signals) -> None:
-        """Send it a signal, if it is there."""
+        """Send a signal to the node's process, if it has been started."""
         if self._process is not None:
             self.before_signal()
             self._process.send_signal(number)
 
     def kill(self) -> None:
-        """As a power cut would, but for the disk."""
+        """Kill the node with SIGKILL and wait for its exit. Unlike a power failure, this loses no unsynced disk
+        writes.
+        """
         self.signal(signal.SIGKILL)
         self.wait()
 
     def wait(self, within_s: float = READY_TIMEOUT_S) -> int | None:
-        """Wait until it has ended; its exit code."""
+        """Wait for the process to exit and return its exit code, or None if it was never started."""
         return None if self._process is None else self._process.wait(within_s)
 
     @property
     def has_failed(self) -> bool:
-        """Whether it has ended by itself."""
+        """True if the process has exited with an error, other than by SIGKILL."""
         return self._process is not None and self._process.poll() not in {None, 0, -signal.SIGKILL}
 
     @property
     def output(self) -> str:
-        """All that it ever told people."""
+        """The node's stdout and stderr from all its starts."""
         return self._log.read_text("utf-8", "replace") if self._log.exists() else ""
 
     def wait_until_running(self) -> None:
-        """Return when it answers at all; raises TimeoutError."""
+        """Wait until the node replies to PING; raises TimeoutError."""
         self._until_answered("PING")
 
     def wait_until_serving(self) -> None:
-        """Return when it answers for the cluster, and so is in touch with a majority; raises TimeoutError."""
+        """Wait until the node serves a read, which requires contact with a majority; raises TimeoutError."""
         self._until_answered("GET", "serves")
 
     def _until_answered(self, *command: str) -> None:
@@ -173,21 +175,21 @@ class Node:
 
 
 class NodeGroup(ABC):
-    """Several nodes, whose processes all end with the `with` statement, whatever they are doing.
+    """Base class of cluster launchers: a context manager that kills all its nodes on exit.
 
-    The statement raises UnexpectedElectionError if there was an election before the first fault. A signal to a node
-    ends that check; call `elections.end()` before any other fault, and before a leadership transfer.
+    The exit raises UnexpectedElectionError if there was an election before the first fault. A signal to a node ends
+    that check; call `elections.end()` before any other fault, and before a leadership transfer.
     """
 
     all: Sequence[Node]
-    """Those that were ever started."""
+    """All nodes that were ever started."""
 
     @abstractmethod
     def _begin(self) -> None:
-        """Start those that are there from the beginning, and wait until they serve."""
+        """Start the initial members and wait until they serve."""
 
     def __enter__(self) -> Self:
-        """Begin."""
+        """Start the cluster and the check for unexpected elections."""
         try:
             self._begin()
             for node in self.all:
@@ -201,7 +203,7 @@ class NodeGroup(ABC):
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        """End them, and report an election that had no cause."""
+        """Kill all nodes, and raise if there was an unexpected election."""
         self._end()
         if error is None:
             self.elections.verify()
@@ -226,7 +228,7 @@ class NodeGroup(ABC):
 
 
 class Nodes(NodeGroup):
-    """A cluster, by default of three on loopback."""
+    """A cluster with a fixed set of members, by default three on loopback."""
 
     def __init__(self, directory: Path, endpoints: Sequence[Endpoint] = ()) -> None:
         endpoints = endpoints or [Endpoint(port=port) for port in free_ports(3)]
@@ -243,11 +245,11 @@ class Nodes(NodeGroup):
 
     @property
     def failed(self) -> tuple[Node, ...]:
-        """Those that have ended by themselves."""
+        """The nodes whose process has exited with an error."""
         return tuple(node for node in self.all if node.has_failed)
 
     def leader(self) -> Node:
-        """Who leads, as the nodes themselves say; raises TimeoutError."""
+        """Wait for a node that reports itself as the leader, and return it; raises TimeoutError."""
         until = time.monotonic() + READY_TIMEOUT_S
         while time.monotonic() < until:
             for node in self.all:
@@ -263,7 +265,7 @@ class Nodes(NodeGroup):
 
 
 def until(holds: Callable[[], object], otherwise: str) -> None:
-    """Return when it holds; raises TimeoutError."""
+    """Poll until `holds` returns a true value; on timeout, raise TimeoutError with the text `otherwise`."""
     end = time.monotonic() + READY_TIMEOUT_S
     while not holds():
         if time.monotonic() > end:
@@ -272,7 +274,7 @@ def until(holds: Callable[[], object], otherwise: str) -> None:
 
 
 def free_ports(count: int) -> tuple[int, ...]:
-    """Ports where nobody listens now."""
+    """Return distinct loopback ports that are currently unused."""
     found: list[int] = []
     random = Random(os.getpid() ^ time.monotonic_ns())
     while len(found) < count:

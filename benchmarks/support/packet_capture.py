@@ -1,4 +1,4 @@
-"""Who listens to a network: what can be read there by anybody between the machines?"""
+"""Packet capture with tcpdump, to check that secrets are not readable on the network."""
 
 import subprocess
 import threading
@@ -9,17 +9,17 @@ from typing import IO, Final
 CHUNK_BYTES: Final = 1024 * 1024
 
 _OPTIONS: Final = ("-s", "0", "-B", "65536", "-U", "--immediate-mode", "-Z", "root", "-w", "-")
-"""Whole packets, each as soon as it is seen: otherwise, those of the last second are missing.
+"""tcpdump options: whole packets, each delivered immediately, since otherwise those of the last second are missing.
 
-Each takes as much of the buffer as the longest would, so that the usual 2 MB have room for eight: when the machine is
-busy, others would be lost.
+Every packet takes a buffer slot of the maximum size, so the default buffer of 2 MB holds only eight, and a busy machine
+would drop packets. Hence the larger buffer.
 """
 
 
 class PacketCapture:
-    """A packet capture of one interface and some ports, in which words are looked for as it comes.
+    """A capture of some TCP ports on one interface, which is searched for `words` as it arrives.
 
-    `found` are those that were seen, and `bytes` is how much was.
+    `found` holds the words seen so far, and `bytes` the size of the capture.
     """
 
     def __init__(self, interface: str, ports: Iterable[int], words: Iterable[str]) -> None:
@@ -32,7 +32,7 @@ class PacketCapture:
         self._process: subprocess.Popen[bytes]
 
     def __enter__(self) -> "PacketCapture":
-        """Return when it listens."""
+        """Start tcpdump and wait until it is capturing."""
         self._process = subprocess.Popen(  # noqa: S603  # our own
             self._command, stdout=subprocess.PIPE, stderr=subprocess.PIPE
         )
@@ -45,13 +45,13 @@ class PacketCapture:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        """Stop, and look at the last packets."""
+        """Stop tcpdump and search the remaining packets."""
         self._process.terminate()
         self._process.wait()
         self._reading.join()
 
     def _read(self) -> None:
-        """What was at the end is looked at again with what comes behind it."""
+        """Search the capture chunk by chunk, with an overlap so that a word that spans two chunks is found."""
         longest, last = max(map(len, self._words)), b""
         for data in _pieces(self._process.stdout):
             self.bytes += len(data)

@@ -1,4 +1,4 @@
-"""A real Prometheus that watches nodes, and what can be asked of it."""
+"""A real Prometheus server that scrapes nodes, with a client for its query API."""
 
 import json
 import shutil
@@ -19,12 +19,12 @@ JOB: Final = "typed-raft"
 
 
 def is_installed() -> bool:
-    """Debian's package `prometheus` has it."""
+    """Return true if `prometheus` (in Debian's package of that name) is on the PATH."""
     return shutil.which("prometheus") is not None
 
 
 class Prometheus:
-    """Scrapes `targets` every so often; it ends with the `with` statement."""
+    """A Prometheus process that scrapes `targets` at the interval `every` until the end of the `with` block."""
 
     def __init__(self, directory: Path, targets: Sequence[str], *, every: str = "1s") -> None:
         self._directory: Final = directory
@@ -38,7 +38,7 @@ class Prometheus:
         self._process: subprocess.Popen[bytes] | None = None
 
     def __enter__(self) -> "Prometheus":
-        """Start it, and wait until it can be asked."""
+        """Start the server and wait until it accepts queries."""
         with (self._directory / "log").open("wb") as log:
             self._process = subprocess.Popen(  # noqa: S603  # our own
                 (
@@ -72,17 +72,19 @@ class Prometheus:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        """End it."""
+        """Stop the server."""
         if self._process is not None:
             self._process.terminate()
             self._process.wait()
 
     def query(self, expression: str) -> dict[str, float]:
-        """What an expression says now, by its labels; raises OSError, and ValueError when it is none."""
+        """Evaluate an instant query and return its values by labels; raises OSError, or ValueError for an invalid
+        query.
+        """
         return {_name(each["metric"]): float(each["value"][1]) for each in self._query(expression)}
 
     def samples(self, expression: str) -> dict[str, list[float]]:
-        """All that was scraped within the time that it ends with (`up[10m]`), in order; raises likewise."""
+        """Evaluate a range selector such as `up[10m]` and return each series' samples in order; raises like `query`."""
         return {
             _name(each["metric"]): [float(value) for _, value in each["values"]] for each in self._query(expression)
         }

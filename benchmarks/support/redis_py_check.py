@@ -1,6 +1,6 @@
-"""What programs do with redis-py, each answer compared with what it must be: `python redis_py_uses.py PORT`.
+"""Typical uses of redis-py, with every reply checked; run as `python redis_py_check.py PORT`.
 
-It runs in an environment that has redis-py alone, in whatever version.
+The script runs in an environment that has only redis-py, in any version, so it imports nothing from this project.
 """
 
 import asyncio
@@ -11,13 +11,13 @@ import redis.asyncio
 
 
 def expect(found: object, wanted: object) -> None:
-    """Both are the same."""
+    """Exit with an error unless the two values are equal."""
     if found != wanted:
         raise SystemExit(f"Error: {found!r} instead of {wanted!r}")
 
 
 def use(port: int, protocol: int) -> None:
-    """The blocking client."""
+    """Check common commands, transactions and pipelines with the synchronous client."""
     store = redis.Redis(port=port, protocol=protocol, decode_responses=True, db=protocol)
     store.flushdb()
     expect(store.set("greeting", "hello", ex=100, nx=True), True)
@@ -57,7 +57,7 @@ def use(port: int, protocol: int) -> None:
 
 
 async def use_asyncio(port: int, protocol: int) -> None:
-    """The same library's client for asyncio."""
+    """Check concurrent commands and a transaction with the asyncio client."""
     async with redis.asyncio.Redis(port=port, protocol=protocol, db=protocol) as store:
         await store.flushdb()
         expect(await asyncio.gather(*(store.incr("sum") for _ in range(20))) and await store.get("sum"), b"20")
@@ -71,7 +71,7 @@ async def use_asyncio(port: int, protocol: int) -> None:
 
 
 def main() -> None:
-    """In both versions of the protocol."""
+    """Run both checks with RESP2 and with RESP3."""
     port = int(sys.argv[1])
     for protocol in (2, 3):
         use(port, protocol)

@@ -1,4 +1,4 @@
-"""How long the clients of a real cluster waited, while they could expect an answer."""
+"""Availability measurement for a real cluster: the longest gaps between successful replies."""
 
 import threading
 import time
@@ -10,19 +10,19 @@ from benchmarks.support.nodes import Node
 
 
 class ReplyGaps:
-    """How long the clients of each node have waited for a good answer, while they could expect one."""
+    """Tracker of the longest gap between successful replies at any node, excluding periods in which it is suspended."""
 
     def __init__(self) -> None:
         self.during = ""
-        """What happens now."""
+        """The name of the current fault or step, under which gaps are recorded."""
         self.longest_s: Final[defaultdict[str, float]] = defaultdict(float)
-        """By what happened when the answer came."""
+        """The longest gap in seconds, keyed by the fault or step during which it ended."""
         self._lock: Final = threading.Lock()
         self._answered_at: Final[dict[Node, float]] = {}
         self._away: Final[set[Node]] = set()
 
     def answered(self, node: Node, at: float) -> None:
-        """One of its clients was answered well."""
+        """Record a successful reply to a client of this node."""
         with self._lock:
             if node not in self._away:
                 waited_s = at - self._answered_at.get(node, at)
@@ -30,7 +30,7 @@ class ReplyGaps:
                 self._answered_at[node] = max(at, self._answered_at.get(node, at))
 
     def suspend(self, nodes: Iterable[Node]) -> None:
-        """From now on, nobody can expect anything of these."""
+        """Stop counting gaps for these nodes, because they are about to be down or isolated."""
         at = time.monotonic()
         for node in nodes:
             self.answered(node, at)
@@ -39,7 +39,7 @@ class ReplyGaps:
                 self._answered_at.pop(node, None)
 
     def resume(self, nodes: Iterable[Node]) -> None:
-        """These serve again."""
+        """Count gaps for these nodes again, starting now."""
         with self._lock:
             for node in nodes:
                 self._away.discard(node)

@@ -1,4 +1,4 @@
-"""Figures of a node, read as Prometheus reads them."""
+"""Client for a node's metrics and health endpoints."""
 
 import urllib.error
 import urllib.request
@@ -12,9 +12,9 @@ TIMEOUT_S: Final = 5.0
 
 
 def http_get(address: str, path: str) -> tuple[int, str]:
-    """What a node says at `path` of the address of its figures, and the status; raises OSError."""
+    """Send an HTTP GET to a node's metrics address, and return the status code and the body; raises OSError."""
     try:
-        with urllib.request.urlopen(f"http://{address}{path}", timeout=TIMEOUT_S) as answer:  # our own
+        with urllib.request.urlopen(f"http://{address}{path}", timeout=TIMEOUT_S) as answer:
             return answer.status, answer.read().decode()
     except urllib.error.HTTPError as refusal:
         with refusal:
@@ -22,11 +22,11 @@ def http_get(address: str, path: str) -> tuple[int, str]:
 
 
 class Scrape(dict[str, float]):
-    """All figures at one instant, by name; where there are labels, the values stand behind it: `keys 0`."""
+    """One scrape of all metrics. A key is the name without `typed_raft_`, followed by any label values: `keys 0`."""
 
     @classmethod
     def of(cls, address: str) -> "Scrape":
-        """Ask now; raises OSError."""
+        """Scrape `/metrics` at this address; raises OSError."""
         status, text = http_get(address, "/metrics")
         if status != 200:
             raise OSError(text)
@@ -37,5 +37,5 @@ class Scrape(dict[str, float]):
         return found
 
     def since(self, before: Mapping[str, float]) -> "Scrape":
-        """By how much each of them has grown."""
+        """Return the increase of each metric since the scrape `before`."""
         return Scrape({name: value - before.get(name, 0.0) for name, value in self.items()})

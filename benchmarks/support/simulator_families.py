@@ -1,4 +1,4 @@
-"""What is run to judge the replica: families of runs, the bars that are their own, and the order of their turns."""
+"""Scenario families of the simulator benchmark, with their own targets and the order of their runs."""
 
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
@@ -13,40 +13,40 @@ Part: TypeAlias = Literal["messages", "latency", "loss", "failover", "follower",
 PARTS: Final[tuple[Part, ...]] = get_args(Part)
 DEFAULT_PROFILE: Final = "simulator"
 GAP_MAX_TIMEOUTS: Final = 2
-"""Without a leader, clients go without answers for at most so many of the longest election timeouts."""
+"""Maximum gap in replies after the leader is killed, as a multiple of the longest election timeout."""
 
 _MANY: Final = 21
 _MANY_START_WAIT_S: Final = 12.0
-"""So many Python processes need seconds to start on two cores."""
+"""Start-up allowance in seconds: 21 Python processes start slowly on two cores."""
 _MANY_PACKETS: Final = 100_000
-"""Never the bar: what so many replicas say in 34 s is far less."""
+"""A packet limit that is never reached: 21 replicas send far fewer in 34 s."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Family:
-    """Runs of one configuration, from different seeds, and what they are run for."""
+    """One simulator configuration that is run with several seeds, and the parts of the benchmark that it serves."""
 
     name: str
     parts: tuple[Part, ...]
     config: Config
     profile: str = DEFAULT_PROFILE
-    """The replica's: what its timeouts are."""
+    """The replica's settings profile, which determines its timeouts."""
     messages_below: int | None = None
-    """Messages between replicas in one run stay below this; None when nobody counts them."""
+    """Exclusive limit on the messages between replicas in one run; None if there is no such target."""
     gap_max_ms: int | None = None
-    """A dead leader's successor answers within this; None when nobody looks."""
+    """Maximum time from a leader's death to its successor's first reply; None if there is no such target."""
     cores_max: int | None = None
-    """All processes of a run share so many cores; None for as many as there are."""
+    """Maximum number of cores for all processes of a run; None for no limit."""
     whole: bool = True
-    """Whether turns are as long as the bar on messages supposes."""
+    """True if the runs have their full length, which the target for messages assumes."""
 
     @property
     def loses_its_leader(self) -> bool:
-        """Whether requests may die with a leader that is killed."""
+        """True if the scenario kills a leader, so that requests in flight may be lost with it."""
         return any(isinstance(event, KillLeader) for event in self.config.all_events)
 
     def programs(self, parts: Collection[Part]) -> tuple[str, ...]:
-        """Who is run: the replica, and before it the floor program, when their latencies are compared."""
+        """Return the programs to run: the replica, preceded by the baseline if latencies are compared."""
         return ("floor", "replica") if "latency" in self.parts and "latency" in parts else ("replica",)
 
 
@@ -55,7 +55,7 @@ def _thirty_seconds(requests: int, mix: float, *events: AnyEvent, drops: float =
 
 
 _MESSAGES_UNDER_LOSS: Final = 3_000
-"""What simulators of courses allow for full marks: where the network loses much, a leader may spend it."""
+"""Message limit per run under heavy packet loss: what the simulators of university courses allow for full marks."""
 
 _TWO_PARTITIONS: Final = (PartHard(time=6), PartEnd(time=12), PartHard(time=18), PartEnd(time=24))
 
@@ -121,11 +121,11 @@ FAMILIES: Final = (
         ),
     ),
 )
-"""All but those of failover, which are one for each profile."""
+"""All families except the failover families, which are generated per settings profile."""
 
 
 def failover_families(timeouts_max_ms: Mapping[str, int]) -> tuple[Family, ...]:
-    """A family of short runs for each profile, given its longest election timeout: the leader is killed."""
+    """Return one family of short leader-kill runs per profile, given each profile's longest election timeout."""
     return tuple(
         Family(
             name=f"failover-{profile}",
@@ -139,9 +139,9 @@ def failover_families(timeouts_max_ms: Mapping[str, int]) -> tuple[Family, ...]:
 
 
 def shortened(family: Family, seconds: float) -> Family:
-    """The family with a lifetime of at most so many seconds: requests and events keep their places in it.
+    """Return the family limited to `seconds` per run, with its requests and event times scaled in proportion.
 
-    Runs of failover stay as they are: they are short, and a gap must fit into them.
+    Failover families are unchanged: their runs are short already, and the gap must fit into them.
     """
     config = family.config
     share = seconds / config.lifetime
@@ -154,14 +154,14 @@ def shortened(family: Family, seconds: float) -> Family:
 
 
 def chosen(families: Iterable[Family], parts: Collection[Part]) -> tuple[Family, ...]:
-    """The families that are needed for `parts`."""
+    """Return the families that are needed for `parts`."""
     return tuple(family for family in families if any(part in parts for part in family.parts))
 
 
 def schedule(families: Iterable[Family], rounds: int, failovers: int) -> list[tuple[Family, int]]:
-    """Every turn, as a family and its seed: all families once, then all a second time, and so on.
+    """Return all runs as (family, seed) pairs, interleaved so that varying machine load affects all families alike.
 
-    So the machine's mood is in all of them. A profile's failovers take `failovers` turns, other families `rounds`.
+    Failover families are run `failovers` times, and the others `rounds` times.
     """
     times = [(family, failovers if "failover" in family.parts else rounds) for family in families]
     last = max((count for _, count in times), default=0)

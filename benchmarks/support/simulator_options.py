@@ -1,4 +1,4 @@
-"""The command line of `python -m benchmarks.simulator`."""
+"""The command line of `python -m benchmarks simulator`."""
 
 import argparse
 from collections.abc import Callable, Sequence
@@ -8,11 +8,11 @@ from typing import Final
 from benchmarks.support.simulator_families import PARTS, Part
 
 SECONDS_MIN: Final = 5
-"""The simulator plays no shorter lifetime."""
+"""Minimum duration of a run that the simulator accepts, in seconds."""
 
 
 class Options(argparse.Namespace):
-    """What is asked for."""
+    """The parsed options of the simulator benchmark."""
 
     rounds: int
     failovers: int
@@ -22,7 +22,7 @@ class Options(argparse.Namespace):
 
 
 def parse(words: Sequence[str] | None, description: str) -> Options:
-    """Understand the command line, or end the program with exit code 2 and a sentence."""
+    """Parse the command line; on an error, print a message and exit with code 2."""
     parser = argparse.ArgumentParser(prog="python -m benchmarks.simulator", description=description)
     parser.add_argument("--rounds", type=_at_least(1), default=3, metavar="N", help="turns of each family (default: 3)")
     parser.add_argument(
@@ -58,7 +58,7 @@ def _parts(text: str) -> tuple[Part, ...]:
 
 
 def _new_file(text: str) -> Path:
-    """Say now, and not after all runs, when a file cannot be there."""
+    """Validate the output path before the runs, so that a bad path does not waste them."""
     path = Path(text)
     if path.is_dir() or not path.parent.is_dir():
         raise argparse.ArgumentTypeError(f"{text!r} must be a file in a directory that exists")

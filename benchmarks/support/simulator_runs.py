@@ -1,4 +1,4 @@
-"""One run under the simulator: starting it, what its report says, and the line that is printed when it is done."""
+"""Single runs under the simulator: starting one, reading its report, and formatting its result."""
 
 import math
 import os
@@ -16,12 +16,12 @@ from simulator.report.report import FailoverStats, Report
 
 
 def kills(run: Report) -> list[FailoverStats]:
-    """Each time that the leader was killed."""
+    """Return the failovers of a run that were caused by killing the leader."""
     return [failover for failover in run.failovers if failover.cause == "killed"]
 
 
 class FamilyRun(msgspec.Struct, frozen=True, kw_only=True):
-    """One program's run of one family, from one seed."""
+    """The result of running one program in one scenario family with one seed."""
 
     family: str
     program: str
@@ -29,7 +29,7 @@ class FamilyRun(msgspec.Struct, frozen=True, kw_only=True):
     run: Report
 
     def line(self) -> str:
-        """What is printed when it is done."""
+        """Format the progress line that is printed after the run."""
         run = self.run
         words = [
             f"{self.family:<20} {self.program:<8} seed {self.seed:<3} {run.traffic.total:>6,} messages",
@@ -49,12 +49,12 @@ class FamilyRun(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def milliseconds(value: float | None) -> str:
-    """A duration for people; None and infinity are one that did not end."""
+    """Format a duration in milliseconds; None and infinity mean that it never ended."""
     return "without end" if value is None or math.isinf(value) else f"{value:,.0f} ms"
 
 
 def run_family(family: Family, program: str, seed: int, directory: Path) -> FamilyRun:
-    """Run a program once; exits when the simulator could not run it."""
+    """Run a program once in a family's scenario; exits if the simulator could not run it."""
     configuration = directory / f"{family.name}.json"
     configuration.write_bytes(msgspec.json.encode(family.config))
     out = directory / f"{family.name}-{program}-{seed}.json"
@@ -65,7 +65,7 @@ def run_family(family: Family, program: str, seed: int, directory: Path) -> Fami
 
 @contextmanager
 def _on_cores(count: int | None) -> Iterator[None]:
-    """Whatever is started inside shares at most so many cores, where the system can be told so."""
+    """Restrict processes started within the block to `count` cores. Has an effect only on Linux."""
     if count is None or sys.platform != "linux":
         yield
         return

@@ -1,4 +1,4 @@
-"""The bars that the replica is held against, and what was measured of each."""
+"""Performance targets of the simulator benchmark, and their evaluation against measured runs."""
 
 import math
 import statistics
@@ -15,14 +15,14 @@ MEDIAN_RATIO_MAX: Final = 1.3
 P99_RATIO_MAX: Final = 2.0
 MEDIAN_UNDER_LOSS_MS: Final = 5.0
 LATENCY_MAX_MS: Final = 250.0
-"""Nobody waits long for a follower that died."""
+"""Maximum latency of any request when a follower is killed, in milliseconds."""
 
 Runs: TypeAlias = Mapping[str, Sequence[Report]]
-"""All runs of a family, by program."""
+"""All runs of a family, by program name."""
 
 
 class Verdict(msgspec.Struct, frozen=True, kw_only=True):
-    """One bar of one family, what was measured, and whether it held; None when it was not judged."""
+    """The result for one target (`bar`) of one family. `held` is None if the target was not evaluated."""
 
     family: str
     bar: str
@@ -31,7 +31,7 @@ class Verdict(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def verdicts(family: Family, turns: Sequence[FamilyRun], parts: Collection[Part]) -> list[Verdict]:
-    """Judge the turns of a family by every bar of these parts, and by those of every family."""
+    """Evaluate a family's runs against the targets of the selected parts and the targets common to all families."""
     runs = {name: [turn.run for turn in turns if turn.program == name] for name in ("floor", "replica")}
     found: list[Verdict] = []
     for part in PARTS:
@@ -135,7 +135,7 @@ _TARGETS: Final[Mapping[Part, Callable[[Family, Runs], list[Verdict]]]] = {
 
 
 def _common_targets(family: Family, runs: Runs) -> list[Verdict]:
-    """What is asked of every family: the floor program's runs must hold, too, but nothing is asked of their figures."""
+    """Evaluate the targets common to all families. The baseline's runs must pass too, but their counts are ignored."""
     excused = " but what died with the leader" if family.loses_its_leader else ""
     failures = [_failures(family, run) for run in runs["replica"]]
     duplicates = [run.requests.duplicates for run in runs["replica"]]
@@ -162,7 +162,7 @@ def _none_of(family: Family, bar: str, counts: Sequence[int]) -> Verdict:
 
 
 def table(results: Sequence[Verdict]) -> str:
-    """A table in Markdown, a row for each bar."""
+    """Format the verdicts as a Markdown table with one row per target."""
     return "\n".join(_rows(results))
 
 
@@ -175,7 +175,7 @@ def _rows(results: Sequence[Verdict]) -> Iterator[str]:
 
 
 def summary(results: Sequence[Verdict]) -> str:
-    """The last line: how many held, and what was not judged."""
+    """Return the summary line: the number of targets met, and the number not evaluated."""
     held = [verdict.held for verdict in results if verdict.held is not None]
     skipped = len(results) - len(held)
     note = f" Bars on messages are for whole turns: {skipped} were not judged." if skipped else ""

@@ -1,4 +1,4 @@
-"""What a store answers under load, whichever store it is."""
+"""Types shared by the throughput measurements of typed-raft, etcd and the baselines."""
 
 from dataclasses import dataclass
 from typing import Literal, Protocol, TypeAlias
@@ -8,7 +8,7 @@ Kind: TypeAlias = Literal["SET", "GET"]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Throughput:
-    """So many a second, and how long half of them and all but a hundredth took at most."""
+    """Result of one load run: requests per second, and the median and 99th percentile of the latency."""
 
     per_s: float
     p50_ms: float
@@ -16,13 +16,13 @@ class Throughput:
 
     @property
     def text(self) -> str:
-        """For people."""
+        """The result as a table cell: the rate, then the median and p99 latency."""
         return f"{self.per_s:,.0f}; {self.p50_ms:.2f}, {self.p99_ms:.1f} ms"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Load:
-    """What is asked for on so many connections; each has so many requests under way, sent together."""
+    """A workload of one command on several connections, each with `pipeline` requests in flight."""
 
     kind: Kind
     connections: int
@@ -30,16 +30,16 @@ class Load:
 
     @property
     def requests(self) -> int:
-        """Some seconds' worth."""
+        """The total number of requests to send, chosen so that a run takes a few seconds."""
         return 3000 + 60 * self.connections * self.pipeline
 
 
 class Store(Protocol):
-    """A running cluster."""
+    """A running server or cluster whose throughput can be measured."""
 
     @property
     def name(self) -> str:
-        """What it is called."""
+        """The column heading in the result table."""
 
     def run_load(self, load: Load) -> Throughput | None:
-        """Load it; None where that cannot be asked of it."""
+        """Apply the load and return the result, or None if this store does not support such a load."""

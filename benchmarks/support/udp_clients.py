@@ -1,4 +1,4 @@
-"""Two clients: one that always has so many puts under way, and one that puts at a steady rate."""
+"""Load generators for a `UdpCluster`: one with a fixed number of puts in flight, and one with a fixed rate."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from typing import Final
 from benchmarks.support.udp_cluster import LOST_S, UdpCluster
 
 IN_FLIGHT: Final = 64
-"""Enough to keep a leader busy, too few to overflow a socket's buffer."""
+"""The number of puts in flight: enough to keep a leader busy, too few to overflow a socket buffer."""
 
 
 class SaturatingClient:
-    """Puts new values under `keys` keys in turn, as fast as they are answered."""
+    """A closed-loop client that cycles through `keys` keys, and sends a new put for each reply."""
 
     def __init__(self, cluster: UdpCluster, *, keys: int, value: str) -> None:
         self._cluster: Final = cluster
@@ -21,10 +21,10 @@ class SaturatingClient:
         self._sent = 0
         self._heard_at = 0.0
         self.count = 0
-        """So many were answered."""
+        """The number of puts acknowledged so far."""
 
     def run(self, *, seconds: float = float("inf"), count: int | None = None) -> float:
-        """Go on for so long, or until so many more were answered; how many that were in a second."""
+        """Send puts for `seconds`, or until `count` more are acknowledged; return the rate in puts per second."""
         self._cluster.answered = self._answered
         before, began = self.count, time.monotonic()
         self._refill(IN_FLIGHT)
@@ -50,7 +50,7 @@ class SaturatingClient:
 
 
 class SteadyClient:
-    """Puts `rate` times a second, whatever is answered, and keeps how long answers took."""
+    """An open-loop client that sends `rate` puts per second regardless of replies, and records their latencies."""
 
     def __init__(self, cluster: UdpCluster, *, rate: float, keys: int, value: str) -> None:
         self._cluster: Final = cluster
@@ -60,18 +60,18 @@ class SteadyClient:
         self._due = time.monotonic()
         self._sent = 0
         self.seconds: list[float] = []
-        """Of the answers so far; emptied by who measures."""
+        """Latencies since the last call of `take`."""
         cluster.answered = self._answered
 
     def tick(self, now: float) -> None:
-        """Put what is due by `now`."""
+        """Send the puts that are due by `now`."""
         while self._due <= now:
             self._due += self._every_s
             self._sent += 1
             self._cluster.put(f"t{self._sent}", f"k{self._sent % self._keys}", self._value)
 
     def take(self) -> list[float]:
-        """The times of the answers since the last look."""
+        """Return the latencies recorded since the last call, in seconds."""
         taken, self.seconds = self.seconds, []
         return taken
 

@@ -1,4 +1,4 @@
-"""A few replicas as real processes, a bare network between them, and one client: what measurements are made with."""
+"""Three `node.py` processes with a minimal UDP router and one client, for measurements without the simulator."""
 
 from __future__ import annotations
 
@@ -26,15 +26,15 @@ NAMES: Final = ("0000", "0001", "0002")
 CLIENT: Final = "0010"
 GIVE_UP_S: Final = 15.0
 LOST_S: Final = 0.5
-"""A datagram may find a full buffer, as on any network: what is not answered for so long counts as lost."""
+"""Seconds without a reply after which a request counts as lost; a full socket buffer drops datagrams."""
 
 
 def _ignore(*_: object) -> None:
-    """What nobody wants to know."""
+    """Do nothing; the default for optional callbacks."""
 
 
 class Header(msgspec.Struct):
-    """As much of a datagram as the network and the client need."""
+    """The fields of a datagram that the router and the client need."""
 
     src: str
     dst: str
@@ -49,10 +49,11 @@ _decode: Final = msgspec.json.Decoder(Header).decode
 
 
 class UdpCluster:
-    """Three replicas, the network between them, and one client that counts; a context that leaves nothing behind.
+    """Context manager for three replica processes, the router between them, and one client; cleans up on exit.
 
-    `environment` is added to that of the replicas. `answered` is called with each MID that was answered `ok`, and how
-    many seconds that took. The context raises UnexpectedElectionError for an election before the first kill.
+    `environment` holds additional environment variables for the replicas. `answered` is called with the MID and the
+    latency in seconds of each acknowledged put. The exit raises UnexpectedElectionError for an election before the
+    first kill.
     """
 
     def __init__(self, environment: dict[str, str]) -> None:
@@ -66,11 +67,11 @@ class UdpCluster:
         self.answered: Callable[[str, float], object] = _ignore
         self.leader = ""
         self.terms: Final[set[int]] = set()
-        """In which anybody sent entries."""
+        """The terms in which an `append` message was seen."""
         self.match: Final[dict[str, int]] = dict.fromkeys(NAMES, 0)
-        """What each replica last said that its log agrees with."""
+        """The latest match index that each replica reported."""
         self.types: Final[dict[str, int]] = {}
-        """How many datagrams of each type there were."""
+        """The number of datagrams routed, by message type."""
         self.elections: Final = ElectionCheck(lambda: max(self.terms, default=None), lambda: Stalls(self._pids).stop)
 
     def __enter__(self) -> Self:
@@ -93,7 +94,7 @@ class UdpCluster:
     # --- processes ---------------------------------------------------------------------------------------------
 
     def start(self, name: str) -> None:
-        """Start a replica, perhaps again."""
+        """Start or restart a replica."""
         self._addresses.pop(name, None)
         port = str(self._sockets[name].getsockname()[1])
         others = [other for other in NAMES if other != name]
@@ -103,7 +104,7 @@ class UdpCluster:
         )
 
     def kill(self, name: str) -> None:
-        """End a replica as a power cut would."""
+        """Kill a replica with SIGKILL and wait for its exit."""
         self.elections.end()
         process = self._processes.pop(name)
         process.send_signal(signal.SIGKILL)
@@ -115,11 +116,11 @@ class UdpCluster:
         return [process.pid for process in tuple(self._processes.values())]
 
     def is_ready(self, name: str) -> bool:
-        """Whether a replica has said anything since it was started."""
+        """Return true if the replica has sent a datagram since its last start."""
         return name in self._addresses
 
     def resident_mb(self, name: str) -> float:
-        """How much memory a replica holds, in MB."""
+        """Return the resident memory of a replica's process."""
         pages = int(Path(f"/proc/{self._processes[name].pid}/statm").read_text(encoding="ascii").split()[1])
         return pages * os.sysconf("SC_PAGE_SIZE") / 1e6
 
@@ -133,7 +134,9 @@ class UdpCluster:
         within_s: float = GIVE_UP_S,
         each_time: Callable[[float], object] = _ignore,
     ) -> float:
-        """Carry datagrams until `condition` holds; after how many seconds it did. Exits when it does not: `what`."""
+        """Route datagrams until `condition` holds and return the seconds taken; on timeout, exit with the text
+        `what`.
+        """
         began = time.monotonic()
         while not condition():
             each_time(time.monotonic())
@@ -143,13 +146,13 @@ class UdpCluster:
         return time.monotonic() - began
 
     def wait_for_leader(self) -> None:
-        """Carry datagrams until somebody leads."""
+        """Route datagrams until there is a leader."""
         self.wait_for("nobody leads", lambda: bool(self.leader))
         if len(self.terms) == 1:
             self.elections.begin()
 
     def run(self, seconds: float, each_time: Callable[[float], object] = _ignore) -> None:
-        """Carry datagrams for so long, and call `each_time` with the time now and then."""
+        """Route datagrams for `seconds`, calling `each_time` with the current time before each poll."""
         end = time.monotonic() + seconds
         while (now := time.monotonic()) < end:
             each_time(now)
@@ -158,11 +161,11 @@ class UdpCluster:
     # --- the client --------------------------------------------------------------------------------------------
 
     def forget_answers(self) -> None:
-        """Nobody wants to know any more what is answered."""
+        """Remove the `answered` callback, so that further replies are ignored."""
         self.answered = _ignore
 
     def put(self, mid: str, key: str, value: str) -> None:
-        """Ask the leader to write."""
+        """Send a put to the current leader, without waiting for the reply."""
         self._sent_at[mid] = time.monotonic()
         put = {"src": CLIENT, "dst": self.leader, "leader": "FFFF", "type": "put", "MID": mid, "key": key}
         self._deliver(msgspec.json.encode(put | {"value": value}), self.leader)
@@ -175,7 +178,7 @@ class UdpCluster:
         return opened
 
     def route(self, wait_s: float = 0.005) -> None:
-        """Carry what is there; if nothing is, wait a little."""
+        """Forward all pending datagrams, waiting up to `wait_s` if there are none."""
         for key, _ in self._selector.select(wait_s):
             name: str = key.data
             with contextlib.suppress(BlockingIOError):

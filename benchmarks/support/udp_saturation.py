@@ -1,4 +1,4 @@
-"""How many puts a second a few replicas answer, when there is always more to do: real processes, and a bare network."""
+"""Maximum put throughput of three replica processes behind a minimal UDP router."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ WARM_UP_S: Final = 1.0
 
 
 def puts_per_second(environment: dict[str, str], seconds: float) -> float:
-    """The rate of answers `ok` over so many seconds, after a warm-up; exits when nobody ever leads.
+    """Return the rate of acknowledged puts over `seconds`, after a warm-up; exits if no leader is elected.
 
-    `environment` is added to that of the replicas.
+    `environment` holds additional environment variables for the replicas.
     """
     with UdpCluster(environment) as cluster:
         cluster.wait_for_leader()
