@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""One replica as a process: its command line, its life and its death.
+"""The process of one replica for a network simulator: command line, startup and shutdown.
 
-A simulator starts it as `./node.py PORT ID OTHER...` from a plain shell, with whatever `python3` is there; it finds the
-project's environment by itself. What stands before that has happened must parse and work on any Python 3.
+A simulator runs `./node.py PORT ID OTHER...` from a plain shell with any `python3`, and the script switches to the
+project's virtual environment if necessary. The code before that switch must parse and run on any Python 3.
 """
 
 from __future__ import annotations
@@ -14,19 +14,19 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 NEEDED = {"msgspec": ((0, 20), ()), "pykka": ((4, 5), (5,)), "structlog": ((25,), ())}
-"""What it runs with: from which version on, and below which one, if that is known; as `pyproject.toml` has it."""
+"""Required packages, as in `pyproject.toml`: the minimum version, and the exclusive upper bound if there is one."""
 
 
 def is_there(name: str) -> bool:
-    """Whether this Python has the package in a version that will do; one that does not tell its version is believed.
+    """Check that a package is installed in a supported version. A package without version metadata is accepted.
 
-    The name of the folder beside it tells: `importlib.metadata` would take longer than all of this start may.
+    The version is read from the name of the metadata directory, because `importlib.metadata` is too slow for startup.
     """
     found = importlib.util.find_spec(name)
     if found is None or found.origin is None:
         return False
     least, below = NEEDED[name]
-    for entry in os.listdir(os.path.dirname(os.path.dirname(found.origin))):  # noqa: PTH120, PTH208  # quick
+    for entry in os.listdir(os.path.dirname(os.path.dirname(found.origin))):  # noqa: PTH120, PTH208 # faster
         package, _, rest = entry.partition("-")
         if package.lower() == name and rest.endswith((".dist-info", ".egg-info")):
             version = tuple(int(part) for part in rest.split("-")[0].split(".") if part.isdigit())
@@ -35,13 +35,13 @@ def is_there(name: str) -> bool:
 
 
 def use_environment() -> None:
-    """Go on in the project's own environment, unless this Python has all that is needed."""
+    """Re-execute in the project's `.venv`, unless this Python meets all requirements; exit if neither does."""
     if sys.version_info >= (3, 11) and all(is_there(name) for name in NEEDED):
         return
     environment = HERE / ".venv"
     python = environment / "bin" / "python"
     if os.access(python, os.X_OK) and Path(sys.prefix).resolve() != environment.resolve():
-        os.execv(str(python), [str(python), str(HERE / "node.py"), *sys.argv[1:]])  # noqa: S606  # no shell is meant
+        os.execv(str(python), [str(python), str(HERE / "node.py"), *sys.argv[1:]])  # noqa: S606 # needs no shell
     sentence = "node.py needs Python 3.11 or newer with {}, or newer ones: run 'make environment' in {} once."
     needed = ("{} {}".format(name, ".".join(map(str, least))) for name, (least, _) in NEEDED.items())
     sys.stderr.write(sentence.format(", ".join(needed), HERE) + "\n")
@@ -90,13 +90,13 @@ from util.version import VERSION
 DATA = "RAFT_DATA"
 
 ENDS = (signal.SIGTERM, signal.SIGINT)
-"""What ends a node; blocked before any thread starts, so that only the main thread gets them."""
+"""The signals that stop a node. They are blocked before any thread starts, so only the main thread receives them."""
 
 LAST_WORDS_S = 0.05
-"""A node that is ended waits no longer for its trail to reach the file."""
+"""Maximum wait for the final trail flush when the node exits, in seconds."""
 
 REASON_S = 0.15
-"""One that fails may then take so long for its named events, of which the last says why."""
+"""Maximum extra wait after a failure, in seconds, to flush the named events; the last of them gives the reason."""
 
 EPILOG = f"""\
 IDs are four hexadecimal digits, letters as capitals: 0001, 00A1. FFFF is none: it means nobody, or all.
@@ -114,7 +114,7 @@ Settings are environment variables; all replicas of a cluster should have the sa
 
 
 class Process:
-    """One running replica, and its end: on SIGTERM at once, on a failure of any actor with the reason."""
+    """A running replica. It exits at once on SIGTERM or SIGINT, and with a traceback if any actor fails."""
 
     def __init__(
         self, me: NodeId, peers: tuple[NodeId, ...], settings: Settings, environment: Mapping[str, str]
@@ -137,21 +137,21 @@ class Process:
         self._recorder: Recorder | None = None
 
     def _open_storage(self) -> tuple[Storage, tuple[RestoredChunk | Restored, ...]]:
-        """Memory, or what an earlier process has left on disk; raises StorageError."""
+        """Open the storage: in memory, or in `RAFT_DATA` with the state restored from it. Raises StorageError."""
         if not self._data:
             return MemoryStorage(), ()
         storage = SqliteStorage.open(Path(self._data), me=self._me, cluster=self._peers)
         return storage, tuple(storage.restored())
 
     def _begin_clock(self) -> LogicalClock:
-        """From 0; or, with a disk, beyond all that its earlier processes came to."""
+        """Create the logical clock: at 0, or with a data directory, above every value of the earlier processes."""
         if not self._data:
             return LogicalClock()
         bound = ClockBound(Path(self._data) / self._me)
         return LogicalClock(max(time.time_ns() // 1000, bound.value), bound.reserve)
 
     def _open_trail(self, environment: Mapping[str, str]) -> Trail | None:
-        """The trail; a node without one still serves, and says so once."""
+        """Open the audit trail. If it cannot be created, report that and return None: the node serves without it."""
         rotation = rotation_from(environment)
         if self._level == "off":
             return None
@@ -176,7 +176,7 @@ class Process:
             self._trail.write(record)
 
     def run(self, port: int) -> Never:
-        """Serve until a signal comes, or until any thread fails."""
+        """Serve until a stop signal arrives or any thread fails."""
         stop_on_thread_failure(self.fail)
         bound = bound_socket()
         audit = self._audit.bind(actor="node")
@@ -190,7 +190,7 @@ class Process:
         self._exit(0)
 
     def _wire(self, runtime: ThreadRuntime, datagrams: UdpDatagrams) -> None:
-        """Build the actors; those of a replica whose every message is recorded, around recording seams."""
+        """Build the actors, with recording wrappers if the trail level is `full`."""
         replica = Replica(
             me=self._me,
             peers=self._peers,
@@ -209,7 +209,7 @@ class Process:
         wire_recorded(runtime, replica, datagrams, recorder, started_at=now())
 
     def fail(self, error: BaseException) -> None:
-        """Stop the whole node: what goes on after an exception could break what was promised before it."""
+        """Report an exception and exit with code 1 (fail-stop): continuing after it could violate Raft's guarantees."""
         if not self._failing.acquire(blocking=False):
             return
         try:
@@ -226,7 +226,7 @@ class Process:
             os._exit(1)
 
     def _exit(self, code: int) -> Never:
-        """At once, whatever threads are doing; the trail gets its last words."""
+        """Flush the trail and stderr briefly, then exit without waiting for other threads."""
         if self._trail is not None:
             self._trail.close(within_s=LAST_WORDS_S)
         drain_stderr(LAST_WORDS_S)
@@ -240,7 +240,7 @@ def drain_stderr(within_s: float) -> None:
 
 
 def data_from(environment: Mapping[str, str]) -> str:
-    """The directory for what outlives the process, empty for none; raises SettingsError."""
+    """Return the data directory in `RAFT_DATA`, or "" if it is unset. Raises SettingsError if it is invalid."""
     data = environment.get(DATA)
     if data is not None and not data.strip():
         raise SettingsError(f"{DATA} is empty; name a directory, or unset it: then nothing outlives the process.")
@@ -255,7 +255,7 @@ def data_from(environment: Mapping[str, str]) -> str:
 
 
 def identifier(text: str) -> NodeId:
-    """A replica's ID from the command line; raises what argparse expects."""
+    """Parse a replica ID for argparse; raises ArgumentTypeError."""
     if not re.fullmatch("[0-9A-F]{4}", text) or text == NOBODY:
         raise argparse.ArgumentTypeError(
             f"{text!r} is no ID: four hexadecimal digits, letters as capitals, such as 00A1; {NOBODY} means nobody"
@@ -264,14 +264,14 @@ def identifier(text: str) -> NodeId:
 
 
 def port_number(text: str) -> int:
-    """A UDP port from the command line; raises what argparse expects."""
+    """Parse a UDP port for argparse; raises ArgumentTypeError."""
     if not (text.isascii() and text.isdigit() and len(text) <= len("65535") and 0 < int(text) < 65_536):
         raise argparse.ArgumentTypeError(f"{text!r} is no UDP port: a number from 1 to 65535")
     return int(text)
 
 
 def arguments(argv: list[str]) -> argparse.Namespace:
-    """What the command line says; exits with one sentence when it cannot be."""
+    """Parse the command line; exit with a usage error if it is invalid."""
     parser = argparse.ArgumentParser(
         prog="node.py" if __name__ == "__main__" else f"{command()} node",
         description="One replica of a key-value store replicated by Raft, for a network simulator on this machine.",
@@ -291,7 +291,7 @@ def arguments(argv: list[str]) -> argparse.Namespace:
 
 
 def main(argv: list[str]) -> Never:
-    """Run one replica; returns to nobody."""
+    """Run one replica until the process exits."""
     open_standard_streams()
     show_any_character()  # --help names files of this installation
     parsed = arguments(argv)

@@ -1,9 +1,8 @@
-"""Whether what clients saw could have happened on one copy of the data, one operation at a time.
+"""A linearizability checker: it decides whether one copy of the data, used serially, explains a client history.
 
-It knows nothing of replicas: the simulator asks it about what clients saw, the audit about what a trail says.
-
-`check` judges reads and writes of registers. `judge` judges requests to a store of which there is a model, at first one
-that knows Redis' commands on strings (`Commands`):
+It is independent of replicas. The simulator checks the histories of its clients, and the audit those in a trail.
+`check` handles reads and writes of registers. `judge` handles requests to any store that has a model, by default Redis'
+string commands (`Commands`):
 
     history = [
         Request(client="a", asked=("INCR", "hits"), answered=1, invoked_at=0.0, returned_at=0.3),
@@ -15,11 +14,11 @@ that knows Redis' commands on strings (`Commands`):
         case Unexplained() | Undecided() as found:
             print(found.explanation)
 
-Requests that are known to have had no effect are left out; those of unknown outcome have no `returned_at`. A
-transaction is one request: `asked=(("SET", "k", "v"), ("INCR", "hits")), answered=("OK", 2)`. Another store needs
-another `Model`.
+Leave out requests that are known to have had no effect; set `returned_at` to None for those with an unknown outcome. A
+transaction is one request: `asked=(("SET", "k", "v"), ("INCR", "hits")), answered=("OK", 2)`. To check another kind of
+store, implement `Model`.
 
-`miscount` says of a counter whether increments were lost or applied twice.
+`miscount` reports how many increments of a counter were lost or applied twice.
 """
 
 from linearizability.check import Operation, Violation, check

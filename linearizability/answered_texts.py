@@ -1,7 +1,7 @@
-"""Which of the texts that were written can be told apart by the answers of a history.
+"""State space reduction: written strings that appear in no reply are replaced by a placeholder.
 
-What no answer shows, not even as a part, could have been any other word of that length: all such are taken for one. So
-a search need not try them one by one.
+A string that no reply contains, even as a substring, is interchangeable with any other such string of the same length.
+Treating them as equal saves the search from trying each one.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ _MAY_BECOME_A_NUMBER = re.compile(rb"[-0-9]*")
 
 
 class AnsweredTexts:
-    """All texts in the answers of `history`."""
+    """An index of all strings in the replies of `history`."""
 
     def __init__(self, history: Iterable[Request] = ()) -> None:
         written: set[bytes] = set()
@@ -28,7 +28,10 @@ class AnsweredTexts:
         self._is_in_use = bool(answered)
 
     def blank(self, text: bytes) -> bytes:
-        """The same text, or one of its length that stands for all that no answer shows."""
+        """Return a placeholder of the same length for a string that no reply contains and that cannot form a number.
+
+        Any other string is returned unchanged.
+        """
         if not self._is_in_use or _MAY_BECOME_A_NUMBER.fullmatch(text) or self._show(text):
             return text
         anonymous = b"\0" * len(text)
@@ -39,7 +42,7 @@ class AnsweredTexts:
 
 
 def text(argument: object) -> bytes:
-    """An argument as it is sent."""
+    """Encode a command argument as the bytes that a client would send."""
     match argument:
         case bytes():
             return argument
@@ -50,7 +53,7 @@ def text(argument: object) -> bytes:
 
 
 def _texts(part: object) -> Iterable[bytes]:
-    """The texts in an answer, or in what was asked."""
+    """Yield all strings nested in a reply or a request, as bytes."""
     match part:
         case str() | bytes():
             yield text(part)

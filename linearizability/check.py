@@ -1,8 +1,8 @@
-"""Did the clients see one register per key, or could they tell that there are several replicas?
+"""The linearizability check for histories of gets and puts, with one register per key.
 
-A history is linearizable when every operation can be given one instant between its invocation and its return, so that
-a single register that executes the operations at these instants gives the same answers (Herlihy & Wing 1990). It is
-linearizable exactly when the part of each key is, so keys are checked one by one.
+A history is linearizable when every operation can be assigned an instant between its invocation and its return, such
+that a single register that executes the operations at these instants gives the same replies (Herlihy & Wing 1990). That
+holds exactly when it holds for each key, so keys are checked separately.
 """
 
 from __future__ import annotations
@@ -19,16 +19,16 @@ __all__ = ["Operation", "Violation", "check"]
 
 _SHOWN_OPERATIONS = 8
 _FEW_OPERATIONS = 64
-"""Where a search was stuck, so many operations are looked at first."""
+"""The initial number of operations before a search's dead end that are examined for a counterexample."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Violation:
-    """Why a history is not linearizable.
+    """A minimal counterexample to the linearizability of a register history.
 
-    `operations`, all on `key` and in order of invocation, are not linearizable by themselves, and each is needed:
-    without any one of the reads, or without all that write or read any one value, the others are linearizable.
-    `explanation` is one sentence for people.
+    `operations`, all on `key` and in invocation order, are not linearizable by themselves. They become linearizable if
+    any one read is removed, or all writes and reads of any one value. `explanation` describes the violation in one
+    sentence.
     """
 
     key: str
@@ -37,12 +37,12 @@ class Violation:
 
 
 def check(history: Iterable[Operation], *, zero_s: float = 0.0) -> Violation | None:
-    """Say why `history` is not linearizable, or None when it is; every key holds "" at first.
+    """Return a violation if `history` is not linearizable, otherwise None. Every key initially holds "".
 
-    A put of unknown outcome may take effect at any time after its invocation, or never; a get of unknown outcome says
-    nothing. Operations that return and are invoked at the same instant are concurrent. Of several keys that fail, the
-    one seen first in `history` is reported, and of its answers the earliest that cannot be explained. The times of a
-    violation are counted from `zero_s`.
+    A put with an unknown outcome may take effect at any time after its invocation, or never; a get with an unknown
+    outcome is ignored. An operation that returns at the instant when another is invoked is concurrent with it. The
+    violation concerns the first failing key in `history`, and its earliest inconsistent reply. Its times are relative
+    to `zero_s`.
     """
     by_key: defaultdict[str, list[Operation]] = defaultdict(list)
     for operation in history:
@@ -60,17 +60,17 @@ def _violation(core: Iterable[Operation], zero_s: float) -> Violation:
 
 
 def _counted_from(zero_s: float, operation: Operation) -> Operation:
-    """The same operation on the clock of those who read of it."""
+    """Return the operation with its times relative to `zero_s`."""
     returned_at = None if operation.returned_at is None else operation.returned_at - zero_s
     return replace(operation, invoked_at=operation.invoked_at - zero_s, returned_at=returned_at)
 
 
 def _core(operations: Sequence[Operation], reached_at: float | None) -> Sequence[Operation]:
-    """The few of `operations` that show by themselves that they are not linearizable.
+    """Reduce a failing history to a minimal subset that is still not linearizable.
 
-    Only what happened until the first answer that cannot be explained is looked at, for a history that is linearizable
-    was so at every earlier instant. Then all is left out that can be: a linearizable history stays one without any of
-    its reads, and without all writes and reads of one value.
+    Only the prefix up to the first inconsistent reply is kept, because every prefix of a linearizable history is
+    linearizable. Then reads, and all operations on one value, are removed where possible: neither removal can make a
+    linearizable history fail.
     """
     begun: list[Operation] = []
     while reached_at is not None:
@@ -92,7 +92,7 @@ def _core(operations: Sequence[Operation], reached_at: float | None) -> Sequence
 
 
 def _few(operations: Sequence[Operation], reached_at: float) -> Sequence[Operation]:
-    """Operations that fail by themselves: all that write or read what was written or read just before an instant."""
+    """Find a small failing subset: all operations on the values that were used shortly before `reached_at`."""
     by_value: defaultdict[str, list[Operation]] = defaultdict(list)
     for each in operations:
         by_value[each.value].append(each)
@@ -111,15 +111,15 @@ def _fails(operations: Sequence[Operation]) -> bool:
 
 
 def _first_failure(operations: Sequence[Operation]) -> float:
-    """When the history stopped being linearizable, in seconds: always at the return of a read."""
+    """Return the time in seconds at which the history stops being linearizable; it is always the return of a read."""
     instants = sorted({at for each in operations if each.kind == "get" and (at := each.returned_at) is not None})
     return instants[bisect_left(instants, True, key=lambda at: _fails(_answered_by(at, operations)))]
 
 
 def _answered_by(instant: float, operations: Iterable[Operation]) -> list[Operation]:
-    """The operations without the reads that returned after `instant`.
+    """Remove the reads that returned after `instant`.
 
-    The writes that did may stay: they can always come last, behind all reads, and so forbid nothing.
+    Later writes can stay: they can always be ordered after all remaining reads, so they add no constraint.
     """
     return [
         each
@@ -129,12 +129,12 @@ def _answered_by(instant: float, operations: Iterable[Operation]) -> list[Operat
 
 
 def _answered_before(instant: float, operations: Iterable[Operation]) -> list[Operation]:
-    """The same, without the reads that returned at `instant`, too."""
+    """Remove the reads that returned at or after `instant`."""
     return [each for each in _answered_by(instant, operations) if each.kind == "put" or each.returned_at != instant]
 
 
 def _explanation(core: Sequence[Operation]) -> str:
-    """Say in a sentence which answer has no explanation, and beside what; `core` is in order of invocation."""
+    """Describe the inconsistent reply and the operations that it conflicts with; `core` is in invocation order."""
     culprit = max((each for each in core if each.kind == "get"), key=lambda each: each.returned_at or 0.0)
     answer = f"key {shown(culprit.key)}: {_told(culprit)}"
     if culprit.value != INITIAL_VALUE and not any(each.kind == "put" and each.value == culprit.value for each in core):

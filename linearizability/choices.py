@@ -1,4 +1,4 @@
-"""A choice of the search: which request is next on some keys."""
+"""A choice point of the backtracking search: the selection of the next request in the linearization."""
 
 from __future__ import annotations
 
@@ -9,11 +9,12 @@ from linearizability.timelines import Call, Timeline
 
 
 class Choice:
-    """The requests that are still to be tried, and the keys to blame when none will do.
+    """A choice point, with the candidate requests not tried yet and the keys responsible if all of them fail.
 
-    `first` is what returns first. Requests on the keys that are blamed are tried, and these become more with each that
-    does not fit. `unproven` are the latest choices whose request may never have happened, and has not been needed yet:
-    the next one with an answer has a key in common with each.
+    `first` is the pending request that returns first. Candidates are the requests on the `blamed` keys, and each failed
+    candidate can add keys to that set. `unproven` holds the latest choices that placed a request with an unknown
+    outcome which no later request has depended on yet. The next request with a reply must share a key with each of
+    them.
     """
 
     __slots__ = ("_is_forced", "_offered", "_untried", "before", "blamed", "call", "first", "unproven")
@@ -31,28 +32,28 @@ class Choice:
         self._untried: list[Call] = []
 
     def still_unproven(self) -> tuple[Choice, ...]:
-        """What the request after `call` has to need."""
+        """Return the choices of unknown-outcome requests that the request after `call` must depend on."""
         if self.call is None or not self.call.is_unknown:
             return ()
         return *(choice for choice in self.unproven if not choice.meets(self.call)), self
 
     @property
     def timelines(self) -> tuple[Timeline, ...]:
-        """The keys of the request taken here: whoever needs it may need it for any of them."""
+        """The keys of the chosen request; a later request can depend on it through any of them."""
         assert self.call is not None
         return self.call.timelines
 
     def meets(self, call: Call) -> bool:
-        """Whether `call` has a key in common with the one that was taken here."""
+        """Check whether `call` shares a key with the chosen request."""
         return not set(self.timelines).isdisjoint(call.timelines)
 
     def concerned(self) -> set[Timeline]:
-        """The blamed keys that the request taken here has changed."""
+        """Return the keys that determine the chosen request's effect on the blamed keys."""
         assert self.call is not None
         return self.call.concerned(self.blamed)
 
     def next_call(self) -> Call | None:
-        """A request to try, those of unknown outcome last; None when no more can be next."""
+        """Return the next candidate request, those with an unknown outcome last; None if none is left."""
         while not self._untried and not self._is_forced:
             until = self.first.returned_at
             answered, unknown = self._offered
@@ -72,14 +73,17 @@ class Choice:
         return self._untried.pop() if self._untried else None
 
     def _is_unproven_on(self, timeline: Timeline) -> bool:
-        """Whether nobody would ever need what was done to this key, if it were overwritten next."""
+        """Check whether an unproven request affects only this key, so that overwriting the key makes it useless."""
         return any(choice.call is not None and choice.call.timelines == (timeline,) for choice in self.unproven)
 
     def _is_due(self, call: Call) -> bool:
         return all(choice.meets(call) for choice in self.unproven)
 
     def take(self, call: Call, after: Values) -> None:
-        """Let `call` be the next. Nothing else needs to be tried when it only reads, and finds nothing out."""
+        """Place `call` next in the order, and set its keys to `after`.
+
+        A read that reveals no unknown value is always a correct choice, so its alternatives are discarded.
+        """
         self.call = call
         self.before = [(timeline.value, timeline.used) for timeline in call.timelines]
         if call.action.only_reads and all(
@@ -93,7 +97,7 @@ class Choice:
         call.lift()
 
     def take_back(self) -> Call:
-        """Undo `take`."""
+        """Undo `take`, and return the request that it placed."""
         assert self.call is not None
         self.call.unlift()
         for timeline, (value, used) in zip(self.call.timelines, self.before, strict=True):
@@ -101,12 +105,12 @@ class Choice:
         return self.call
 
     def force(self) -> None:
-        """Try nothing else."""
+        """Discard the remaining candidates."""
         self._is_forced = True
         self._untried.clear()
 
 
 def _promise(call: Call) -> tuple[bool, int, float, float, int]:
-    """The best one last: reads, what was seldom wrong, what returned first, and of the unknown the latest."""
+    """Rank a candidate, best last: reads, then fewest failures, earliest return, and (if unknown) latest invocation."""
     begun_at = call.invoked_at if call.is_unknown else 0.0
     return call.action.only_reads, -call.failures, -call.returned_at, begun_at, -call.number

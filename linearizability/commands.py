@@ -1,8 +1,8 @@
-"""What Redis' commands on strings do, written for the checker alone: no store runs this code.
+"""The checker's model of Redis' string commands. It shares no code with the store that it checks.
 
-A command is a tuple as a client sends it, `("SET", "k", "v", "NX")`; a transaction is a tuple of commands. Texts are
-`str` or `bytes`, and the same when their UTF-8 is. Answers are those of the protocol: "OK", a number, a text, None,
-`ERROR`, and a tuple of these for MGET and for a transaction. True, which some clients make of "OK", is understood.
+A command is a tuple as a client sends it, `("SET", "k", "v", "NX")`; a transaction is a tuple of commands. Strings are
+`str` or `bytes`, and are compared as UTF-8. A reply is "OK", a number, a string, None, `ERROR`, or a tuple of these for
+MGET and transactions. True, which some clients return for "OK", is accepted too.
 """
 
 from __future__ import annotations
@@ -18,11 +18,11 @@ OK = b"OK"
 
 
 class Commands:
-    """The model of a store that knows these commands.
+    """The model of a store with Redis' basic string commands.
 
-    They are GET, SET (with NX, XX and GET), GETSET, APPEND, INCR, INCRBY, DECR, DECRBY, DEL, EXISTS, MGET, MSET, and
-    transactions of them. It serves any history, and is quicker for `history`: texts that no answer there shows are not
-    told apart.
+    It supports GET, SET (with NX, XX and GET), GETSET, APPEND, INCR, INCRBY, DECR, DECRBY, DEL, EXISTS, MGET, MSET, and
+    transactions of them. The optional `history` speeds up the check of that history: written strings that appear in
+    none of its replies are treated as interchangeable.
     """
 
     initial: Hashable = None
@@ -31,7 +31,7 @@ class Commands:
         self._answered = AnsweredTexts(history)
 
     def action(self, request: Request) -> Action:
-        """Say what `request` does; ValueError for a command or an option that is not among these."""
+        """Return the effect of `request`; raises ValueError for an unsupported command or option."""
         answered = UNKNOWN if request.returned_at is None else plain_answer(request.answered)
         is_transaction = bool(request.asked) and all(isinstance(each, tuple) for each in request.asked)
         commands = tuple(map(self._arguments, request.asked if is_transaction else (request.asked,)))
@@ -56,7 +56,7 @@ class Commands:
         )
 
     def _arguments(self, command: object) -> tuple[bytes, ...]:
-        """The command as it is sent, its name in capitals; of texts that no answer shows, one stands for all."""
+        """Encode a command as bytes, with its name in upper case and placeholders for values that are never read."""
         assert isinstance(command, tuple)
         name, *arguments = map(text, command or ("",))
         name = name.upper()
@@ -68,7 +68,7 @@ class Commands:
 
 
 def deeds_of(command: Sequence[bytes], answered: object) -> Iterator[Deed | Count]:
-    """What a command does, one key after the other."""
+    """Yield the models of a command: one per key for MGET and MSET, otherwise a single one."""
     name, *arguments = command
     match name, *arguments:
         case b"MGET", _, *_:
@@ -82,7 +82,7 @@ def deeds_of(command: Sequence[bytes], answered: object) -> Iterator[Deed | Coun
 
 
 def _deed(name: bytes, arguments: Sequence[bytes], answered: object) -> Deed:
-    """What a command on one key does."""
+    """Return the model of a single-key command."""
     match name, *arguments:
         case b"GET", key:
             return get(key, answered)
@@ -102,7 +102,7 @@ def _deed(name: bytes, arguments: Sequence[bytes], answered: object) -> Deed:
 
 
 def _each(answered: object, count: int) -> Sequence[object]:
-    """The single answers that one answer to `count` commands or keys is made of."""
+    """Split the reply to `count` commands or keys into its individual replies."""
     if answered is UNKNOWN:
         return [UNKNOWN] * count
     if isinstance(answered, tuple) and len(answered) == count:
@@ -111,7 +111,7 @@ def _each(answered: object, count: int) -> Sequence[object]:
 
 
 def plain_answer(answer: object) -> object:
-    """The answer with all texts as bytes."""
+    """Normalize a reply: strings become bytes, lists become tuples, and True becomes OK."""
     match answer:
         case True:
             return OK
@@ -124,7 +124,7 @@ def plain_answer(answer: object) -> object:
 
 
 def _register(asked: Sequence[object], answered: object) -> tuple[Literal["get", "put"], str] | None:
-    """A plain GET or SET, told as a register's, to which no key is ""."""
+    """Translate a plain GET or SET into a register operation, where "" means a missing key; otherwise None."""
     match asked:
         case ("GET" | b"GET", _) if answered is None:
             return "get", ""

@@ -1,4 +1,4 @@
-"""Which few requests show that a history is not linearizable."""
+"""Counterexample minimization: finding a few requests that prove a history non-linearizable."""
 
 from __future__ import annotations
 
@@ -11,15 +11,18 @@ from linearizability.search import Search
 from linearizability.shortening import needed
 
 _CONCURRENT_MAX = 16
-"""How many returns are looked at behind the one where the search got stuck: what is to blame may return later."""
+"""Maximum returns examined from the search's dead end onwards: the conflicting request may return later."""
 _STEPS_MAX = 500_000
 _SHARE = 10
-"""How much is tried to tell less, and a part of it each time: where that is too little, more is told than is needed."""
+"""One attempt may use this fraction (1/N) of the minimization's step budget, `_STEPS_MAX`.
+
+If the budget runs out, the counterexample is larger than necessary.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class _Told:
-    """A request with what it does, and what it does if nobody knows its answer: None when that says nothing."""
+    """A request and its action, with the variant in which its reply is unknown (None for a read, which drops out)."""
 
     request: Request
     action: Action
@@ -27,7 +30,7 @@ class _Told:
 
 
 class Contradiction:
-    """The search for few requests of `group` that contradict one another, from where `search` has got stuck."""
+    """The search for a small set of conflicting requests in `group`, starting at the dead end of `search`."""
 
     def __init__(
         self, group: Sequence[tuple[Request, Action]], model: Model, search: Search, steps_max: int = _STEPS_MAX
@@ -40,7 +43,7 @@ class Contradiction:
         self._initial = model.initial
 
     def suspected(self) -> list[Request] | None:
-        """Requests that contradict one another, if there are any among those that returned last by then."""
+        """Look for a counterexample near the dead end of an unfinished search; return None if none is found."""
         assert self._search.culprit is not None
         returned = [each for each, _ in self._group if each.returned_at is not None]
         later = sorted((each for each in returned if _end(each) >= self._search.culprit.returned_at), key=_end)
@@ -50,7 +53,7 @@ class Contradiction:
         return None
 
     def proven(self) -> list[Request]:
-        """The requests that contradict one another, after the search has found that there is no order."""
+        """Return a counterexample, after the search has proved that no linearization exists."""
         self._steps = self._steps_max
         if core := self.suspected():
             return core
@@ -58,7 +61,7 @@ class Contradiction:
         return self._least(_on(self._search.blamed, self._seen_by(math.inf)))
 
     def _before(self, culprit: Request) -> list[Request] | None:
-        """The same, until `culprit` returned."""
+        """Look for a counterexample in the history up to the return of `culprit`; return None if none is found."""
         seen = self._seen_by(_end(culprit))
         on_its_keys = _on(frozenset(self._model.action(culprit).keys), seen)
         self._initial = self._model.initial
@@ -69,14 +72,16 @@ class Contradiction:
         return None if latest is None else self._least(latest)
 
     def _least(self, history: Sequence[_Told]) -> list[Request]:
-        """What is left of a history that fails when all is left out that can be."""
+        """Remove requests from a failing history for as long as the remainder still fails."""
         self._steps = self._steps_max
         answered = [each for each in history if each.request.returned_at is not None]
         answered = needed(answered, lambda some: self._fails(history, some))
         return [each.request for each in answered] + self._props(history, answered)
 
     def _seen_by(self, instant: float) -> list[_Told]:
-        """What had been asked by then, with the answers that were there: those that came later may depend on more."""
+        """Return the history as known at `instant`. Later replies count as unknown: they may depend on later
+        requests.
+        """
         history = []
         for request, action in self._group:
             unanswered = self._unanswered(request, action)
@@ -95,7 +100,7 @@ class Contradiction:
         return unknown, self._model.action(unknown)
 
     def _latest(self, history: Sequence[_Told]) -> list[_Told] | None:
-        """The end of the history, if that fails whatever the keys held when it began."""
+        """Return a short suffix of the history that fails for any initial values of its keys, or None."""
         if not all(each.action.is_by_key for each in history):
             return None
         begun_at = sorted((each.request.invoked_at for each in history), reverse=True)
@@ -108,7 +113,10 @@ class Contradiction:
         return None
 
     def _props(self, history: Sequence[_Told], answered: Sequence[_Told]) -> list[Request]:
-        """The requests whose answers do not matter, but without which fewer answers would be unexplained already."""
+        """Return the requests that a counterexample needs as context, although their replies are irrelevant.
+
+        Without them, a subset of `answered` would already appear to fail.
+        """
         unanswered = [each.unanswered for each in history if each not in answered and each.unanswered]
         props: dict[int, tuple[Request, Action]] = {}
         for left_out in answered:
@@ -123,7 +131,10 @@ class Contradiction:
     def _that_explain(
         self, answered: Sequence[_Told], left_out: _Told, unanswered: Sequence[tuple[Request, Action]]
     ) -> list[int] | None:
-        """Which of `unanswered` happen when one answer is left out and the others explained; None if they are not."""
+        """Search for a linearization that ignores the reply of `left_out`.
+
+        Return the indexes of the `unanswered` requests that take effect in it, or None if none is found.
+        """
         known = [*unanswered, *_known(answered, [each for each in answered if each is not left_out])]
         search = Search(known, self._initial)
         if not search.finds_an_order(min(self._steps, self._steps_max // _SHARE)):
@@ -131,7 +142,7 @@ class Contradiction:
         return [number for number in search.unknown_that_happened() if number < len(unanswered)]
 
     def _fails(self, history: Sequence[_Told], answered: Sequence[_Told]) -> bool:
-        """Whether `history` is known to have no order when only these answers are looked at."""
+        """Check whether `history` provably has no linearization when only the replies of `answered` are known."""
         search = Search(_known(history, answered), self._initial)
         found = search.finds_an_order(min(self._steps, self._steps_max // _SHARE))
         self._steps -= search.steps
@@ -143,14 +154,18 @@ def _end(request: Request) -> float:
 
 
 def _known(history: Iterable[_Told], answered: Iterable[_Told]) -> list[tuple[Request, Action]]:
-    """The history when only the answers of `answered` are known."""
+    """Return the history in which only the requests in `answered` keep their replies."""
     kept = dict.fromkeys(answered)
     unanswered = (each.unanswered for each in history if each not in kept)
     return [(each.request, each.action) for each in kept] + [each for each in unanswered if each is not None]
 
 
 def _after(cut: float, told: _Told) -> _Told | None:
-    """What is to be said of a request when all begins at `cut`: it may have happened before."""
+    """Adapt a request to a history that starts at `cut`.
+
+    A write in flight at `cut` gets an unknown outcome, because it may already have taken effect. Any other request
+    invoked before `cut` gives None.
+    """
     request = told.request
     if request.invoked_at >= cut:
         return told
@@ -160,7 +175,7 @@ def _after(cut: float, told: _Told) -> _Told | None:
 
 
 def _on(keys: frozenset[str], history: list[_Told]) -> list[_Told]:
-    """The history as far as it concerns `keys`: all of it, when they depend on others."""
+    """Project the history onto `keys`; return it unchanged if a key's value may depend on other keys."""
     if not all(each.action.is_by_key for each in history):
         return history
     return [
@@ -175,7 +190,7 @@ def _on(keys: frozenset[str], history: list[_Told]) -> list[_Told]:
 
 
 def _part(keys: frozenset[str], action: Action) -> Action:
-    """What `action` does to `keys`, when nothing is known of its others."""
+    """Project `action` onto `keys`, treating the values of its other keys as unknown."""
     if keys.issuperset(action.keys):
         return action
     places = [place for place, key in enumerate(action.keys) if key in keys]

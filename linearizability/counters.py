@@ -1,4 +1,4 @@
-"""Was each increment applied exactly once? A verdict on the whole history says that, too; this says it in numbers."""
+"""The exactly-once check for counters. Linearizability implies it, but this check reports the size of the error."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _SIGNS = {"INCR": 1, "INCRBY": 1, "DECR": -1, "DECRBY": -1}
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Miscount:
-    """A counter that holds what its increments do not add up to: `by` too much, or too little."""
+    """A counter whose final value is too high or too low for its increments; `by` is the absolute difference."""
 
     key: str
     kind: Literal["applied twice", "lost", "lost or applied twice"]
@@ -24,10 +24,10 @@ class Miscount:
 
 
 def miscount(history: Iterable[Request], key: str, *, holds: int, held: int = 0) -> Miscount | None:
-    """Compare what `key` holds after `history` with what was added to it (INCR, INCRBY, DECR, DECRBY).
+    """Compare the final value of a counter, `holds`, with its INCR, INCRBY, DECR and DECRBY requests in `history`.
 
-    What was acknowledged counts once, and what has an unknown outcome once or not at all. `held` is what was there
-    before. Nothing else may have written the key, and no request may still be able to reach the store.
+    An acknowledged request counts once; one with an unknown outcome counts once or not at all. `held` is the initial
+    value. No other command may have written `key`, and no request may still be in flight. Return None if they agree.
     """
     acknowledged: list[int] = []
     unknown: list[int] = []
@@ -54,7 +54,7 @@ def miscount(history: Iterable[Request], key: str, *, holds: int, held: int = 0)
 
 
 def _added(request: Request, key: str) -> Iterator[int]:
-    """What the commands of one request add to `key`; one that was answered with an error adds nothing."""
+    """Yield the amounts that a request's commands add to `key`. A command with an error reply adds nothing."""
     commands: Sequence[object] = (request.asked,)
     answers: Sequence[object] = (request.answered,)
     if all(isinstance(each, tuple) for each in request.asked):

@@ -1,6 +1,6 @@
-"""What single commands do to a key that holds a text: the answer, and what is there afterwards.
+"""Models of single Redis string commands: each gives the expected reply and the key's new value.
 
-Nothing may be known of what a key holds (`ANYTHING`). Then the answer tells, as far as it does.
+If a key's value is unknown (`ANYTHING`), it is inferred from the actual reply as far as possible.
 """
 
 from __future__ import annotations
@@ -14,9 +14,9 @@ from typing import Final, TypeAlias
 from linearizability.requests import ANYTHING
 
 Text: TypeAlias = bytes | None
-"""What a key holds; None when it is not there."""
+"""The string value of a key, or None if the key does not exist."""
 Held: TypeAlias = dict[bytes, object]
-"""What each key of a request holds while its commands are run: `Text` or `ANYTHING`."""
+"""The value of each key of a request while its commands execute: `Text` or `ANYTHING`."""
 
 _NUMBER = re.compile(rb"0|-?[1-9][0-9]{0,18}")
 _NUMBERS = range(-(2**63), 2**63)
@@ -28,16 +28,16 @@ class _Answer(Enum):
 
 
 ERROR: Final = _Answer.ERROR
-"""The answer to a command that does not fit what the key holds, such as INCR of a word. It changes nothing."""
+"""The error reply to a command that does not fit the key's value, such as INCR of a non-number. Nothing changes."""
 UNKNOWN: Final = _Answer.UNKNOWN
-"""There was no answer."""
+"""The placeholder for a reply that was never received."""
 
 
 class Deed:
-    """One command on one key.
+    """The model of one string command on one key, with the reply that the client received.
 
-    `run` says what is answered and left, given what was there. `recalled` is what must have been there by the answer;
-    where that is `ANYTHING`, `left` is there afterwards.
+    `run` maps the old value to the expected reply and the new value. If the old value is unknown, `recalled` is the one
+    that the reply implies; if that is `ANYTHING` too, `left` is the new value.
     """
 
     __slots__ = ("answered", "keys", "left", "only_reads", "recalled", "run")
@@ -60,7 +60,7 @@ class Deed:
         self.only_reads = only_reads
 
     def explains(self, held: Held) -> bool:
-        """Run the command on `held`, and say whether the answer can be the one that was given."""
+        """Apply the command to the values in `held`, and check that the received reply is possible."""
         (key,) = self.keys
         before = held[key]
         if before is ANYTHING:
@@ -76,7 +76,7 @@ class Deed:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Count:
-    """DEL or EXISTS: the answer is how many of the keys were there."""
+    """The model of DEL or EXISTS, whose reply is the number of keys that existed."""
 
     keys: tuple[bytes, ...]
     deletes: bool
@@ -84,11 +84,11 @@ class Count:
 
     @property
     def only_reads(self) -> bool:
-        """Whether nothing was there to delete, or nothing was to be deleted."""
+        """True for EXISTS, and for a DEL that deleted no key."""
         return not self.deletes or self.answered == 0
 
     def explains(self, held: Held) -> bool:
-        """Run the command on `held`, and say whether the answer can be the one that was given."""
+        """Apply the command to the values in `held`, and check that the received reply is possible."""
         keys = dict.fromkeys(self.keys) if self.deletes else self.keys
         values = [held[key] for key in keys]
         unsure = values.count(ANYTHING)
@@ -99,12 +99,12 @@ class Count:
 
 
 def get(key: bytes, answered: object) -> Deed:
-    """GET."""
+    """Return the model of a GET that received the reply `answered`."""
     return Deed(key, answered, lambda old: (old, old), recalled=_text_in(answered), only_reads=True)
 
 
 def set_to(key: bytes, value: bytes, answered: object, *options: bytes) -> Deed:
-    """SET with any of the options NX, XX and GET."""
+    """Return the model of a SET with any of the options NX, XX and GET."""
     wanted = {each.upper() for each in options}
     if not wanted <= {b"NX", b"XX", b"GET"} or wanted >= {b"NX", b"XX"}:
         raise ValueError(f"the checker has no model of SET with {b' '.join(options)!r:.80}")
@@ -131,14 +131,14 @@ def set_to(key: bytes, value: bytes, answered: object, *options: bytes) -> Deed:
 
 
 def _refused(answered: object, *, must_be_new: bool, must_be_there: bool, tells: bool) -> bool:
-    """Whether the answer to a SET says that nothing was written."""
+    """Check whether the reply to a conditional SET shows that nothing was written."""
     if tells and must_be_new:
         return isinstance(answered, bytes)
     return (must_be_new or must_be_there) and answered is None
 
 
 def append(key: bytes, text: bytes, answered: object) -> Deed:
-    """APPEND."""
+    """Return the model of an APPEND that received the reply `answered`."""
 
     def run(old: Text) -> tuple[object, Text]:
         new = (old or b"") + text
@@ -148,7 +148,7 @@ def append(key: bytes, text: bytes, answered: object) -> Deed:
 
 
 def add(key: bytes, by: int, answered: object) -> Deed:
-    """INCR, INCRBY, DECR, DECRBY."""
+    """Return the model of an INCR, INCRBY, DECR or DECRBY that adds the signed amount `by`."""
 
     def run(old: Text) -> tuple[object, Text]:
         before = b"0" if old is None else old
@@ -161,5 +161,5 @@ def add(key: bytes, by: int, answered: object) -> Deed:
 
 
 def _text_in(answered: object) -> object:
-    """What the answer says that the key held."""
+    """Return the old value that a GET-style reply reveals, or `ANYTHING` if it reveals none."""
     return answered if answered is None or isinstance(answered, bytes) else ANYTHING

@@ -1,7 +1,7 @@
-"""What an SPOP may have drawn of which nobody has heard the answer.
+"""Expansion of each SPOP whose reply was lost into all its possible outcomes.
 
-To the checker, what a request does follows from what was there. So where chance has decided, and the answer is lost,
-each possible draw is a request of its own. One of them at most takes effect: it takes something that is there once.
+The checker needs deterministic requests, but SPOP removes random members. So each possible outcome becomes a request of
+its own. They share a token that can be used once, so at most one of them takes effect.
 """
 
 from __future__ import annotations
@@ -16,13 +16,13 @@ from linearizability.requests import Request
 from linearizability.sets import TAKES
 
 DRAWN: Final = "DRAWN"
-"""`("DRAWN", token, commands)`: these happen, if nothing with that token has by then."""
+"""A pseudo-command, `("DRAWN", token, commands)`: execute `commands`, unless that token has already been used."""
 
 
 def with_draws(history: Iterable[Request]) -> list[Request]:
-    """The history; and in the place of each SPOP without an answer, alone or in a transaction, what it may have done.
+    """Return the history with each unanswered SPOP, alone or in a transaction, replaced by its possible outcomes.
 
-    This goes before `with_ends`. No key may be given a deadline in the same transaction.
+    Call this before `with_ends`. A transaction with SPOP must not set a TTL.
     """
     seen = list(history)
     members = sorted({member for request in seen for command in _commands(request) for member in _added(command)})
@@ -30,7 +30,7 @@ def with_draws(history: Iterable[Request]) -> list[Request]:
 
 
 def _commands(request: Request) -> Iterator[tuple[bytes, ...]]:
-    """All commands of a request, their names in capitals."""
+    """Yield the commands of a request as bytes, with their names in upper case."""
     is_transaction = all(isinstance(each, tuple) for each in request.asked)
     for command in request.asked if is_transaction else (request.asked,):
         assert isinstance(command, tuple)
@@ -53,7 +53,7 @@ def _possible(number: int, request: Request, members: Sequence[bytes]) -> Iterat
 
 
 def _draws(command: tuple[bytes, ...], members: Sequence[bytes]) -> Iterator[tuple[bytes, ...]]:
-    """A command; of an SPOP, all that it may have taken."""
+    """Yield one TAKES pseudo-command per set of members that an SPOP could remove; any other command unchanged."""
     if command[0] != b"SPOP":
         yield command
         return

@@ -1,4 +1,4 @@
-"""Answers of which there is more than one that is right: in any order, or as chance has it."""
+"""Matchers for replies with more than one correct form: unordered, random, or different in RESP2 and RESP3."""
 
 from __future__ import annotations
 
@@ -9,27 +9,27 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AllOf:
-    """All of these are due, in any order."""
+    """A matcher for an array reply with exactly these elements, in any order."""
 
     parts: Collection[Hashable]
 
     def is_said_by(self, answered: object) -> bool:
-        """Whether that is the answer."""
+        """Check whether the reply has exactly the expected elements, in any order."""
         return isinstance(answered, tuple) and Counter(answered) == Counter(self.parts)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SomeOf:
-    """So many of these are due, whichever they are; where `count` is negative, some may come again.
+    """A matcher for a random sample of `count` elements of `parts`; a negative `count` allows repeats.
 
-    Without `count`, it is one by itself, or None where there is nothing.
+    If `count` is None, the reply is a single element, or None if `parts` is empty.
     """
 
     parts: Collection[Hashable]
     count: int | None
 
     def is_said_by(self, answered: object) -> bool:
-        """Whether that may be the answer."""
+        """Check whether the reply is a valid sample of the elements."""
         if self.count is None:
             return answered in self.parts if self.parts else answered is None
         if not isinstance(answered, tuple) or not set(self.parts).issuperset(answered):
@@ -41,23 +41,23 @@ class SomeOf:
 
 @dataclass(frozen=True, slots=True)
 class Score:
-    """A number, which RESP2 answers as a text."""
+    """A matcher for a sorted set score, which is a string in RESP2 and a double in RESP3."""
 
     number: float
 
     def is_said_by(self, answered: object) -> bool:
-        """Whether that is the answer."""
+        """Check whether the reply, a string or a float, equals the score."""
         return isinstance(answered, bytes | float) and float(answered) == self.number
 
 
 @dataclass(frozen=True, slots=True)
 class Scored:
-    """Members with their scores, in this order: pair by pair, or one behind the other."""
+    """A matcher for members with their scores, in this order, as nested pairs or as a flat array."""
 
     pairs: tuple[tuple[bytes, float], ...]
 
     def is_said_by(self, answered: object) -> bool:
-        """Whether that is the answer."""
+        """Check whether the reply has the expected members and scores, in order."""
         if not isinstance(answered, tuple):
             return False
         words = [word for part in answered for word in (part if isinstance(part, tuple) else (part,))]
@@ -68,12 +68,12 @@ class Scored:
 
 @dataclass(frozen=True, slots=True)
 class InTurn:
-    """Each of these is due, in this order."""
+    """A matcher for an array reply whose elements match these values or matchers, in order."""
 
     parts: tuple[object, ...]
 
     def is_said_by(self, answered: object) -> bool:
-        """Whether that is the answer."""
+        """Check whether each element of the reply matches the expected one at its position."""
         return (
             isinstance(answered, tuple)
             and len(answered) == len(self.parts)
@@ -82,19 +82,19 @@ class InTurn:
 
 
 def is_said(due: object, answered: object) -> bool:
-    """Whether `answered` is what is due, or one of the answers that are."""
+    """Check the received reply `answered` against `due`, which is the expected reply or a matcher."""
     return due.is_said_by(answered) if isinstance(due, AllOf | SomeOf | Score | Scored | InTurn) else answered == due
 
 
 def in_pairs(answered: object) -> object:
-    """Names, each with what belongs to it: RESP2 has them in turns, and RESP3 mostly does not."""
+    """Group a flat RESP2 array of alternating names and values into pairs; return other replies unchanged."""
     if not isinstance(answered, tuple) or not answered or isinstance(answered[0], tuple):
         return answered
     return tuple(zip(answered[::2], answered[1::2], strict=False))
 
 
 def scanned(answered: object) -> object:
-    """What was found by going through something, if that took a single step."""
+    """Return the elements of a scan reply that completed in one call (cursor 0); return other replies unchanged."""
     match answered:
         case (b"0", found):
             return found

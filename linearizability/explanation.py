@@ -1,4 +1,4 @@
-"""Why a history is not linearizable, in a sentence for people."""
+"""The readable description of a linearizability violation."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ _SHOWN_REQUESTS = 8
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Unexplained:
-    """Why a history is not linearizable.
+    """A minimal counterexample to the linearizability of a request history.
 
-    `requests`, in order of invocation, are not linearizable by themselves. Each answer is needed: with any one of them
-    unknown, something that the keys may have held before explains the others. Requests without an answer are told where
-    others would be unexplained without them. `keys` are those of the earliest answer that cannot be explained.
+    `requests`, in invocation order, are not linearizable by themselves. Each reply is necessary: if any one were
+    unknown, some initial values of the keys would explain the others. Requests without a reply are included where other
+    replies would be inexplicable without them. `keys` are those of the earliest inconsistent reply.
     """
 
     keys: tuple[str, ...]
@@ -28,7 +28,7 @@ class Unexplained:
 
 
 def explain(core: Sequence[Request], model: Model, *, zero_s: float) -> Unexplained:
-    """Put into words that the latest answer of `core` is unexplained beside the others."""
+    """Describe a counterexample: the latest reply in `core` conflicts with its other requests."""
     culprit = max(core, key=lambda each: -math.inf if each.returned_at is None else each.returned_at)
     others = [each for each in sorted(core, key=lambda each: each.invoked_at) if each is not culprit]
     keys = model.action(culprit).keys
@@ -45,7 +45,7 @@ def explain(core: Sequence[Request], model: Model, *, zero_s: float) -> Unexplai
 
 
 def _since(zero_s: float, request: Request) -> Request:
-    """The same request on the clock of those who read of it."""
+    """Return the request with its times relative to `zero_s`."""
     returned_at = None if request.returned_at is None else request.returned_at - zero_s
     return replace(request, invoked_at=request.invoked_at - zero_s, returned_at=returned_at)
 
@@ -80,6 +80,6 @@ def _answer(answered: Hashable) -> str:
 
 
 def _word(argument: Hashable) -> str:
-    """An argument as one types it, when that is possible."""
+    """Format a command argument, quoted if it is empty, long, unprintable or contains a space."""
     text = argument.decode("utf-8", "replace") if isinstance(argument, bytes) else str(argument)
     return text if text.isprintable() and text and " " not in text and len(text) <= 40 else shown(text)

@@ -1,4 +1,4 @@
-"""What Redis' commands do to the fields of a hash, written for the checker alone: no store runs this code."""
+"""The checker's model of Redis' hash commands. It shares no code with the store that it checks."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def _hincrby(fields: Fields, arguments: Sequence[bytes]) -> object:
 
 
 def _hincrbyfloat(fields: Fields, arguments: Sequence[bytes]) -> object:
-    """For sums that a floating-point number holds exactly."""
+    """Model HINCRBYFLOAT; correct only for sums that a float represents exactly."""
     field, by = arguments
     fields[field] = f"{float(fields.get(field, b'0')) + float(by):.17g}".encode()
     return fields[field]
@@ -65,8 +65,8 @@ ON_HASHES: Final[dict[bytes, Callable[[Fields, Sequence[bytes]], object]]] = {
     b"HRANDFIELD": _hrandfield,
     b"HSCAN": lambda fields, _: AllOf(parts=tuple(fields.items())),
 }
-"""Each changes the fields of its key, and says what is due."""
+"""Hash command models by name. Each updates the fields in place, and returns the expected reply or a matcher."""
 
 CHANGE_HASHES: Final = frozenset({b"HSET", b"HSETNX", b"HDEL", b"HINCRBY", b"HINCRBYFLOAT"})
 TELL_PAIRS: Final = frozenset({b"HGETALL", b"HSCAN"})
-"""HRANDFIELD does so only where it is asked to."""
+"""The commands that always reply with field-value pairs. HRANDFIELD does so only with WITHVALUES."""

@@ -1,4 +1,4 @@
-"""What Redis' commands do to keys, whatever these hold, written for the checker alone."""
+"""The checker's model of typed values (hash, set, sorted set, list): type checks, dispatch and multi-key commands."""
 
 from __future__ import annotations
 
@@ -14,19 +14,19 @@ from linearizability.sorted_sets import CHANGE_SORTED_SETS, ON_SORTED_SETS, STOR
 
 
 class Hash(frozenset[tuple[bytes, bytes]]):
-    """Fields, each with its text."""
+    """An immutable hash value: its field-value pairs."""
 
 
 class Members(frozenset[bytes]):
-    """What is in a set."""
+    """An immutable set value."""
 
 
 class Scores(frozenset[tuple[bytes, float]]):
-    """Members, each with its score."""
+    """An immutable sorted set value: its member-score pairs."""
 
 
 class Elements(tuple[bytes, ...]):
-    """Those of a list."""
+    """An immutable list value."""
 
 
 Contents: TypeAlias = bytes | Hash | Members | Scores | Elements
@@ -38,68 +38,68 @@ _ON_ONE: Final[dict[bytes, tuple[Any, Callable[[Any, Sequence[bytes]], object]]]
     for kind, commands in ((Hash, ON_HASHES), (Members, ON_SETS), (Scores, ON_SORTED_SETS), (Elements, ON_LISTS))
     for name, run in commands.items()
 }
-"""Commands on one key: what it must hold, and what becomes of that."""
+"""Single-key commands by name: the value type that each requires, and its model."""
 _CHANGING: Final = CHANGE_HASHES | CHANGE_SETS | CHANGE_SORTED_SETS | CHANGE_LISTS
 
 
 class Life(NamedTuple):
-    """What a key holds that may end, and what tells its deadline from all others."""
+    """The state of a key that can expire: its value (`text`, of any type), and the ID of its TTL or None."""
 
     text: Contents
     deadline: object
 
 
 class _WrongTypeError(Exception):
-    """The key holds something else."""
+    """The key holds a value of another type (Redis' WRONGTYPE error)."""
 
 
 class _Keys:
-    """What the keys of a request hold, while its commands are run."""
+    """Typed access to the values of a request's keys while its commands execute."""
 
     def __init__(self, held: dict[bytes, object]) -> None:
         self._held: Final = held
 
     def life(self, key: bytes) -> Life | None:
-        """All that is to be said of a key."""
+        """Return the value and TTL of a key, or None if it does not exist."""
         found = self._held[key]
         if not (found is None or isinstance(found, Life)):
             raise AssertionError("what may hold a hash or a set may end, too")
         return found
 
-    def opened(self, key: bytes, kind: type[Contents]) -> Any:  # noqa: ANN401 - of each kind its own
-        """What a key holds, so that it can be changed: a dictionary, a set or a list."""
+    def opened(self, key: bytes, kind: type[Contents]) -> Any:  # noqa: ANN401 - the type depends on `kind`
+        """Return a mutable copy (dict, set or list) of a key's value, which must have the type `kind`."""
         life = self.life(key)
         if life is not None and not isinstance(life.text, kind):
             raise _WrongTypeError
         return _OPENED[kind](() if life is None else life.text)
 
     def members(self, key: bytes) -> set[bytes]:
-        """Those of a set."""
+        """Return a mutable copy of the set at `key`."""
         found: set[bytes] = self.opened(key, Members)
         return found
 
     def scores(self, key: bytes) -> dict[bytes, float]:
-        """Those of a sorted set."""
+        """Return a mutable copy of the sorted set at `key`."""
         found: dict[bytes, float] = self.opened(key, Scores)
         return found
 
     def elements(self, key: bytes) -> list[bytes]:
-        """Those of a list."""
+        """Return a mutable copy of the list at `key`."""
         found: list[bytes] = self.opened(key, Elements)
         return found
 
     def keep(self, key: bytes, contents: Hash | Members | Scores | Elements) -> None:
-        """Change what a key has, and not when it ends; it goes with the last."""
+        """Store a key's new value and keep its TTL. An empty collection deletes the key."""
         life = self.life(key)
         self._held[key] = Life(contents, life and life.deadline) if contents else None
 
     def put(self, key: bytes, life: Life | None) -> None:
-        """Begin anew with a key."""
+        """Replace a key's value and TTL; None deletes the key."""
         self._held[key] = life
 
 
 def explains(command: Sequence[bytes], answered: object, held: dict[bytes, object]) -> bool:
-    """Run a command on `held`, and say whether the answer can be the one that was given."""
+    """Apply a command to the values in `held`, and check that the received reply is possible."""
     name, *arguments = command
     keys = _Keys(held)
     if name in {b"HSCAN", b"SSCAN", b"ZSCAN"}:
@@ -170,7 +170,7 @@ def _lmove(keys: _Keys, source: bytes, destination: bytes, take: bytes, put: byt
 
 
 def _blpop(keys: _Keys, key: bytes, _: bytes, *, at: int = 0) -> object:
-    """What was found, in the end; nothing, when there was nothing then."""
+    """Model BLPOP or BRPOP as a non-blocking pop at the instant when it completes; None means a timeout."""
     words = keys.elements(key)
     if not words:
         return None
@@ -225,7 +225,7 @@ def _rename(keys: _Keys, source: bytes, destination: bytes) -> object:
 
 
 def _copy(keys: _Keys, source: bytes, destination: bytes, _: bytes) -> object:
-    """COPY with REPLACE."""
+    """Model COPY with REPLACE."""
     life = _without_end(keys, source)
     if life is not None:
         keys.put(destination, life)
@@ -233,7 +233,7 @@ def _copy(keys: _Keys, source: bytes, destination: bytes, _: bytes) -> object:
 
 
 def _without_end(keys: _Keys, key: bytes) -> Life | None:
-    """The checker knows of a deadline only which key it was given to."""
+    """Return the source key of RENAME or COPY; raises ValueError if it has a TTL, which the model cannot move."""
     life = keys.life(key)
     if life is not None and life.deadline is not None:
         raise ValueError(f"the checker has no model of a key with a deadline, {key!r:.80}, that gets another name")
@@ -266,12 +266,12 @@ HOLDING: Final = frozenset({*_ON_ONE, *STORE_SORTED, *COMBINED, *STORED, *_ON_KE
     b"DEL",
     b"EXISTS",
 }
-"""Commands whose keys may hold more than texts."""
+"""The commands whose keys may hold values other than strings."""
 ONLY_READING: Final = (HOLDING | {b"GET", b"EXISTS"}) - _CHANGING - {*_MOVING, *STORE_SORTED, *_WAITING}
 
 
 def keys_of(command: Sequence[bytes]) -> Sequence[bytes]:
-    """The keys of a command whose keys may hold more than texts."""
+    """Return the key arguments of a command in `TYPED_COMMANDS`."""
     name = command[0]
     if name in COMBINED or name in STORED:
         return command[1:]

@@ -1,8 +1,8 @@
-"""Did the clients see one copy of the data, or could they tell that there are several replicas?
+"""The linearizability check for histories of requests to any store that has a model.
 
-What `check` says of registers, `judge` says of any store of which there is a model: a history is linearizable when
-every request can be given one instant between its invocation and its return, so that a store which executes them at
-these instants gives the same answers (Herlihy & Wing 1990). Keys that no request connects are judged by themselves.
+It generalizes `check`, which handles only registers. A history is linearizable when every request can be assigned an
+instant between its invocation and its return, such that a single store that executes them at these instants gives the
+same replies (Herlihy & Wing 1990). Groups of keys that no request connects are checked separately.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ _STEPS_FIRST = 2_000
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Undecided:
-    """There was no verdict within the steps that were allowed: the history may be linearizable or not."""
+    """The result of a check that ran out of steps: the history may or may not be linearizable."""
 
     keys: tuple[str, ...]
     requests: int
@@ -37,11 +37,11 @@ class Undecided:
 def judge(
     history: Iterable[Request], *, model: Model | None = None, steps_max: int = STEPS_MAX, zero_s: float = 0.0
 ) -> Unexplained | Undecided | None:
-    """Say why `history` is not linearizable, or None when it is.
+    """Check `history` against a model: return None if it is linearizable, else a counterexample or `Undecided`.
 
-    Without a `model` the requests are Redis' (`Commands`). A step is to try one request at one place; most histories
-    take two for each request. When `steps_max` do not suffice for some keys, the others are judged all the same, and
-    what is found there is told first. The times of an explanation are counted from `zero_s`.
+    The default `model` is Redis' string commands (`Commands`). A step tries one request at one position; most histories
+    take two steps per request. If `steps_max` is not enough for one group of keys, the other groups are still checked,
+    and a violation there takes precedence. Times in the result are relative to `zero_s`.
     """
     seen = list(history)
     store = Commands(seen) if model is None else model
@@ -57,7 +57,7 @@ def judge(
 def _judged(
     group: Sequence[tuple[Request, Action]], model: Model, steps_max: int, zero_s: float
 ) -> Unexplained | Undecided | None:
-    """Search an order; whenever that takes long, look whether what is unexplained so far can be explained at all."""
+    """Search for a linearization with a growing step budget; between rounds, look for a small counterexample."""
     search = Search(group, model.initial)
     steps = min(steps_max, _STEPS_FIRST + 8 * len(group))
     while (has_order := search.finds_an_order(steps)) is None:
@@ -70,10 +70,10 @@ def _judged(
 
 
 def _not_a_register(group: list[tuple[Request, Action]]) -> list[tuple[Request, Action]]:
-    """What is still to be judged, when a register's part has been.
+    """Apply the fast register check where possible, and return the requests that still need the general search.
 
-    If only one key is read and written, and no value twice, that is decided fast: nothing is left if it was a register,
-    and otherwise the few requests that show it.
+    It applies to gets and puts of one key in which no value is written twice. It leaves nothing if they are
+    linearizable, and otherwise their counterexample.
     """
     written = Counter(action.register[1] for _, action in group if action.register and action.register[0] == "put")
     if max(written.values(), default=0) > 1 or not all(action.register for _, action in group):
@@ -83,7 +83,7 @@ def _not_a_register(group: list[tuple[Request, Action]]) -> list[tuple[Request, 
 
 
 def _groups(history: Sequence[tuple[Request, Action]]) -> Iterable[list[tuple[Request, Action]]]:
-    """The requests that say something, apart where they have no key in common, not even through others."""
+    """Partition the requests into groups connected by shared keys (union-find), omitting reads without a reply."""
     leaders: dict[str, str] = {}
 
     def leader(key: str) -> str:

@@ -1,4 +1,4 @@
-"""What Redis' commands do to the elements of lists, written for the checker alone: no store runs this code."""
+"""The checker's model of Redis' list commands. It shares no code with the store that it checks."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ def _lset(words: Words, arguments: Sequence[bytes]) -> object:
 
 
 def _lrem(words: Words, arguments: Sequence[bytes]) -> object:
-    """For a count that is not negative."""
+    """Model LREM with a non-negative count."""
     before, word = len(words), arguments[1]
     for _ in range(int(arguments[0]) or before):
         if word in words:
@@ -96,6 +96,6 @@ ON_LISTS: Final[dict[bytes, Callable[[Words, Sequence[bytes]], object]]] = {
     b"LINSERT": _linsert,
     b"LPOS": lambda words, arguments: words.index(arguments[0]) if arguments[0] in words else None,
 }
-"""Each changes the elements of its key, and says what is due."""
+"""List command models by name. Each updates the list in place, and returns the expected reply."""
 
 CHANGE_LISTS: Final = frozenset(ON_LISTS) - {b"LRANGE", b"LINDEX", b"LLEN", b"LPOS"}

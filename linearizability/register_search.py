@@ -1,20 +1,18 @@
-"""The search for an order in which one register could have executed a history of operations.
+"""The search for a linearization of the operations on one register.
 
-The algorithm is Wing & Gong's (1993): place an operation that no other has to precede, go on, go back when stuck.
-Lowe's (2017) memory of what was tried keeps it from doing the same work twice. As the object is a
-register, four more observations are sound, and make histories whose writes write different values quick to decide
-either way:
+The algorithm is Wing & Gong's (1993): place an operation that no other has to precede, continue, and backtrack at a
+dead end. Lowe's (2017) memoization avoids visiting a state twice. Four more rules are sound for a register, and make
+histories with distinct written values fast to accept or reject:
 
-1. A read of the current value that may come next does so: it changes nothing, and moving it forward harms nobody.
-2. Then the next operation is a write. If somebody is still to read the current value and no write is left that could
-   bring it back, there is no order.
-3. Of the writes of one value that may come next, the one that returned first stands for all: where another comes first,
-   the two may change places. A write of unknown outcome returns last of all, and need only be tried when a read that
-   may come next is waiting for its value, for otherwise it changes nothing that anybody sees. What nobody ever read is
-   left out from the beginning.
-4. If after a write and the reads that may follow it (by 1) nobody is still to read its value, that write was a right
-   choice: take any order of all that remained, move these operations to its front, and it still is one, since what they
-   leave behind began with a write. When nothing is left to go back to, what was placed is forgotten.
+1. A read of the current value is placed as soon as it is eligible: it changes nothing, so moving it forward is safe.
+2. The next operation is then a write. If a read of the current value remains and no remaining write restores that
+   value, this branch fails.
+3. Among the eligible writes of one value, only the one that returned first is tried, since any other can swap places
+   with it. A write with an unknown outcome counts as returning last, and is tried only if an eligible read needs its
+   value; otherwise it has no visible effect. If its value is never read, it is dropped at the start.
+4. A write is a correct choice if, after it and the reads of rule 1, no read of its value remains. Any valid order of
+   the remaining operations stays valid when these are moved to its front, because the rest starts with a write. When no
+   choice point is left, the placed operations are forgotten.
 """
 
 from __future__ import annotations
@@ -30,18 +28,18 @@ INITIAL_VALUE = ""
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Operation:
-    """One request of one client. Times are seconds on one clock; `returned_at` is None when the outcome is unknown."""
+    """A client's get or put. Times are seconds on a common clock; `returned_at` is None if the outcome is unknown."""
 
     client: str
     mid: str
     kind: Literal["get", "put"]
     key: str
-    value: str  # what a put wrote, or what a get was answered
+    value: str  # the value that a put wrote or a get returned
     invoked_at: float
     returned_at: float | None
 
     def __post_init__(self) -> None:
-        """Refuse times that no request can have, NaN among them: ValueError."""
+        """Raise ValueError if the operation returns before it is invoked, or if these times are NaN."""
         if self.returned_at is not None and not self.returned_at >= self.invoked_at:
             raise ValueError(
                 f"operation {self.mid} of client {self.client} returned at {self.returned_at} s, "
@@ -50,25 +48,25 @@ class Operation:
 
 
 def has_linearization(operations: Sequence[Operation]) -> bool:
-    """Say whether one register could have executed `operations`, all of one key, and given these answers.
+    """Check whether `operations`, all on one key, are linearizable as a register.
 
-    Gets need an answer; a put of unknown outcome may take effect at any time after its invocation, or never. Of
-    operations that return and are invoked at the same instant, either may come first.
+    Every get must have a reply. A put with an unknown outcome may take effect at any time after its invocation, or
+    never. If one operation returns at the instant when another is invoked, either may come first.
     """
     return dead_end(operations) is None
 
 
 def dead_end(operations: Sequence[Operation]) -> float | None:
-    """None when there is such an order; else the instant up to which one was found, in seconds.
+    """Return None if `operations` are linearizable, otherwise the time in seconds that the search reached.
 
-    All answers that were there by then can be explained, and what cannot was begun before or is seen later.
+    All replies before that time can be linearized. The conflicting operations may have started earlier or return later.
     """
     search = _Search(operations)
     return None if search.finds_an_order() else search.reached_at
 
 
 class _Event:
-    """An invocation or a return, in a circular doubly linked list of those that are not placed yet."""
+    """An invocation or a return, in the circular doubly linked list of events that are not placed yet."""
 
     __slots__ = ("after", "before")
 
@@ -85,13 +83,13 @@ class _Event:
         self.after.before = self.before
 
     def relink(self) -> None:
-        """Undo the last `unlink`, which must be of this event."""
+        """Reinsert this event, which must be the most recently unlinked one."""
         self.before.after = self
         self.after.before = self
 
 
 class _Call(_Event):
-    """The invocation of an operation; `returned` stays outside the list while the outcome is unknown."""
+    """The invocation event of an operation. Its return event, `returned`, is not listed if the outcome is unknown."""
 
     __slots__ = ("is_get", "returned", "returned_at", "value")
 
@@ -103,18 +101,18 @@ class _Call(_Event):
         self.returned = _Event()
 
     def lift(self) -> None:
-        """Take both events out of the list: the return first, so that `after` stays good for whoever walks the list."""
+        """Unlink both events, the return first, so that `after` stays valid for an iteration in progress."""
         self.returned.unlink()
         self.unlink()
 
     def unlift(self) -> None:
-        """Put both events back where they were."""
+        """Undo `lift`: reinsert both events at their old positions."""
         self.relink()
         self.returned.relink()
 
 
 def _linked(operations: Sequence[Operation]) -> _Event:
-    """Give the head of the list of all events in order of time, at one instant invocations first."""
+    """Link all events in time order, invocations before returns at equal times, and return the list's head."""
     begun = sorted(operations, key=lambda each: each.invoked_at)
     calls = [_Call(operation) for operation in begun]
     returning = sorted((call for call in calls if call.returned_at < math.inf), key=lambda call: call.returned_at)
@@ -130,10 +128,10 @@ def _linked(operations: Sequence[Operation]) -> _Event:
 
 
 def _left(coming: Sequence[_Call]) -> tuple[_Call, ...]:
-    """What tells the operations that are left from any others that could be: few calls, however long the history is.
+    """Return the memoization key of the set of remaining operations; it stays short however long the history is.
 
-    `coming` may come next; all that is invoked after the first return of these is left as well. Of the writes of one
-    value whose outcome is unknown, the earliest is placed first (3), so the earliest that is left says which are.
+    `coming` holds the eligible calls; every call invoked after their first return also remains. Unknown-outcome writes
+    of one value are placed earliest first (rule 3), so the earliest remaining one identifies the rest.
     """
     left = []
     unknown = set()
@@ -148,16 +146,16 @@ def _left(coming: Sequence[_Call]) -> tuple[_Call, ...]:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Choice:
-    """A place to go back to: how many operations were placed, and the writes not tried there, the best one last."""
+    """A backtracking point: the number of operations placed, and the writes not yet tried there, best last."""
 
     placed: int
     untried: list[_Call]
 
 
 class _Search:
-    """A partial order of one register's operations, and the ways to extend it that are left.
+    """The state of a register search: the operations placed so far, and those that remain.
 
-    `reached_at` is how far it came, in seconds, before it had to go back.
+    `reached_at` is the time in seconds of the furthest dead end.
     """
 
     def __init__(self, operations: Sequence[Operation]) -> None:
@@ -167,12 +165,12 @@ class _Search:
         self._has_unknown = any(each.returned_at is None for each in seen)
         self._head = _linked(seen)
         self._value = INITIAL_VALUE
-        self._order: list[tuple[_Call, str]] = []  # each with the value that it found
+        self._order: list[tuple[_Call, str]] = []  # each call with the register's value before it
         self.reached_at = -math.inf
-        self._tried: set[tuple[_Call, ...]] = set()  # what was left; a write comes next (2), so the value is no part
+        self._tried: set[tuple[_Call, ...]] = set()  # visited states; they omit the value, as a write is next
 
     def finds_an_order(self) -> bool:
-        """Whether a register explains the operations in some order, each between its call and its return."""
+        """Run the search, and return True if a linearization exists."""
         choices: list[_Choice] = []
         self._place_reads()
         while not self._is_complete():
@@ -191,7 +189,7 @@ class _Search:
         return True
 
     def _keep(self, choices: list[_Choice]) -> None:
-        """The latest choice was right (observation 4)."""
+        """Commit to the latest choice, which rule 4 has proved correct."""
         choices.pop()
         while choices and not choices[-1].untried:
             choices.pop()
@@ -200,7 +198,7 @@ class _Search:
             self._tried.clear()
 
     def _next_calls(self) -> Iterator[_Call]:
-        """The calls that no operation has to precede: those before the first return. The one yielded may be placed."""
+        """Yield the eligible calls: those invoked before the first return. The caller may place the yielded call."""
         event = self._head.after
         while isinstance(event, _Call):
             yield event
@@ -210,13 +208,13 @@ class _Search:
         return all(call.returned_at == math.inf for call in self._next_calls())
 
     def _place_reads(self) -> None:
-        """Place all reads of the current value that may come next (observation 1)."""
+        """Place all eligible reads of the current value (rule 1)."""
         for call in self._next_calls():
             if call.is_get and call.value == self._value:
                 self._place(call)
 
     def _next_writes(self) -> list[_Call]:
-        """The writes worth trying next (observations 2 and 3), the most promising one last."""
+        """Return the writes worth trying next (rules 2 and 3), the most promising one last."""
         lost = self._reads_left[self._value] > 0 and not self._writes_left[self._value]
         coming = list(self._next_calls())
         left = _left(coming) if self._has_unknown else tuple(coming)
@@ -239,7 +237,7 @@ class _Search:
         call.lift()
 
     def _go_back_to(self, placed: int) -> None:
-        """Take back the latest operations until `placed` are left."""
+        """Undo the latest placements until `placed` operations remain in the order."""
         while len(self._order) > placed:
             call, self._value = self._order.pop()
             (self._reads_left if call.is_get else self._writes_left)[call.value] += 1

@@ -1,6 +1,6 @@
-"""What clients asked of a store and were answered, and what the checker has to be told about the store.
+"""The checker's inputs: client requests with their replies, and the interface of a store's model.
 
-A model says what a store with a single copy of the data does, one request after the other. This one knows a counter:
+A model is the sequential specification of a store with one copy of the data. This one describes counters:
 
     class Counters:
         initial = 0
@@ -21,7 +21,7 @@ from enum import Enum
 from typing import Any, Final, Literal, Protocol, TypeAlias
 
 Values: TypeAlias = tuple[Any, ...]
-"""What the keys of one request hold, in the order of `Action.keys`; hashable, and known to the model only."""
+"""The values of a request's keys, in the order of `Action.keys`. They are hashable, and opaque to the search."""
 
 
 class _Nothing(Enum):
@@ -29,16 +29,16 @@ class _Nothing(Enum):
 
 
 ANYTHING: Final = _Nothing.KNOWN
-"""What a key holds when nothing is known of it."""
+"""The placeholder for a key's value when it is unknown."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Request:
-    """What one client asked for, and all of it takes effect at one instant: one command, or a transaction of several.
+    """One atomic client request (`asked`: a command or a transaction), with its reply (`answered`) and its times.
 
-    Times are seconds on one clock. While `returned_at` is None the outcome is unknown: the request may take effect at
-    any time after its invocation, or never, and `answered` says nothing. What is known to have had no effect, because
-    the answer says so, is left out of a history.
+    Times are seconds on a common clock. If `returned_at` is None, the outcome is unknown: the request may take effect
+    at any time after its invocation, or never, and `answered` is ignored. A request whose reply shows that it had no
+    effect is left out of a history.
     """
 
     client: str
@@ -48,7 +48,7 @@ class Request:
     returned_at: float | None
 
     def __post_init__(self) -> None:
-        """Refuse times that no request can have, NaN among them: ValueError."""
+        """Raise ValueError if the request returns before it is invoked, or if a time is NaN."""
         returned_at = self.invoked_at if self.returned_at is None else self.returned_at
         if not returned_at >= self.invoked_at:
             raise ValueError(
@@ -59,16 +59,16 @@ class Request:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Action:
-    """What one request does to the keys that it touches, at least one; it depends on nothing but them.
+    """The effect of one request on its keys (at least one). It must depend on no other state.
 
-    `step` gives what they hold afterwards, or None when the request would have been answered otherwise. The other
-    fields are hints, which change no verdict but how soon it comes, and how few requests explain a violation:
+    `step` maps their old values to the new ones, or to None if the old values contradict the reply. The other fields
+    are hints, which affect the speed of the check and the size of a counterexample, but never the verdict:
 
-    - `only_reads`: whatever is answered in this way has changed nothing.
-    - `is_by_key`: what a key holds afterwards depends on what was asked and answered, and on what it held itself, but
-      not on other keys. And `step` takes `ANYTHING` for a value: it then refuses only what no value would explain.
-    - `same_as`: equal for requests that do the same, and by default for those that were asked and answered the same.
-    - `register`: all that is to be said is that a register was read or written, which holds "" at first.
+    - `only_reads`: a request with this reply has changed nothing.
+    - `is_by_key`: each key's new value depends only on the request, the reply and its own old value. `step` must also
+      accept `ANYTHING` as a value, and then return None only if no value fits the reply.
+    - `same_as`: equal for requests with the same effect; by default, the request and its reply.
+    - `register`: the equivalent get or put on a register that initially holds "", if there is one.
     """
 
     keys: tuple[str, ...]
@@ -80,11 +80,11 @@ class Action:
 
 
 class Model(Protocol):
-    """A store with one copy of the data."""
+    """The sequential specification of a store with one copy of the data."""
 
     @property
     def initial(self) -> Hashable:
-        """What every key holds at first."""
+        """The initial value of every key."""
 
     def action(self, request: Request) -> Action:
-        """Say what `request` does; ValueError when this is no request that the store knows."""
+        """Return the effect of `request`; raises ValueError if the model does not support it."""

@@ -1,16 +1,15 @@
-"""The search for an order in which one copy of the data could have answered a history of requests on several keys.
+"""The search for a linearization of requests that may involve several keys.
 
-As in `register_search`, it is Wing & Gong's (1993) with Lowe's (2017) memory: place a request that no other has to
-precede, go on, go back when stuck, and never try the same twice. Five observations make it quick:
+As in `register_search`, the algorithm is Wing & Gong's (1993) with Lowe's (2017) memoization: place a request that no
+other has to precede, continue, backtrack at a dead end, and never visit a state twice. Five rules make it fast:
 
-1. Requests without a common key may change places. So only those need be tried that share a key with the one that
-   returns first.
-2. Whoever is stuck says which keys are to blame: in whatever way the others go on, these cannot. So the way back leads
-   to the latest choice that concerned one of them, and what is remembered of a dead end is the state of these keys.
-3. A read that fits comes next: it changes nothing, and moving it forward harms nobody.
-4. A request of unknown outcome can wait until another needs it. So it is tried where nothing else helps, and what comes
-   next on its keys must be something that would not have gone the same way without it.
-5. Of requests that do the same, the one that returned first stands for all: the others may change places with it.
+1. Requests without a common key commute. So only those that share a key with the earliest-returning request are tried.
+2. Each dead end names the keys that cause it (the blamed keys), regardless of all others. The search jumps back to the
+   latest choice that involved one of them, and memoizes only their state.
+3. A read that matches the current values is placed next: it changes nothing, so moving it forward is safe.
+4. A request with an unknown outcome can be deferred until another depends on it. So it is tried last, and the next
+   request on its keys must be one that would behave differently without it.
+5. Among requests with the same effect, only the one that returned first is tried: the others can swap places with it.
 """
 
 from __future__ import annotations
@@ -24,14 +23,14 @@ from linearizability.requests import ANYTHING, Action, Request, Values
 from linearizability.timelines import Call, Timeline, first_return
 
 _REMEMBERED_MAX = 500_000
-"""Of how many keys the states at dead ends are remembered, before that begins anew: some 100 MB."""
+"""Maximum key states memoized for dead ends (about 100 MB). The cache is cleared when it is exceeded."""
 
 
 class Search:
-    """An order of some requests, and the ways to extend it that are left.
+    """A resumable backtracking search for a linearization of `history`.
 
-    `steps` counts the requests that were tried. All that returned before `culprit` could be explained, and it could not
-    yet. `blamed` are the keys on which there is no order, once there is none.
+    `steps` counts the placements tried. `culprit` is the furthest request reached: all that returned before it could be
+    linearized. After a failed search, `blamed` holds the keys that have no valid order.
     """
 
     def __init__(self, history: Sequence[tuple[Request, Action]], initial: Hashable) -> None:
@@ -45,9 +44,9 @@ class Search:
         self._choice = self._next_choice()
 
     def finds_an_order(self, steps_max: float = math.inf) -> bool | None:
-        """Whether one copy of the data could have answered like this.
+        """Run the search: return True if a linearization exists, and False if none does.
 
-        None when that is not known after `steps_max` steps, counted from the beginning; asked again, it goes on.
+        Return None if it is undecided after a total of `steps_max` steps. Another call resumes the search.
         """
         while self._choice is not None:
             if self.steps >= steps_max:
@@ -68,11 +67,11 @@ class Search:
         return True
 
     def unknown_that_happened(self) -> list[int]:
-        """Which of the requests of unknown outcome took effect in the order that was found."""
+        """Return the history indexes of the unknown-outcome requests that take effect in the order found."""
         return [call.number for choice in self._choices if (call := choice.call) is not None and call.is_unknown]
 
     def _next_choice(self) -> Choice | None:
-        """What is to be decided next; None when all is done."""
+        """Create the next choice point; return None if all requests with a reply are placed."""
         first = self._returns.after.call
         if first is None:
             return None
@@ -98,7 +97,7 @@ class Search:
             self._dead[choice.first].setdefault(blamed, set()).add(_state(blamed, choice.first))
 
     def _go_back(self, blamed: set[Timeline]) -> Choice | None:
-        """Take back all until the latest choice that concerned one of the blamed."""
+        """Undo choices up to the latest one that involved a blamed key, and return it; None if there is none."""
         while self._choices:
             choice = self._choices.pop()
             call = choice.take_back()
@@ -109,7 +108,7 @@ class Search:
         return None
 
     def _place(self, call: Call, choice: Choice) -> Iterable[Timeline]:
-        """Let `call` be next on its keys; if it cannot be, say because of which."""
+        """Try to place `call` next. Return the keys that prevent it, or nothing on success."""
         self.steps += 1
         values = tuple(timeline.value for timeline in call.timelines)
         after = call.action.step(values)
@@ -127,7 +126,7 @@ class Search:
 
 
 def _is_second_of_a_pair(call: Call, after: Values, latest: Choice) -> bool:
-    """Whether `call` and the latest may change places, and the one invoked first is `call`: they are tried so, too."""
+    """Check whether `call` commutes with the latest choice and was invoked first, so the other order covers both."""
     other = latest.call
     assert other is not None
     if (call.invoked_at, call.number) > (other.invoked_at, other.number):
@@ -145,7 +144,7 @@ def _is_second_of_a_pair(call: Call, after: Values, latest: Choice) -> bool:
 
 
 def _needs(call: Call, after: Values, unproven: Choice) -> bool:
-    """Whether `call` would have gone another way without the request of `unproven`."""
+    """Check whether `call` would behave differently without the request that `unproven` placed."""
     assert unproven.call is not None
     values = (value for value, _ in unproven.before)
     before = dict(zip(unproven.call.timelines, values, strict=True))
@@ -154,12 +153,12 @@ def _needs(call: Call, after: Values, unproven: Choice) -> bool:
     if without is None:
         return True
     if call.action.only_reads:
-        return without != held  # it would find out what nobody knew, and the request of `unproven` may have written it
+        return without != held  # the read reveals an unknown value, which the request of `unproven` may have written
     return without != after or not before.keys() <= set(call.timelines)
 
 
 def _culprits(call: Call, values: Values) -> Sequence[Timeline]:
-    """The keys whose values do not fit the answer: a single one, where that can be said."""
+    """Return the keys whose values contradict the reply, narrowed to a single key where possible."""
     if len(values) > 1 and call.action.is_by_key:
         for place, timeline in enumerate(call.timelines):
             alone = tuple(value if place == other else ANYTHING for other, value in enumerate(values))

@@ -1,4 +1,4 @@
-"""What Redis' commands do to the members of sets, written for the checker alone: no store runs this code."""
+"""The checker's model of Redis' set commands. It shares no code with the store that it checks."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ from linearizability.due import AllOf, SomeOf
 Members: TypeAlias = set[bytes]
 
 TAKES: Final = b"TAKES"
-"""`("TAKES", key, count, member, ...)` is no command, but what an SPOP may have done that nobody has heard of."""
+"""A pseudo-command, `("TAKES", key, count, member, ...)`: one possible outcome of an SPOP whose reply was lost."""
 IMPOSSIBLE: Final = object()
-"""What is due where nothing can be: this cannot have been drawn."""
+"""The expected reply of a TAKES whose members SPOP could not have picked. It matches no reply."""
 
 
 def _sadd(members: Members, arguments: Sequence[bytes]) -> object:
@@ -51,7 +51,10 @@ ON_SETS: Final[dict[bytes, Callable[[Members, Sequence[bytes]], object]]] = {
     b"SSCAN": lambda members, _: AllOf(parts=tuple(members)),
     TAKES: _takes,
 }
-"""Each changes the members of its key, and says what is due; SPOP takes away what its answer says."""
+"""Set command models by name. Each updates the set in place, and returns the expected reply or a matcher.
+
+For SPOP, the caller removes the members that the received reply lists.
+"""
 
 COMBINED: Final[dict[bytes, Callable[..., Members]]] = {
     b"SINTER": set.intersection,

@@ -1,4 +1,4 @@
-"""What makes an explanation short: leaving out what is not needed, and shortening long values."""
+"""Helpers for short counterexamples: minimizing a failing list, and truncating long values."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ _SHOWN_CHARACTERS = 40
 
 
 def needed(items: list[T], fails: Callable[[list[T]], bool]) -> list[T]:
-    """The items that cannot be left out while `fails` is to hold: tried in ever smaller runs (Zeller's ddmin)."""
+    """Minimize `items` while `fails` stays true, by removing ever smaller chunks (Zeller's ddmin)."""
     size = len(items)
     while size:
         start = 0
@@ -26,7 +26,7 @@ def needed(items: list[T], fails: Callable[[list[T]], bool]) -> list[T]:
 
 
 def shown(text: str) -> str:
-    """The text in quotes, shortened: values may be tens of kilobytes long."""
+    """Quote a string for display, truncated because values may be tens of kilobytes long."""
     if len(text) <= _SHOWN_CHARACTERS:
         return repr(text)
     return f"{text[:_SHOWN_CHARACTERS]!r}... ({len(text)} characters)"

@@ -1,4 +1,4 @@
-"""What Redis' commands do to the members of sorted sets, written for the checker alone: no store runs this code."""
+"""The checker's model of Redis' sorted set commands. It shares no code with the store that it checks."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ def _within(scores: Scores, least: bytes, greatest: bytes) -> list[tuple[bytes, 
 
 
 def _between(scores: Scores, first: bytes, last: bytes) -> list[tuple[bytes, float]]:
-    """By numbers, as Python's slices have them but that the last is among them."""
+    """Return the members with ranks from `first` to `last` inclusive; negative ranks count from the end."""
     count = len(scores)
     start, end = (number + count if number < 0 else number for number in (int(first), int(last)))
     return _ordered(scores)[max(start, 0) : max(end + 1, 0)]
@@ -122,7 +122,7 @@ ON_SORTED_SETS: Final[dict[bytes, Callable[[Scores, Sequence[bytes]], object]]] 
         parts=tuple(scores), count=int(arguments[0]) if arguments else None
     ),
 }
-"""Each changes the scores of its key, and says what is due."""
+"""Sorted set command models by name. Each updates the scores in place, and returns the expected reply or a matcher."""
 
 CHANGE_SORTED_SETS: Final = frozenset(
     {b"ZADD", b"ZINCRBY", b"ZREM", b"ZREMRANGEBYSCORE", b"ZREMRANGEBYRANK", b"ZPOPMIN", b"ZPOPMAX"}
@@ -130,13 +130,13 @@ CHANGE_SORTED_SETS: Final = frozenset(
 
 
 def united(sources: Sequence[Scores]) -> Scores:
-    """ZUNIONSTORE: the sums of the scores."""
+    """Compute the result of ZUNIONSTORE: all members, each with the sum of its scores."""
     members = {member for source in sources for member in source}
     return {member: math.fsum(source.get(member, 0.0) for source in sources) for member in members}
 
 
 def shared(sources: Sequence[Scores]) -> Scores:
-    """ZINTERSTORE."""
+    """Compute the result of ZINTERSTORE: the members common to all sources, each with the sum of its scores."""
     return {member: score for member, score in united(sources).items() if all(member in each for each in sources)}
 
 

@@ -1,4 +1,4 @@
-"""What is left of a history while an order is searched: on each key, the requests that are not placed yet."""
+"""Per-key search state: each key's current value, and the requests on it that are not placed yet."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from linearizability.requests import ANYTHING, Action, Request
 
 
 class Link:
-    """A place in a circular doubly linked list of calls; `call` is None at its head."""
+    """A node of a circular doubly linked list of calls; `call` is None in the list's head."""
 
     __slots__ = ("after", "at", "before", "call")
 
@@ -20,16 +20,17 @@ class Link:
         self.after: Link = self
 
     def append(self, link: Link) -> None:
-        """Put `link` at the end of the list of which this is the head."""
+        """Append `link` to the list whose head is this node."""
         link.before, link.after = self.before, self
         self.before.after = link
         self.before = link
 
 
 class Timeline:
-    """One key: what it holds by now, and the calls on it that are left, in order of invocation.
+    """The search state of one key: its current value, and its remaining calls in invocation order.
 
-    Those of unknown outcome stand apart, and stay there; `used` says which were placed.
+    Calls with an unknown outcome stay in the separate list `unknown`, and `used` holds the numbers of those placed.
+    `seeing` is `unknown` without the blind writes, which ignore the old value.
     """
 
     __slots__ = ("calls", "key", "number", "seeing", "unknown", "used", "value")
@@ -44,14 +45,14 @@ class Timeline:
         self.seeing: list[Call] = []
 
     def coming(self, until: float) -> Iterator[Call]:
-        """The calls with an answer that were invoked by then."""
+        """Yield the remaining calls that have a reply and were invoked no later than `until`."""
         link = self.calls.after
         while link.call is not None and link.at <= until:
             yield link.call
             link = link.after
 
     def coming_apart(self, until: float) -> Iterable[Call]:
-        """The same; of several that do the same, the one that returned first stands for all."""
+        """Return the calls of `coming`, keeping only the earliest-returning one of those with the same effect."""
         first: dict[Hashable, Call] = {}
         for call in self.coming(until):
             if call.returned_at < first.setdefault(call.does, call).returned_at:
@@ -59,9 +60,9 @@ class Timeline:
         return first.values()
 
     def coming_unknown(self, until: float, *, only_seeing: bool = False) -> Iterator[Call]:
-        """The calls of unknown outcome; of those that ask for the same, the earliest stands for all.
+        """Yield the unplaced unknown-outcome calls invoked by `until`, only the earliest of those with the same effect.
 
-        `only_seeing` leaves out those that overwrite all, whatever was there.
+        `only_seeing` omits blind writes, which ignore the old value.
         """
         tried = set()
         for call in self.seeing if only_seeing else self.unknown:
@@ -72,12 +73,12 @@ class Timeline:
                 yield call
 
     def state(self, until: float) -> Hashable:
-        """All that decides how this key can go on, when nothing that was invoked after `until` is placed."""
+        """Return this key's memoization state, given that no call invoked after `until` is placed."""
         return self.number, self.value, self.used, *(call.number for call in self.coming(until))
 
 
 class Call:
-    """One request, on the timelines of its keys; `failures` counts how often it was a wrong choice."""
+    """A request during the search, linked into its keys' timelines. `failures` counts how often it was backtracked."""
 
     __slots__ = (
         "_links",
@@ -106,40 +107,40 @@ class Call:
 
     @property
     def is_unknown(self) -> bool:
-        """Whether it may never have taken effect."""
+        """True if the outcome is unknown: the request may never have taken effect."""
         return self.returned_at == math.inf
 
     def concerned(self, blamed: set[Timeline]) -> set[Timeline]:
-        """The keys on which it depends what this does to those that are blamed."""
+        """Return the keys that determine this call's effect on the `blamed` keys."""
         return blamed.intersection(self.timelines) if self.action.is_by_key else set(self.timelines)
 
     def enter(self, head: Link, at: float) -> None:
-        """Stand in one more list, at its end."""
+        """Append this call, with the time `at`, to the list that starts at `head`."""
         link = Link(at, self)
         head.append(link)
         self._links.append(link)
 
     def lift(self) -> None:
-        """Leave all lists."""
+        """Unlink this call from all its lists."""
         for link in self._links:
             link.before.after = link.after
             link.after.before = link.before
 
     def unlift(self) -> None:
-        """Go back to where it was, when all that were lifted later are back."""
+        """Undo `lift`. All calls that were lifted later must have been restored first."""
         for link in reversed(self._links):
             link.before.after = link
             link.after.before = link
 
 
 def _is_blind(action: Action) -> bool:
-    """Whether all is overwritten, whatever was there."""
+    """Check whether an action is a blind write: it overwrites all its keys regardless of their values."""
     after = action.step((ANYTHING,) * len(action.keys)) if action.is_by_key else None
     return after is not None and ANYTHING not in after
 
 
 def first_return(history: Sequence[tuple[Request, Action]], initial: Hashable) -> Link:
-    """Put all requests on the timelines of their keys, and give the head of the list of their returns."""
+    """Build the timelines of all keys, and return the head of the list of calls in order of their return."""
     timelines: dict[str, Timeline] = {}
     calls = []
     for number, (request, action) in enumerate(history):

@@ -1,8 +1,8 @@
-"""The seams at which a replica is recorded: between its actors, and at their ports.
+"""Instrumentation wrappers that record a replica's actor messages and port calls in the audit trail.
 
-`wire_recorded` wires a replica on `RecordingRuntime` around any runtime, with recording ports around any ports.
-Neither the actors nor the runtimes know. What is recorded is every message that an actor takes, in the order in which
-it does, with what it was told by; and everything that leaves through a port, with what made it leave.
+`wire_recorded` wraps any runtime in a `RecordingRuntime`, and the ports in recording ports, without the actors or the
+runtime being aware of it. The trail gets every delivered message, in order, and every outgoing port call, each with the
+delivery that caused it.
 """
 
 from recording.ports import RecordingDatagrams, RecordingStorage

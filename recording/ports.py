@@ -1,4 +1,4 @@
-"""The ports of a recorded replica: each does what the port behind it does, and says so to the recorder."""
+"""Wrappers for the datagram, timer and storage ports, which record each call and delegate it to the real port."""
 
 from typing import Final, Protocol
 
@@ -11,14 +11,14 @@ from recording.recorder import Recorder
 
 
 class Network(Protocol):
-    """What sends a datagram that was stamped with the node's logical clock."""
+    """A sender of datagrams that carry the node's logical clock."""
 
     def transmit(self, message: Outbound, stamp: int) -> None:
-        """Send one datagram, or lose it."""
+        """Send one datagram with the logical time `stamp`. Delivery is not guaranteed."""
 
 
 class RecordingDatagrams:
-    """The port Datagrams, recorded: what a trail says was sent was sent after it had been written down."""
+    """A `Datagrams` port that records each datagram before sending it."""
 
     def __init__(self, network: Network, recorder: Recorder) -> None:
         self._network: Final = network
@@ -26,7 +26,7 @@ class RecordingDatagrams:
         self._clock: Final = recorder.logical_clock
 
     def send(self, message: Outbound, /) -> None:
-        """Send one datagram; in the trail, the sendings of a node are in the order of their times."""
+        """Record and send a datagram. The clock's lock keeps a node's send records in logical time order."""
         with self._clock.lock:
             stamp = self._clock.tick()
             self._recorder.did("datagrams", "send", message, stamp)
@@ -34,20 +34,20 @@ class RecordingDatagrams:
 
 
 class RecordingTimer:
-    """The port Timer, recorded; that it rings is a message to its owner."""
+    """A `Timer` port that records each `set` call. Timer expiry is recorded as a message to the timer's owner."""
 
     def __init__(self, timer: Timer, recorder: Recorder) -> None:
         self._timer: Final = timer
         self._recorder: Final = recorder
 
     def set(self, due: Instant, epoch: int) -> None:
-        """Ring at `due`."""
+        """Record the call, and set the timer to fire at `due`."""
         self._recorder.did("timer", "set", {"due": due, "epoch": epoch})
         self._timer.set(due, epoch)
 
 
 class RecordingStorage:
-    """The port Storage; what is written is recorded; reading leaves no trace, nor does what nothing depends on."""
+    """A `Storage` port that records writes. Reads are not recorded, nor is staging, which no actor depends on."""
 
     def __init__(self, storage: Storage, recorder: Recorder) -> None:
         self._storage: Final = storage
@@ -62,46 +62,46 @@ class RecordingStorage:
         self.stage_records: Final = storage.stage_records
 
     def save_hard_state(self, term: Term, voted_for: NodeId | None) -> None:
-        """Write the current term and the vote in it."""
+        """Record and write the current term and vote."""
         self._recorder.did("storage", "save_hard_state", {"term": term, "voted_for": voted_for})
         self._storage.save_hard_state(term, voted_for)
 
     def save_disk(self, replica: NodeId, disk: DiskId) -> None:
-        """Write which disk a replica has."""
+        """Record and write the disk ID of a replica."""
         self._recorder.did("storage", "save_disk", {"replica": replica, "disk": disk})
         self._storage.save_disk(replica, disk)
 
     def save_members(self, members: tuple[NodeId, ...]) -> None:
-        """Write who belongs to the cluster."""
+        """Record and write the cluster membership."""
         self._recorder.did("storage", "save_members", {"members": members})
         self._storage.save_members(members)
 
     def append(self, entries: tuple[Entry, ...]) -> None:
-        """Write entries behind the last one."""
+        """Record and append log entries."""
         self._recorder.did("storage", "append", {"entries": entries})
         self._storage.append(entries)
 
     def truncate(self, after: LogIndex) -> None:
-        """Drop every entry behind `after`."""
+        """Record the call, and delete all log entries after index `after`."""
         self._recorder.did("storage", "truncate", {"after": after})
         self._storage.truncate(after)
 
     def save_snapshot(self, last_included: LogIndex, changes: tuple[Change, ...], first: LogIndex) -> None:
-        """Change the snapshot, and drop the entries before `first`."""
+        """Record the call, apply `changes` to the snapshot, and delete the log entries before `first`."""
         self._recorder.did(
             "storage", "save_snapshot", {"last_included": last_included, "changes": changes, "first": first}
         )
         self._storage.save_snapshot(last_included, changes, first)
 
     def install_snapshot(self, last_included: LogIndex, term: Term, records: tuple[Record, ...]) -> None:
-        """Begin anew with a snapshot and an empty log."""
+        """Record the call, and replace the stored snapshot and log with this snapshot and an empty log."""
         self._recorder.did(
             "storage", "install_snapshot", {"last_included": last_included, "term": term, "records": records}
         )
         self._storage.install_snapshot(last_included, term, records)
 
     def sync(self) -> None:
-        """Return when all that was written is durable; only then it is recorded. That it failed is recorded, too."""
+        """Make all writes durable, and only then record the sync. A failure is recorded as `sync_failed`."""
         try:
             self._storage.sync()
         except OSError as error:

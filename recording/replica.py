@@ -1,4 +1,4 @@
-"""A whole replica that is recorded: the one place that says how the seams go around its actors."""
+"""Wiring of a complete replica with recording wrappers around its runtime and ports."""
 
 from dataclasses import replace
 
@@ -21,9 +21,9 @@ def wire_recorded(
     started_at: Instant,
     application: Application | None = None,
 ) -> Address[ConsensusMessage]:
-    """Build the actors of `replica` as `wire` does, with all that they take and do on record.
+    """Build the actors of `replica` like `wire`, but record all their messages and port calls.
 
-    What they send leaves through `network`, which takes the place of the replica's own port `datagrams`.
+    Datagrams are sent through `network`, which replaces the replica's own `datagrams` port.
     """
     recorded = replace(
         replica,

@@ -1,4 +1,4 @@
-"""A runtime around another one, that records every message which an actor takes."""
+"""A runtime wrapper that records every message delivered to an actor."""
 
 from collections.abc import Callable
 from typing import Final, Generic, ParamSpec, Protocol, TypeAlias, TypeVar
@@ -16,64 +16,64 @@ M = TypeVar("M")
 M_contra = TypeVar("M_contra", contravariant=True)
 
 Told: TypeAlias = tuple[Cause | None, M]
-"""A message, and in the handling of what it was told."""
+"""A message with its cause: the delivery that its sender was handling, or None if no actor sent it."""
 
 
 class Handler(Protocol[M_contra]):
-    """What handles a message."""
+    """An actor's message handler (`on_receive`)."""
 
     def __call__(self, message: M_contra, /) -> object:
         """Handle one message."""
 
 
 class RecordingRuntime:
-    """Spawns actors on the runtime within, with a tap at each mailbox's end and a note on each message told."""
+    """A runtime that delegates to `within`, tags each sent message with its cause, and records each delivery."""
 
     def __init__(self, within: Runtime, recorder: Recorder) -> None:
         self._within: Final = within
         self._recorder: Final = recorder
 
     def spawn(self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs) -> Address[M]:
-        """Build an actor that is recorded as `name`."""
+        """Spawn an actor whose messages are recorded under `name`."""
         return Noting(self._within.spawn(name, self._tapped(name, actor), *args, **kwargs), self._recorder)
 
     def spawn_beside(
         self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
-        """The same beside the core."""
+        """Spawn a recorded actor on the core's thread."""
         return Noting(self._within.spawn_beside(name, self._tapped(name, actor), *args, **kwargs), self._recorder)
 
     def spawn_core(
         self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
-        """The same for the core."""
+        """Spawn the core actor, with recording."""
         return Noting(self._within.spawn_core(name, self._tapped(name, actor), *args, **kwargs), self._recorder)
 
     def spawn_reader(
         self, name: str, reader: Callable[P, Receives[Datagrams | M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
-        """The same for the reader, which the network tells, and now and then somebody in the house."""
+        """Spawn the recorded socket reader, which receives datagrams and occasional messages from other actors."""
 
         def build(*args: P.args, **kwargs: P.kwargs) -> Receives[Datagrams | Told[M]]:
             built = reader(*args, **kwargs)
             tap = ReaderTap(name, built.on_receive, self._recorder)
-            tapped: Receives[Datagrams | Told[M]] = built  # type: ignore[assignment]  # as of the next line
+            tapped: Receives[Datagrams | Told[M]] = built  # type: ignore[assignment] # true after the next line
             tapped.on_receive = tap.take  # type: ignore[method-assign]
             return tapped
 
         return Noting(self._within.spawn_reader(name, build, *args, **kwargs), self._recorder)
 
     def timer(self, owner: Address[Rang], /) -> Timer:
-        """A timer whose settings are recorded."""
+        """Create a timer whose `set` calls are recorded."""
         return RecordingTimer(self._within.timer(owner), self._recorder)
 
     def _tapped(self, name: str, actor: Callable[P, Receives[M]]) -> Callable[P, Receives[Told[M]]]:
-        """The same actor, that takes messages with their causes."""
+        """Wrap an actor factory so that its actor accepts messages tagged with their cause, and records them."""
 
         def build(*args: P.args, **kwargs: P.kwargs) -> Receives[Told[M]]:
             built = actor(*args, **kwargs)
             tap = Tap(name, built.on_receive, self._recorder)
-            tapped: Receives[Told[M]] = built  # type: ignore[assignment]  # as of the next line
+            tapped: Receives[Told[M]] = built  # type: ignore[assignment] # true after the next line
             tapped.on_receive = tap.take  # type: ignore[method-assign]
             return tapped
 
@@ -81,7 +81,7 @@ class RecordingRuntime:
 
 
 class Noting(Generic[M]):
-    """The address of a recorded actor: notes what the teller is handling."""
+    """The address of a recorded actor, which tags each message with the delivery that the sender is handling."""
 
     def __init__(self, address: Address[Told[M]], recorder: Recorder) -> None:
         self._tell: Final = address.tell
@@ -93,7 +93,7 @@ class Noting(Generic[M]):
 
 
 class Tap(Generic[M]):
-    """Between an actor's mailbox and the actor: numbers and records what it takes."""
+    """A wrapper around an actor's handler, which numbers and records each delivered message."""
 
     def __init__(self, name: str, handle: Handler[M], recorder: Recorder) -> None:
         self._name: Final = name
@@ -102,7 +102,7 @@ class Tap(Generic[M]):
         self._taken = 0
 
     def take(self, told: Told[M], /) -> None:
-        """Record a message, and have it handled."""
+        """Record a message, then handle it with this delivery as the thread's current cause."""
         by, message = told
         self._taken += 1
         self._recorder.took(self._name, self._taken, by, message)
@@ -113,7 +113,7 @@ class Tap(Generic[M]):
 
 
 class ReaderTap(Generic[M]):
-    """The same for the socket reader, most of whose messages come from nobody in the house."""
+    """A `Tap` for the socket reader, which also accepts datagrams from the network; those have no cause."""
 
     def __init__(self, name: str, handle: Handler[Datagrams | M], recorder: Recorder) -> None:
         self._name: Final = name
@@ -122,7 +122,7 @@ class ReaderTap(Generic[M]):
         self._taken = 0
 
     def take(self, told: Datagrams | Told[M], /) -> None:
-        """Record what came, and have it handled."""
+        """Record datagrams or a message, then handle them with this delivery as the thread's current cause."""
         self._taken += 1
         message: Datagrams | M
         if isinstance(told, Datagrams):

@@ -1,4 +1,4 @@
-"""Source digests, which tell whether two processes ran the same code."""
+"""Source digests, which show whether two processes ran the same code."""
 
 from collections.abc import Iterable
 from hashlib import sha256
@@ -11,12 +11,12 @@ _DIGITS: Final = 16
 
 
 def source_digest() -> str:
-    """The digest of the code that decides what a replica does. Trails record it."""
+    """Return the digest of the code that determines a replica's behaviour. Trails record it."""
     return digest_of(_PACKAGES)[:_DIGITS]
 
 
 def digest_of(names: Iterable[str]) -> str:
-    """The SHA-256 of root packages and root files; the same on every machine, in a checkout and in a wheel."""
+    """Return the SHA-256 of the named root packages and files. It is the same in any checkout and in a wheel."""
     digest = sha256()
     for name in names:
         for path in [ROOT / name] if name.endswith(".py") else sorted((ROOT / name).rglob("*.py")):

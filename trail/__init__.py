@@ -1,6 +1,6 @@
-"""Writing the audit trail: JSON lines, a file per replica, a directory per run; nobody waits for it.
+"""The audit trail writer: JSON lines, one file per replica, one directory per run. Writing never blocks the caller.
 
-Reading it is another package's business; this one imports nothing of ours, so that everything may write.
+The `audit` package reads trails. This package imports no other package of the project, so any of them may use it.
 """
 
 from trail.audit import LEVELS, Level, audit_log, level_from

@@ -1,4 +1,4 @@
-"""How structlog is configured: the one place that turns an event and its fields into a record of the trail."""
+"""The structlog configuration that turns a log event and its fields into a trail record."""
 
 from collections.abc import Callable, Mapping
 from typing import Final, Literal, TypeAlias, get_args
@@ -10,7 +10,7 @@ from trail.errors import TrailError
 
 Level: TypeAlias = Literal["off", "events", "full"]
 LEVELS: Final[tuple[Level, ...]] = get_args(Level)
-"""Nothing; the named events; these, every message that an actor takes, and all that leaves through a port."""
+"""Trail levels: `off` writes nothing, `events` the named events, and `full` also every actor message and port call."""
 
 DEFAULT: Final[Level] = "full"
 
@@ -18,7 +18,7 @@ LEVEL_VARIABLE: Final = "RAFT_TRAIL_LEVEL"
 
 
 def level_from(environment: Mapping[str, str]) -> Level:
-    """How much is written, as `RAFT_TRAIL_LEVEL` says; raises TrailError."""
+    """Read the trail level from `RAFT_TRAIL_LEVEL`; raises TrailError if it is invalid."""
     named = environment.get(LEVEL_VARIABLE, "") or DEFAULT
     for level in LEVELS:
         if level == named:
@@ -27,7 +27,7 @@ def level_from(environment: Mapping[str, str]) -> Level:
 
 
 class _Sink:
-    """The end of structlog's chain: makes the record of an event."""
+    """The final stage of structlog, which builds the trail record of an event."""
 
     def __init__(
         self,
@@ -43,7 +43,7 @@ class _Sink:
         self._logical_clock: Final = logical_clock
 
     def put(self, event: str, level: str, context: Context, fields: EventDict) -> None:
-        """Stamp an event, and hand it on."""
+        """Add the node's name and both clock readings to an event, and write it."""
         record = {
             "record": "event",
             "at": self._clock(),
@@ -58,9 +58,9 @@ class _Sink:
 
 
 class _Logger(structlog.BoundLoggerBase):
-    """A bound logger with nothing between an event and its record: under load, there is one for each request.
+    """A bound logger that bypasses structlog's processor chain, because every client request logs an event.
 
-    An event takes 0.8 microseconds; with structlog's own chain of processors it would take 1.8.
+    An event takes 0.8 microseconds, compared with 1.8 through the processor chain.
     """
 
     _logger: _Sink
@@ -82,10 +82,10 @@ class _Logger(structlog.BoundLoggerBase):
 
 
 class _Silence(structlog.BoundLoggerBase):
-    """A bound logger of which nothing is heard."""
+    """A bound logger that discards all events."""
 
     def debug(self, event: str, **fields: object) -> None:
-        """Say nothing."""
+        """Discard the event."""
 
     info = warning = error = critical = debug
 
@@ -98,9 +98,9 @@ def audit_log(
     logical_clock: Callable[[], int],
     level: Level,
 ) -> FilteringBoundLogger:
-    """A logger whose events go to `write`, with the node's name and what its clocks say: seconds, and the logical one.
+    """Create a logger that passes each event to `write`, with the node's name, time in seconds and logical clock.
 
-    Actors bind their own name (`actor`). With `off`, an event costs a function call and nothing more.
+    Actors bind their own name as `actor`. At level `off`, an event costs only a function call.
     """
     sink = _Sink(write, node=node, clock=clock, logical_clock=logical_clock)
     wrapper = _Silence if level == "off" else _Logger

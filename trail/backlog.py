@@ -1,4 +1,4 @@
-"""What waits for the writer: bounded, so that a slow disk costs records and not memory, and nobody waits."""
+"""The trail writer's bounded queue. A slow disk causes dropped records instead of memory growth or blocking."""
 
 import queue
 import threading
@@ -9,27 +9,27 @@ import msgspec
 from trail.records import Did, Event, Record, Took, Traced, shed_event
 
 RECORDS_MAX: Final = 100_000
-"""When so many records wait, what is traced is shed."""
+"""Maximum queue length, in records, before traced records (actor messages and port calls) are shed."""
 
 WEIGHT_BYTES_MAX: Final = 256 * 2**20
-"""... and when what they keep in memory is so large."""
+"""Maximum payload bytes held by queued records before traced records are shed."""
 
 EVENTS_MAX: Final = 1_000_000
-"""Named events are never shed: when so many records wait, the trail has come to its end."""
+"""Maximum queue length, in records. Named events are never shed, so the trail ends when this limit is reached."""
 
 
 class _Heavy(msgspec.Struct, frozen=True, gc=False):
-    """A record and the bytes that it keeps in memory."""
+    """A queued record with the number of payload bytes that it keeps in memory."""
 
     record: Traced
     weight_bytes: int
 
 
 class Backlog:
-    """A queue for any number of threads that add, and one that takes.
+    """A multi-producer, single-consumer queue of trail records, with load shedding.
 
-    Once it sheds, it does so until half of what waited is written: one long gap is better than many short ones. Before
-    the next record that is kept, `trail.shed` says how many are missing.
+    Once shedding starts, it continues until the queue is half empty: one long gap is better than many short ones. A
+    `trail.shed` event before the next kept record gives the number of dropped records.
     """
 
     def __init__(self) -> None:
@@ -42,7 +42,7 @@ class Backlog:
         self._missing = 0
 
     def add_event(self, event: Event) -> bool:
-        """Whether there was room for it."""
+        """Queue a named event; return False if the queue is full."""
         if self._missing:
             with self._lock:
                 self._admit_missing()
@@ -52,7 +52,7 @@ class Backlog:
         return True
 
     def add(self, record: Traced, weight_bytes: int) -> None:
-        """Add it, or shed and count it."""
+        """Queue a traced record, or drop and count it if the queue is overloaded."""
         if self._sheds or self._queue.qsize() >= RECORDS_MAX or self._weight_bytes >= WEIGHT_BYTES_MAX:
             self._add_or_shed(record, weight_bytes)
         elif weight_bytes:
@@ -62,7 +62,7 @@ class Backlog:
             self._queue.put(record)
 
     def take(self, count_max: int) -> list[Record]:
-        """The oldest records, at most so many."""
+        """Remove and return up to `count_max` of the oldest records."""
         if self._missing and self._queue.empty():
             with self._lock:
                 self._admit_missing()
@@ -86,7 +86,9 @@ class Backlog:
         return taken if taken or not self._missing else self.take(count_max)
 
     def leave_out_what_is_traced(self) -> None:
-        """There is no time for all that waits: from now on events only, and how much else is missing."""
+        """Drop and count all traced records from now on, so that a node that is exiting has time to write its
+        events.
+        """
         self._leaves_out = True
 
     def _miss(self, record: Traced) -> None:
@@ -95,7 +97,10 @@ class Backlog:
             self._missing += 1
 
     def _add_or_shed(self, record: Traced, weight_bytes: int) -> None:
-        """Shedding ends behind the note that says what is missing: no thread's later record can overtake it."""
+        """Drop a record, or stop shedding if the queue is half empty.
+
+        Shedding stops only after `trail.shed` is queued, so no later record of another thread can overtake that event.
+        """
         with self._lock:
             if self._sheds and self._is_half_empty():
                 self._admit_missing()
@@ -115,7 +120,10 @@ class Backlog:
         self._queue.put(_Heavy(record, weight_bytes))
 
     def _admit_missing(self) -> None:
-        """The lock is held: whoever sees that nothing is missing finds the note in the queue already."""
+        """Queue the `trail.shed` event for the records dropped so far. The caller holds the lock.
+
+        The count is reset last, so a thread that reads zero without the lock knows that the event is already queued.
+        """
         if self._first_missing is not None:
             self._queue.put(shed_event(self._first_missing, self._missing))
         self._first_missing, self._missing = None, 0

@@ -1,4 +1,4 @@
-"""A trail without a thread of its own: for replicas that run in virtual time, on the thread of whoever drives them."""
+"""A trail without a writer thread, for replicas that run in virtual time on the simulator's thread."""
 
 import time
 from collections.abc import Callable
@@ -10,11 +10,11 @@ from trail.records import Event, Opening, Record, Traced
 from trail.rotation import KEEP_ALL, Rotation
 
 _LOT: Final = 500
-"""So many records are written at once."""
+"""The number of records written per batch."""
 
 
 class DirectTrail:
-    """Writes what `Trail` would have written, lot by lot, and sheds nothing; raises OSError when the disk refuses."""
+    """A synchronous `Trail`: it writes the same files in batches, never sheds, and raises OSError on a write error."""
 
     def __init__(
         self,
@@ -30,16 +30,16 @@ class DirectTrail:
         self._is_closed = False
 
     def write(self, event: Event) -> None:
-        """A named event."""
+        """Add a named event to the current batch."""
         self._put(event)
 
     def record(self, record: Traced, weight_bytes: int = 0) -> None:
-        """What was delivered or done."""
+        """Add a traced message or port call to the current batch."""
         del weight_bytes
         self._put(record)
 
     def close(self) -> None:
-        """Write what waits; nothing more will come."""
+        """Write the last batch and close the file. Further calls do nothing."""
         if not self._is_closed:
             self._is_closed = True
             self._flush()

@@ -1,4 +1,4 @@
-"""Where a run's trail goes, the same place for all replicas of a run without their having to agree."""
+"""The trail directory of a run, which all of its replicas derive without coordination."""
 
 import os
 from collections.abc import Mapping
@@ -9,10 +9,10 @@ VARIABLE: Final = "RAFT_TRAIL"
 
 
 def run_directory(environment: Mapping[str, str], working_directory: Path) -> Path:
-    """The directory that `RAFT_TRAIL` names; by default one under `runs/`, named after who started this replica.
+    """Return the directory in `RAFT_TRAIL`, or by default one under `runs/` that is named after the parent process.
 
-    All replicas of a run are children of one simulator: its process ID, and when it was started (IDs are used again),
-    name the run.
+    All replicas of a run are children of one simulator. The name has its process ID and, because IDs are reused, its
+    start time.
     """
     named = environment.get(VARIABLE, "")
     if named:
@@ -24,7 +24,7 @@ def run_directory(environment: Mapping[str, str], working_directory: Path) -> Pa
 
 
 def _start_tick(process: int) -> str | None:
-    """When the process was started, in clock ticks since boot; None where the system has no /proc."""
+    """Return the start time of a process in clock ticks since boot, or None on a system without /proc."""
     try:
         status = Path(f"/proc/{process}/stat").read_text(encoding="utf-8", errors="replace")
     except OSError:

@@ -1,5 +1,5 @@
-"""What goes wrong with a trail, for people."""
+"""The exception for trail errors that are reported to the operator."""
 
 
 class TrailError(Exception):
-    """The trail cannot be written as asked; one sentence says what, where and why. It costs the trail, not the node."""
+    """An invalid trail setting, or a trail that cannot be created. A node keeps serving in the second case."""

@@ -1,6 +1,6 @@
-"""The format of a trail, once for those who write it and those who read it; `docs/trail.md` tells people.
+"""The trail's file names, line checksum and storage names, shared by the writer and the reader.
 
-What a file is called, how a line ends, what storages are named. The fields of records are in `trail/records.py`.
+The record fields are in `trail/records.py`; `docs/trail.md` documents the format.
 """
 
 import re
@@ -8,17 +8,17 @@ from dataclasses import dataclass
 from typing import Final
 
 FORMAT: Final = 1
-"""The version that is written, and the newest that is read. Every earlier one is read for ever."""
+"""The format version that is written, and the newest that can be read. All earlier versions stay readable."""
 
 CHECKSUM: Final = b',"crc":"%08x"}'
-"""How every line ends: with the CRC-32 of all before it in the line, begun with the checksum of the line before."""
+"""The suffix of every line: the CRC-32 of the line up to this suffix, seeded with the previous line's checksum."""
 
 MEMORY: Final = "memory"
-"""The storage that need not be told to `sync`."""
+"""The name of the in-memory storage that needs no `sync` calls."""
 
 SYNCED_MEMORY: Final = "synced-memory"
 DISK: Final = "disk"
-"""The storage of which all that was synced outlives the process."""
+"""The name of the on-disk storage, whose synced data survives a restart."""
 
 _NUMBER: Final = r"[2-9]|[1-9][0-9]+"
 _NAME: Final = re.compile(
@@ -28,7 +28,7 @@ _NAME: Final = re.compile(
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
 class TrailFile:
-    """One part of what one incarnation of a replica wrote; ordered as it was written."""
+    """The identity of a trail file: one part of one incarnation (process) of a replica. Sorts in writing order."""
 
     node: str
     incarnation: int
@@ -36,14 +36,14 @@ class TrailFile:
 
     @property
     def name(self) -> str:
-        """As it stands in the directory: `0001.jsonl`, `0001.2.part3.jsonl`."""
+        """The file name, such as `0001.jsonl` or `0001.2.part3.jsonl`."""
         incarnation = f".{self.incarnation}" if self.incarnation > 1 else ""
         part = f".part{self.part}" if self.part > 1 else ""
         return f"{self.node}{incarnation}{part}.jsonl"
 
 
 def trail_file(name: str) -> TrailFile | None:
-    """What the name of a file says about it; None when no replica names a file so."""
+    """Parse the name of a trail file; return None for any other name."""
     match = _NAME.fullmatch(name)
     if match is None:
         return None

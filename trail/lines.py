@@ -1,4 +1,4 @@
-"""Records to lines: JSON, and at the end of each line a checksum that it shares with the line before."""
+"""Encoding of trail records as JSON lines with chained checksums."""
 
 import zlib
 from base64 import b64encode
@@ -12,10 +12,10 @@ from trail.records import Event, Line, Payloads, moment
 
 
 class Lines:
-    """The lines of one file, in order.
+    """The encoder for the consecutive lines of one file.
 
-    A line's last member, `crc`, is the CRC-32 of the bytes before it, begun with that of the line before: what was
-    changed, lost, moved or added shows at exactly its line.
+    A line's last member, `crc`, is the CRC-32 of the bytes before it, seeded with the previous line's checksum. So a
+    changed, lost, moved or inserted line is detected at exactly that line.
     """
 
     def __init__(self) -> None:
@@ -24,11 +24,11 @@ class Lines:
 
     @property
     def checksum(self) -> str:
-        """That of the last line, as it stands there; of none, eight zeros."""
+        """The last line's checksum in hexadecimal; eight zeros before the first line."""
         return f"{self._crc:08x}"
 
     def line(self, record: Line) -> bytes:
-        """The next line, with its end; a record that has no JSON becomes an event that shows it."""
+        """Encode the next line, with its newline. A record that JSON cannot represent becomes `trail.unwritable`."""
         content = self._json(record)[:-1]
         self._crc = zlib.crc32(content, self._crc)
         return content + CHECKSUM % self._crc + b"\n"
@@ -41,7 +41,7 @@ class Lines:
 
 
 def _plain(value: object) -> object:
-    """What msgspec does not know, in values that it does."""
+    """Convert a value that msgspec cannot encode into one that it can."""
     match value:
         case Payloads():
             return {"payloads": [_readable(payload) for payload in value.payloads], "at": value.at}
@@ -52,7 +52,7 @@ def _plain(value: object) -> object:
 
 
 def _readable(payload: bytes) -> str | dict[str, str]:
-    """A text where it is one, exactly; everything else in base64."""
+    """Return a payload as a string if it is valid UTF-8, and otherwise in base64."""
     try:
         return payload.decode()
     except UnicodeDecodeError:
@@ -60,7 +60,7 @@ def _readable(payload: bytes) -> str | dict[str, str]:
 
 
 def _unwritable(record: Line) -> Event:
-    """What stands in the place of a record that has no JSON: a text that is no Unicode, say."""
+    """Build the event that replaces a record that cannot be encoded, such as one with invalid Unicode."""
     at, clock = moment(record)
     node = record.get("node") if isinstance(record, Mapping) else record.node
     return {

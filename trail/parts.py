@@ -1,4 +1,4 @@
-"""The files of one replica's trail: their names, and which is written."""
+"""Creation and rotation of the files (parts) of one replica's trail."""
 
 import contextlib
 import os
@@ -16,10 +16,10 @@ from trail.rotation import Rotation
 
 
 class Parts:
-    """Writes lines into `<node>.jsonl`, then `<node>.part2.jsonl` and so on, each begun with what `opening` says.
+    """The writer of `<node>.jsonl`, `<node>.part2.jsonl` and so on; each file starts with a header from `opening`.
 
-    A second process of the same name writes `<node>.2.jsonl`, `<node>.2.part2.jsonl`. Raises TrailError when it cannot
-    begin; everything else raises OSError when the disk refuses.
+    After a restart, the node writes `<node>.2.jsonl`, `<node>.2.part2.jsonl`. The constructor raises TrailError if it
+    cannot create the first file; the methods raise OSError on a write error.
     """
 
     def __init__(
@@ -44,7 +44,7 @@ class Parts:
         self._begin()
 
     def write(self, records: list[Record]) -> None:
-        """Write whole lines, and leave none of them in this process."""
+        """Write records as complete lines, and flush them to the operating system."""
         for record in records:
             if self._bytes >= self._rotation.part_bytes:
                 self._rotate()
@@ -52,18 +52,20 @@ class Parts:
         self._flush()
 
     def close(self) -> None:
-        """Write the last line, and close."""
+        """Flush the buffered lines and close the file."""
         self._flush()
         self._file.close()
 
     def abandon(self) -> None:
-        """Close, whatever the disk says to that."""
+        """Discard the buffered lines and close the file, ignoring errors."""
         self._waiting.clear()
         with contextlib.suppress(OSError):
             self._file.close()
 
     def _begin(self) -> None:
-        """Of what comes first the moment is that of the record before: never later than that of what still waits."""
+        """Start a part with its header, which takes the last record's time so that it is never after a queued
+        record.
+        """
         before = self._lines.checksum if self._part > 1 else ""
         self._lines = Lines()
         self._waiting: list[bytes] = []
@@ -113,7 +115,7 @@ def create(path: Path) -> BinaryIO:
 
 
 def _claim(directory: Path, node: str) -> tuple[int, BinaryIO]:
-    """The first incarnation that nobody was yet, and its first file."""
+    """Create the first file of the node's lowest unused incarnation number; return that number and the file."""
     try:
         directory.mkdir(0o700, parents=True, exist_ok=True)
     except FileExistsError as error:

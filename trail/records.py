@@ -1,7 +1,7 @@
-"""What is queued for the writer: cheap to make where it happens, put into words on the writer's own thread.
+"""Trail record types. They are cheap to create, and are encoded later on the writer's thread.
 
-The fields stand in the order in which their line has them; who reads a trail takes them from here. One that is added
-needs a default, for older trails lack it.
+Fields are declared in the order of the JSON line, and the trail reader uses these definitions too. A new field needs a
+default, because older trails lack it.
 """
 
 from collections.abc import Mapping
@@ -13,14 +13,14 @@ import msgspec
 from trail.format import FORMAT
 
 Event: TypeAlias = Mapping[str, object]
-"""A named event, as `audit_log` makes it: at least `record`, `at`, `clock`, `node`, `event` and `level`."""
+"""A named event from `audit_log`, with at least `record`, `at`, `clock`, `node`, `event` and `level`."""
 
 
 class Opened(msgspec.Struct, frozen=True, kw_only=True, tag_field="record", tag="opened"):
-    """The first line of each part.
+    """The header line of each trail file.
 
-    `at` and `clock` are those of the part's beginning, `wall` the same moment in seconds since 1970. `settings` is
-    plain data; `code` is a digest of the source that ran.
+    `at` and `clock` are the monotonic and logical time at which the file starts, and `wall` is the same instant as Unix
+    time. `settings` is plain data; `code` is a digest of the source that ran.
     """
 
     format: int
@@ -30,7 +30,7 @@ class Opened(msgspec.Struct, frozen=True, kw_only=True, tag_field="record", tag=
     incarnation: int
     part: int
     before: str = ""
-    """The checksum of the last line of the part before."""
+    """The checksum of the previous part's last line."""
     wall: float
     peers: tuple[str, ...]
     settings: object
@@ -40,13 +40,14 @@ class Opened(msgspec.Struct, frozen=True, kw_only=True, tag_field="record", tag=
     version: str
     code: str
     process: str | msgspec.UnsetType = msgspec.UNSET
-    """Of a node that serves clients of the Redis protocol, what tells this process from all others of it."""
+    """An ID that differs for each process of a node. Set only by nodes that serve the Redis protocol."""
 
 
 class Took(msgspec.Struct, frozen=True, gc=False, tag_field="record", tag="took"):
-    """Delivery `n` of a message to `actor`, told in the handling of `by` (an actor and its `n`), or from outside.
+    """A record of the `n`th message delivered to `actor`.
 
-    `type` is the message's class. What `message` holds must not change any more: it is encoded later.
+    `by` is the sending actor and the number of the delivery that it was handling, or None for a message from outside.
+    `type` is the message's class. `message` is encoded later, so it must not be mutated.
     """
 
     at: float
@@ -60,7 +61,10 @@ class Took(msgspec.Struct, frozen=True, gc=False, tag_field="record", tag="took"
 
 
 class Did(msgspec.Struct, frozen=True, gc=False, tag_field="record", tag="did"):
-    """What left through `port` while delivery `n` of `actor` was handled; of `value` the same is true."""
+    """A record of a port call (datagram, timer or storage) that `actor` made while handling its `n`th message.
+
+    `value` is encoded later, so it must not be mutated.
+    """
 
     at: float
     clock: int
@@ -73,16 +77,16 @@ class Did(msgspec.Struct, frozen=True, gc=False, tag_field="record", tag="did"):
 
 
 Traced: TypeAlias = Took | Did
-"""What is written at level `full` only."""
+"""The records that are written only at level `full`: message deliveries and port calls."""
 
 Record: TypeAlias = Event | Traced
 
 Line: TypeAlias = Record | Opened
-"""What has a line of its own."""
+"""Any line of a trail file: a record or the header."""
 
 
 class Payloads:
-    """What came through the socket, as the `message` of a delivery: the writer makes texts of it where it can."""
+    """Received datagrams, as the `message` of a delivery record. The writer encodes them as text where possible."""
 
     __slots__ = ("at", "payloads")
 
@@ -93,9 +97,9 @@ class Payloads:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Opening:
-    """What running a replica again needs, and does not change while it runs; each part of its trail begins with it.
+    """The constant facts about a replica that replay needs. They go into the header of each trail file.
 
-    `settings` is any dataclass of plain data; `storage` names the kind; `code` is a digest of the source that runs.
+    `settings` is any dataclass of plain data, `storage` the kind of storage, and `code` a digest of the running source.
     """
 
     node: str
@@ -110,9 +114,9 @@ class Opening:
 
 
 def opened(opening: Opening, *, at: float, clock: int, wall: float, incarnation: int, part: int, before: str) -> Opened:
-    """The first record of a part that begins at the monotonic time `at`, which was `wall` seconds after 1970.
+    """Build the header of a part that starts at monotonic time `at`, which is Unix time `wall`.
 
-    `before` is the checksum of the last line of the part before.
+    `before` is the checksum of the previous part's last line.
     """
     return Opened(
         format=FORMAT,
@@ -135,7 +139,7 @@ def opened(opening: Opening, *, at: float, clock: int, wall: float, incarnation:
 
 
 def shed_event(first: Traced, count: int) -> Event:
-    """Says that `count` records are missing here, of which this is the `first`."""
+    """Build the `trail.shed` event for `count` dropped records, with the time of the `first` of them."""
     return {
         "record": "event",
         "at": first.at,
@@ -149,7 +153,7 @@ def shed_event(first: Traced, count: int) -> Event:
 
 
 def moment(record: Line) -> tuple[float, int]:
-    """When a record was made, by the monotonic and by the logical clock."""
+    """Return a record's monotonic and logical time; a missing value is 0."""
     if isinstance(record, Took | Did | Opened):
         return record.at, record.clock
     at, clock = record.get("at"), record.get("clock")

@@ -1,4 +1,4 @@
-"""How large the files of a trail become, and how many are kept."""
+"""Trail rotation settings: the size of each file, and the number of files kept."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -15,10 +15,10 @@ LARGEST: Final = 100_000
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Rotation:
-    """A part ends with the line that brings it to `part_bytes`; `parts_max` are kept, 0 for all.
+    """Rotation limits: a file (part) ends once it has `part_bytes`, and `parts_max` files are kept (0 keeps all).
 
-    A trail of which parts were deleted can be read, but not run again. The first part is never deleted: it tells how
-    everything began, and its name tells the next process of that replica that it is not the first.
+    A trail with deleted parts can be read, but not replayed. The first part is never deleted: it records the initial
+    state, and its name shows the replica's next process that this incarnation number is taken.
     """
 
     part_bytes: int = 64 * BYTES_PER_MB
@@ -29,7 +29,7 @@ KEEP_ALL: Final = Rotation()
 
 
 def rotation_from(environment: Mapping[str, str]) -> Rotation:
-    """What `RAFT_TRAIL_PART_MB` and `RAFT_TRAIL_PARTS_MAX` say; raises TrailError."""
+    """Read `RAFT_TRAIL_PART_MB` and `RAFT_TRAIL_PARTS_MAX`; raises TrailError if either is invalid."""
     part_mb, parts_max = environment.get(PART_VARIABLE, ""), environment.get(PARTS_VARIABLE, "")
     if part_mb and not 1 <= _number(part_mb) <= LARGEST:
         raise TrailError(f"{PART_VARIABLE} must be a whole number from 1 to {LARGEST}, and is {part_mb[:40]!r}.")
@@ -44,5 +44,5 @@ def rotation_from(environment: Mapping[str, str]) -> Rotation:
 
 
 def _number(text: str) -> int:
-    """A decimal number of reasonable length; -1 for everything else."""
+    """Parse a short decimal number; return -1 for any other text."""
     return int(text) if text.isascii() and text.isdigit() and len(text) <= len(str(LARGEST)) else -1

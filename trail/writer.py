@@ -1,4 +1,4 @@
-"""The writer: takes records from any thread, and puts them into the files on its own."""
+"""The trail writer, which accepts records from any thread and writes them to files on a background thread."""
 
 import contextlib
 import sys
@@ -14,25 +14,25 @@ from trail.records import Event, Opening, Traced
 from trail.rotation import KEEP_ALL, Rotation
 
 LOT: Final = 256
-"""So many records are encoded in one go: nobody who wants to act meanwhile waits for the interpreter any longer.
+"""Maximum records encoded per batch, which bounds how long the writer keeps the GIL from the actors.
 
-Each lot costs two changes of threads. Under saturation, lots of 32 leave 0.83 of the puts a second that are answered
-without a trail, and these 0.91 to 0.98. Lots of 1000 without a pause delay others by 2.2 ms at the 99th percentile,
-these by less than 1 ms.
+Each batch costs two thread switches. At saturation, put throughput relative to a node without a trail is 0.83 with
+batches of 32, and 0.91 to 0.98 with this size. Batches of 1000 without a pause delay other threads by 2.2 ms at the
+99th percentile, this size by less than 1 ms.
 """
 
 GIVE_WAY_S: Final = 0.0002
-"""... and then has it for so long."""
+"""The pause after each full batch, in seconds, which lets other threads take the GIL."""
 
 IDLE_S: Final = 0.05
-"""The writer looks for records so often when it had nothing to do: nobody who acts has to wake it."""
+"""The idle writer's polling interval, in seconds. Polling saves the actors the cost of waking it."""
 
 
 class Trail:
-    """One replica's audit trail, in a file or more of `directory`; what it begins with is in `opening`.
+    """One replica's audit trail, written to files in `directory` whose header comes from `opening`.
 
-    Neither `write` nor `record` ever waits. When the disk refuses, that is said once on `complaints` (stderr), and the
-    rest of the trail is lost. `clock` stamps the records, in seconds; `wall` counts them from 1970.
+    `write` and `record` never block. A write error is reported once on `complaints` (default: stderr), and the rest of
+    the trail is lost. `clock` is the records' clock in seconds, and `wall` returns Unix time.
     """
 
     def __init__(
@@ -56,36 +56,36 @@ class Trail:
 
     @property
     def path(self) -> Path:
-        """The file that is being written."""
+        """The file that is currently being written."""
         return self._parts.path
 
     def write(self, event: Event) -> None:
-        """Queue a named event; none is ever shed. What it holds must not change any more."""
+        """Queue a named event, which is never shed. It is encoded later, so it must not be mutated."""
         if not self._ended and not self._backlog.add_event(event):
             self._end("too many records wait")
 
     def record(self, record: Traced, weight_bytes: int = 0) -> None:
-        """Queue what was delivered or done, which keeps about so many bytes in memory; or shed and count it."""
+        """Queue a traced record that keeps about `weight_bytes` in memory; under overload, drop and count it."""
         if not self._ended:
             self._backlog.add(record, weight_bytes)
 
     def close(self, *, within_s: float) -> None:
-        """Write what is queued, as far as that is possible in so many seconds."""
+        """Write the queued records and close the trail, waiting at most `within_s` seconds."""
         self._closing.set()
         self._thread.join(within_s)
 
     def close_with_events_only(self, *, within_s: float) -> None:
-        """Write the named events that are queued; all else that waits is counted as shed."""
+        """Close the trail, writing only the queued named events; the other queued records are counted as shed."""
         self._backlog.leave_out_what_is_traced()
         self.close(within_s=within_s)
 
     def _run(self) -> None:
-        """Until closed, or until the trail ends before that; then records are dropped as they come."""
+        """Run the writer thread until the trail is closed or fails. Later records are dropped."""
         try:
             self._write_until_closed()
         except OSError as error:
             self._end(error.strerror or str(error))
-        except Exception as error:  # noqa: BLE001  # it is reported, and costs the trail rather than the node
+        except Exception as error:  # noqa: BLE001 # reported; it stops the trail, not the node
             self._end(f"unexpected error: {error!r}")
         finally:
             self._ended = True
@@ -103,18 +103,18 @@ class Trail:
             self._closing.wait(IDLE_S)
 
     def _write_waiting(self) -> None:
-        """Everything that is queued, in lots, and between them room for those who act."""
+        """Write all queued records in batches, with a pause between them for the actors' threads."""
         while (taken := self._backlog.take(LOT)) and not self._ended:
             self._parts.write(taken)
             if len(taken) == LOT and not self._closing.is_set():
                 time.sleep(GIVE_WAY_S)
 
     def _end(self, why: str) -> None:
-        """Say once that nothing more will be written."""
+        """Stop the trail and report the reason, once."""
         with self._ending:
             if self._ended:
                 return
             self._ended = True
-        with contextlib.suppress(OSError, ValueError):  # whoever should have read it is gone
+        with contextlib.suppress(OSError, ValueError):  # the stream is closed, or has no reader
             self._complaints.write(f"The audit trail {self.path} ends here: {why}.\n")
             self._complaints.flush()
