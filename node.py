@@ -13,11 +13,11 @@ import sys
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-NEEDED = {"msgspec": ((0, 20), ()), "pykka": ((4, 5), (5,)), "structlog": ((25,), ())}
+REQUIREMENTS = {"msgspec": ((0, 20), ()), "pykka": ((4, 5), (5,)), "structlog": ((25,), ())}
 """Required packages, as in `pyproject.toml`: the minimum version, and the exclusive upper bound if there is one."""
 
 
-def is_there(name: str) -> bool:
+def is_installed(name: str) -> bool:
     """Check that a package is installed in a supported version. A package without version metadata is accepted.
 
     The version is read from the name of the metadata directory, because `importlib.metadata` is too slow for startup.
@@ -25,7 +25,7 @@ def is_there(name: str) -> bool:
     found = importlib.util.find_spec(name)
     if found is None or found.origin is None:
         return False
-    least, below = NEEDED[name]
+    least, below = REQUIREMENTS[name]
     for entry in os.listdir(os.path.dirname(os.path.dirname(found.origin))):  # noqa: PTH120, PTH208 # faster
         package, _, rest = entry.partition("-")
         if package.lower() == name and rest.endswith((".dist-info", ".egg-info")):
@@ -36,14 +36,14 @@ def is_there(name: str) -> bool:
 
 def use_environment() -> None:
     """Re-execute in the project's `.venv`, unless this Python meets all requirements; exit if neither does."""
-    if sys.version_info >= (3, 11) and all(is_there(name) for name in NEEDED):
+    if sys.version_info >= (3, 11) and all(is_installed(name) for name in REQUIREMENTS):
         return
     environment = HERE / ".venv"
     python = environment / "bin" / "python"
     if os.access(python, os.X_OK) and Path(sys.prefix).resolve() != environment.resolve():
         os.execv(str(python), [str(python), str(HERE / "node.py"), *sys.argv[1:]])  # noqa: S606 # needs no shell
-    sentence = "node.py needs Python 3.11 or newer with {}, or newer ones: run 'make environment' in {} once."
-    needed = ("{} {}".format(name, ".".join(map(str, least))) for name, (least, _) in NEEDED.items())
+    sentence = "node.py needs Python 3.11 or newer with at least {}: run 'make environment' in {} once."
+    needed = ("{} {}".format(name, ".".join(map(str, least))) for name, (least, _) in REQUIREMENTS.items())
     sys.stderr.write(sentence.format(", ".join(needed), HERE) + "\n")
     sys.exit(2)
 
@@ -89,27 +89,27 @@ from util.version import VERSION
 
 DATA = "RAFT_DATA"
 
-ENDS = (signal.SIGTERM, signal.SIGINT)
+STOP_SIGNALS = (signal.SIGTERM, signal.SIGINT)
 """The signals that stop a node. They are blocked before any thread starts, so only the main thread receives them."""
 
-LAST_WORDS_S = 0.05
+FINAL_FLUSH_S = 0.05
 """Maximum wait for the final trail flush when the node exits, in seconds."""
 
-REASON_S = 0.15
+FAILURE_FLUSH_S = 0.15
 """Maximum extra wait after a failure, in seconds, to flush the named events; the last of them gives the reason."""
 
 EPILOG = f"""\
-IDs are four hexadecimal digits, letters as capitals: 0001, 00A1. FFFF is none: it means nobody, or all.
+IDs are four upper-case hexadecimal digits: 0001, 00A1. FFFF is reserved: it means no replica, or broadcast.
 
-Settings are environment variables; all replicas of a cluster should have the same. Numbers are whole and in digits
-(RAFT_HEARTBEAT_MS=400). A variable that is empty counts as unset, but RAFT_DATA must not be empty.
+Settings are environment variables; use the same values on all replicas of a cluster. Numbers are decimal integers
+(RAFT_HEARTBEAT_MS=400). An empty variable counts as unset, but RAFT_DATA must not be empty.
 {described()}
-  RAFT_SEED                        seed of the election timeouts, printable ASCII (default: random, in the trail)
-  RAFT_DATA                        directory for what outlives this process (default: none, nothing does)
+  RAFT_SEED                        seed of the election timeouts, printable ASCII (default: random, logged in the trail)
+  RAFT_DATA                        directory for persistent data (default: none, data is kept in memory)
   RAFT_TRAIL                       directory of the audit trail (default: runs/run-... under the working directory)
   RAFT_TRAIL_LEVEL                 {", ".join(LEVELS)} (default: full)
-  RAFT_TRAIL_PART_MB               a new file of the trail is begun at so many MB, 1 to 100000 (default: 64)
-  RAFT_TRAIL_PARTS_MAX             so many files of a trail are kept, 2 to 100000 (default: 0, all of them)
+  RAFT_TRAIL_PART_MB               size in MB at which a new trail file is started, 1 to 100000 (default: 64)
+  RAFT_TRAIL_PARTS_MAX             maximum number of trail files kept, 2 to 100000 (default: 0, keep all)
 """
 
 
@@ -125,7 +125,7 @@ class Process:
         self._seed = seed_from(environment, otherwise=os.urandom(8).hex())
         self._data = data_from(environment)
         self._storage, self._restored = self._open_storage()
-        self._clock = self._begin_clock()
+        self._clock = self._create_clock()
         self._level: Level = level_from(environment)
         self._trail = self._open_trail(environment)
         if self._trail is None:
@@ -143,7 +143,7 @@ class Process:
         storage = SqliteStorage.open(Path(self._data), me=self._me, cluster=self._peers)
         return storage, tuple(storage.restored())
 
-    def _begin_clock(self) -> LogicalClock:
+    def _create_clock(self) -> LogicalClock:
         """Create the logical clock: at 0, or with a data directory, above every value of the earlier processes."""
         if not self._data:
             return LogicalClock()
@@ -168,7 +168,7 @@ class Process:
         try:
             return Trail(run_directory(environment, Path()), opening, rotation=rotation, clock=now)
         except TrailError as error:
-            sys.stderr.write(f"{error} The replica goes on without it.\n")
+            sys.stderr.write(f"{error} Continuing without a trail.\n")
             return None
 
     def _write(self, record: EventDict) -> None:
@@ -186,7 +186,7 @@ class Process:
         runtime = ThreadRuntime(bound=bound, clock=self._clock, fail_stop=self.fail)
         self._wire(runtime, datagrams)
         runtime.run()
-        audit.info("node.stopped", signal=signal.Signals(signal.sigwait(ENDS)).name)
+        audit.info("node.stopped", signal=signal.Signals(signal.sigwait(STOP_SIGNALS)).name)
         self._exit(0)
 
     def _wire(self, runtime: ThreadRuntime, datagrams: UdpDatagrams) -> None:
@@ -217,10 +217,10 @@ class Process:
             thread = threading.current_thread().name
             handling = self._recorder.here.cause if self._recorder is not None else None
             self._audit.critical("node.failed", thread=thread, handling=handling, error=repr(error), traceback=text)
-            sys.stderr.write(f"Replica {self._me} stops: {text}")
+            sys.stderr.write(f"Replica {self._me} failed: {text}")
             if self._trail is not None:
-                self._trail.close(within_s=LAST_WORDS_S)
-                self._trail.close_with_events_only(within_s=REASON_S)
+                self._trail.close(within_s=FINAL_FLUSH_S)
+                self._trail.close_with_events_only(within_s=FAILURE_FLUSH_S)
             drain_stderr(DRAIN_S)
         finally:
             os._exit(1)
@@ -228,8 +228,8 @@ class Process:
     def _exit(self, code: int) -> Never:
         """Flush the trail and stderr briefly, then exit without waiting for other threads."""
         if self._trail is not None:
-            self._trail.close(within_s=LAST_WORDS_S)
-        drain_stderr(LAST_WORDS_S)
+            self._trail.close(within_s=FINAL_FLUSH_S)
+        drain_stderr(FINAL_FLUSH_S)
         os._exit(code)
 
 
@@ -243,10 +243,10 @@ def data_from(environment: Mapping[str, str]) -> str:
     """Return the data directory in `RAFT_DATA`, or "" if it is unset. Raises SettingsError if it is invalid."""
     data = environment.get(DATA)
     if data is not None and not data.strip():
-        raise SettingsError(f"{DATA} is empty; name a directory, or unset it: then nothing outlives the process.")
+        raise SettingsError(f"{DATA} is empty; set it to a directory, or unset it to keep all data in memory.")
     try:
         if data and S_ISREG((Path(data) / "raft.sqlite").stat().st_mode):
-            raise SettingsError(f"{data} is one replica's own directory; {DATA} is the one above it.")
+            raise SettingsError(f"{data} is the directory of a single replica; set {DATA} to its parent.")
     except (FileNotFoundError, NotADirectoryError):
         pass
     except OSError as error:
@@ -254,19 +254,19 @@ def data_from(environment: Mapping[str, str]) -> str:
     return data or ""
 
 
-def identifier(text: str) -> NodeId:
+def parse_node_id(text: str) -> NodeId:
     """Parse a replica ID for argparse; raises ArgumentTypeError."""
     if not re.fullmatch("[0-9A-F]{4}", text) or text == NOBODY:
         raise argparse.ArgumentTypeError(
-            f"{text!r} is no ID: four hexadecimal digits, letters as capitals, such as 00A1; {NOBODY} means nobody"
+            f"{text!r} is not a valid ID: expected four upper-case hex digits, such as 00A1; {NOBODY} is reserved"
         )
     return NodeId(text)
 
 
-def port_number(text: str) -> int:
+def parse_port(text: str) -> int:
     """Parse a UDP port for argparse; raises ArgumentTypeError."""
     if not (text.isascii() and text.isdigit() and len(text) <= len("65535") and 0 < int(text) < 65_536):
-        raise argparse.ArgumentTypeError(f"{text!r} is no UDP port: a number from 1 to 65535")
+        raise argparse.ArgumentTypeError(f"{text!r} is not a valid UDP port: expected a number from 1 to 65535")
     return int(text)
 
 
@@ -278,15 +278,15 @@ def arguments(argv: list[str]) -> argparse.Namespace:
         epilog=EPILOG,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
-    parser.add_argument("port", metavar="PORT", type=port_number, help="the network's UDP port on localhost")
-    parser.add_argument("me", metavar="ID", type=identifier, help="this replica, such as 0001")
+    parser.add_argument("port", metavar="PORT", type=parse_port, help="the simulator's UDP port on localhost")
+    parser.add_argument("me", metavar="ID", type=parse_node_id, help="this replica's ID, such as 0001")
     parser.add_argument(
-        "peers", metavar="OTHER", type=identifier, nargs="+", help="the other replicas, such as 0002 0003"
+        "peers", metavar="OTHER", type=parse_node_id, nargs="+", help="the other replicas' IDs, such as 0002 0003"
     )
     parser.add_argument("--version", action="version", version=f"typed-raft {VERSION}")
     parsed = parser.parse_args(argv)
     if len({parsed.me, *parsed.peers}) != 1 + len(parsed.peers):
-        parser.error("each replica must be named once")
+        parser.error("replica IDs must be unique")
     return parsed
 
 
@@ -295,7 +295,7 @@ def main(argv: list[str]) -> Never:
     open_standard_streams()
     show_any_character()  # --help names files of this installation
     parsed = arguments(argv)
-    signal.pthread_sigmask(signal.SIG_BLOCK, ENDS)
+    signal.pthread_sigmask(signal.SIG_BLOCK, STOP_SIGNALS)
     with contextlib.redirect_stderr(cast("TextIO", LogStream())):
         try:
             process = Process(parsed.me, tuple(parsed.peers), settings_from(os.environ), os.environ)

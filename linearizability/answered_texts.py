@@ -49,7 +49,7 @@ def text(argument: object) -> bytes:
         case str() | int():
             return str(argument).encode("utf-8", "surrogateescape")
         case _:
-            raise ValueError(f"a command is made of texts and numbers, not of {argument!r:.80}")
+            raise ValueError(f"command arguments must be strings, bytes or integers, not {argument!r:.80}")
 
 
 def _texts(part: object) -> Iterable[bytes]:

@@ -50,22 +50,22 @@ def check(history: Iterable[Operation], *, zero_s: float = 0.0) -> Violation | N
             by_key[operation.key].append(operation)
     for operations in by_key.values():
         if (reached_at := dead_end(operations)) is not None:
-            return _violation(_core(operations, reached_at), zero_s)
+            return _violation(_minimize(operations, reached_at), zero_s)
     return None
 
 
 def _violation(core: Iterable[Operation], zero_s: float) -> Violation:
-    core = [_counted_from(zero_s, each) for each in sorted(core, key=lambda each: each.invoked_at)]
+    core = [_relative_to(zero_s, each) for each in sorted(core, key=lambda each: each.invoked_at)]
     return Violation(key=core[0].key, operations=tuple(core), explanation=_explanation(core))
 
 
-def _counted_from(zero_s: float, operation: Operation) -> Operation:
+def _relative_to(zero_s: float, operation: Operation) -> Operation:
     """Return the operation with its times relative to `zero_s`."""
     returned_at = None if operation.returned_at is None else operation.returned_at - zero_s
     return replace(operation, invoked_at=operation.invoked_at - zero_s, returned_at=returned_at)
 
 
-def _core(operations: Sequence[Operation], reached_at: float | None) -> Sequence[Operation]:
+def _minimize(operations: Sequence[Operation], reached_at: float | None) -> Sequence[Operation]:
     """Reduce a failing history to a minimal subset that is still not linearizable.
 
     Only the prefix up to the first inconsistent reply is kept, because every prefix of a linearizable history is
@@ -74,7 +74,7 @@ def _core(operations: Sequence[Operation], reached_at: float | None) -> Sequence
     """
     begun: list[Operation] = []
     while reached_at is not None:
-        few = _few(operations, reached_at)
+        few = _failing_subset(operations, reached_at)
         instant = _first_failure(few)
         begun = [each for each in _answered_by(instant, few) if each.invoked_at <= instant]
         operations = _answered_before(instant, operations)
@@ -91,7 +91,7 @@ def _core(operations: Sequence[Operation], reached_at: float | None) -> Sequence
     return writes + needed(reads, lambda some: _fails(writes + some))
 
 
-def _few(operations: Sequence[Operation], reached_at: float) -> Sequence[Operation]:
+def _failing_subset(operations: Sequence[Operation], reached_at: float) -> Sequence[Operation]:
     """Find a small failing subset: all operations on the values that were used shortly before `reached_at`."""
     by_value: defaultdict[str, list[Operation]] = defaultdict(list)
     for each in operations:
@@ -136,19 +136,19 @@ def _answered_before(instant: float, operations: Iterable[Operation]) -> list[Op
 def _explanation(core: Sequence[Operation]) -> str:
     """Describe the inconsistent reply and the operations that it conflicts with; `core` is in invocation order."""
     culprit = max((each for each in core if each.kind == "get"), key=lambda each: each.returned_at or 0.0)
-    answer = f"key {shown(culprit.key)}: {_told(culprit)}"
+    answer = f"key {shown(culprit.key)}: {_describe(culprit)}"
     if culprit.value != INITIAL_VALUE and not any(each.kind == "put" and each.value == culprit.value for each in core):
-        return f"{answer}, which nobody had begun to write by then"
-    others = [_told(each) for each in core if each is not culprit]
+        return f"{answer}, but no write of that value had started"
+    others = [_describe(each) for each in core if each is not culprit]
     if len(others) > _SHOWN_OPERATIONS:
         others[_SHOWN_OPERATIONS:] = [f"{len(others) - _SHOWN_OPERATIONS} more operations"]
-    return f"{answer}, which no order of execution explains beside " + "; ".join(others)
+    return f"{answer}, which is not linearizable together with " + "; ".join(others)
 
 
-def _told(operation: Operation) -> str:
-    deed = "answered" if operation.kind == "get" else "writing"
+def _describe(operation: Operation) -> str:
+    verb = "answered" if operation.kind == "get" else "writing"
     end = "with unknown outcome" if operation.returned_at is None else f"to {operation.returned_at:.6f} s"
     return (
-        f"{operation.kind} {operation.mid} of client {operation.client} {deed} {shown(operation.value)} "
+        f"{operation.kind} {operation.mid} of client {operation.client} {verb} {shown(operation.value)} "
         f"({operation.invoked_at:.6f} s {end})"
     )

@@ -59,7 +59,12 @@ class Choice:
             answered, unknown = self._offered
             if fresh := self.blamed - answered:
                 answered |= fresh
-                calls = {call for timeline in fresh for call in timeline.coming_apart(until) if self._is_due(call)}
+                calls = {
+                    call
+                    for timeline in fresh
+                    for call in timeline.coming_apart(until)
+                    if self._meets_all_unproven(call)
+                }
             elif fresh := self.blamed - unknown:
                 unknown |= fresh
                 calls = {
@@ -69,14 +74,14 @@ class Choice:
                 }
             else:
                 return None
-            self._untried = sorted(calls, key=_promise)
+            self._untried = sorted(calls, key=_priority)
         return self._untried.pop() if self._untried else None
 
     def _is_unproven_on(self, timeline: Timeline) -> bool:
         """Check whether an unproven request affects only this key, so that overwriting the key makes it useless."""
         return any(choice.call is not None and choice.call.timelines == (timeline,) for choice in self.unproven)
 
-    def _is_due(self, call: Call) -> bool:
+    def _meets_all_unproven(self, call: Call) -> bool:
         return all(choice.meets(call) for choice in self.unproven)
 
     def take(self, call: Call, after: Values) -> None:
@@ -110,7 +115,7 @@ class Choice:
         self._untried.clear()
 
 
-def _promise(call: Call) -> tuple[bool, int, float, float, int]:
+def _priority(call: Call) -> tuple[bool, int, float, float, int]:
     """Rank a candidate, best last: reads, then fewest failures, earliest return, and (if unknown) latest invocation."""
     begun_at = call.invoked_at if call.is_unknown else 0.0
     return call.action.only_reads, -call.failures, -call.returned_at, begun_at, -call.number

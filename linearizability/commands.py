@@ -107,7 +107,7 @@ def _each(answered: object, count: int) -> Sequence[object]:
         return [UNKNOWN] * count
     if isinstance(answered, tuple) and len(answered) == count:
         return answered
-    raise ValueError(f"{count} answers are due in a tuple, not {answered!r:.80}")
+    raise ValueError(f"expected a tuple of {count} replies, not {answered!r:.80}")
 
 
 def plain_answer(answer: object) -> object:

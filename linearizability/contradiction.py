@@ -13,7 +13,7 @@ from linearizability.shortening import needed
 _CONCURRENT_MAX = 16
 """Maximum returns examined from the search's dead end onwards: the conflicting request may return later."""
 _STEPS_MAX = 500_000
-_SHARE = 10
+_ATTEMPT_DIVISOR = 10
 """One attempt may use this fraction (1/N) of the minimization's step budget, `_STEPS_MAX`.
 
 If the budget runs out, the counterexample is larger than necessary.
@@ -21,7 +21,7 @@ If the budget runs out, the counterexample is larger than necessary.
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
-class _Told:
+class _Entry:
     """A request and its action, with the variant in which its reply is unknown (None for a read, which drops out)."""
 
     request: Request
@@ -58,27 +58,27 @@ class Contradiction:
         if core := self.suspected():
             return core
         self._initial = self._model.initial
-        return self._least(_on(self._search.blamed, self._seen_by(math.inf)))
+        return self._minimize(_project(self._search.blamed, self._seen_by(math.inf)))
 
     def _before(self, culprit: Request) -> list[Request] | None:
         """Look for a counterexample in the history up to the return of `culprit`; return None if none is found."""
         seen = self._seen_by(_end(culprit))
-        on_its_keys = _on(frozenset(self._model.action(culprit).keys), seen)
+        on_its_keys = _project(frozenset(self._model.action(culprit).keys), seen)
         self._initial = self._model.initial
         if self._fails(on_its_keys, [each for each in on_its_keys if each.request is culprit]):
             return [culprit]
         self._initial = ANYTHING
-        latest = self._latest(on_its_keys) or self._latest(seen)
-        return None if latest is None else self._least(latest)
+        latest = self._failing_suffix(on_its_keys) or self._failing_suffix(seen)
+        return None if latest is None else self._minimize(latest)
 
-    def _least(self, history: Sequence[_Told]) -> list[Request]:
+    def _minimize(self, history: Sequence[_Entry]) -> list[Request]:
         """Remove requests from a failing history for as long as the remainder still fails."""
         self._steps = self._steps_max
         answered = [each for each in history if each.request.returned_at is not None]
         answered = needed(answered, lambda some: self._fails(history, some))
-        return [each.request for each in answered] + self._props(history, answered)
+        return [each.request for each in answered] + self._context_requests(history, answered)
 
-    def _seen_by(self, instant: float) -> list[_Told]:
+    def _seen_by(self, instant: float) -> list[_Entry]:
         """Return the history as known at `instant`. Later replies count as unknown: they may depend on later
         requests.
         """
@@ -86,9 +86,9 @@ class Contradiction:
         for request, action in self._group:
             unanswered = self._unanswered(request, action)
             if request.invoked_at <= instant and _end(request) <= instant:
-                history.append(_Told(request=request, action=action, unanswered=unanswered))
+                history.append(_Entry(request=request, action=action, unanswered=unanswered))
             elif request.invoked_at <= instant and unanswered is not None:
-                history.append(_Told(request=unanswered[0], action=unanswered[1], unanswered=unanswered))
+                history.append(_Entry(request=unanswered[0], action=unanswered[1], unanswered=unanswered))
         return history
 
     def _unanswered(self, request: Request, action: Action) -> tuple[Request, Action] | None:
@@ -99,7 +99,7 @@ class Contradiction:
         unknown = replace(request, answered=None, returned_at=None)
         return unknown, self._model.action(unknown)
 
-    def _latest(self, history: Sequence[_Told]) -> list[_Told] | None:
+    def _failing_suffix(self, history: Sequence[_Entry]) -> list[_Entry] | None:
         """Return a short suffix of the history that fails for any initial values of its keys, or None."""
         if not all(each.action.is_by_key for each in history):
             return None
@@ -112,24 +112,24 @@ class Contradiction:
                 return latest
         return None
 
-    def _props(self, history: Sequence[_Told], answered: Sequence[_Told]) -> list[Request]:
+    def _context_requests(self, history: Sequence[_Entry], answered: Sequence[_Entry]) -> list[Request]:
         """Return the requests that a counterexample needs as context, although their replies are irrelevant.
 
         Without them, a subset of `answered` would already appear to fail.
         """
         unanswered = [each.unanswered for each in history if each not in answered and each.unanswered]
-        props: dict[int, tuple[Request, Action]] = {}
+        context: dict[int, tuple[Request, Action]] = {}
         for left_out in answered:
-            for number in self._that_explain(answered, left_out, unanswered) or ():
-                props[number] = unanswered[number]
+            for number in self._explaining_indexes(answered, left_out, unanswered) or ():
+                context[number] = unanswered[number]
         least = needed(
-            list(props.values()),
-            lambda some: all(self._that_explain(answered, each, some) is not None for each in answered),
+            list(context.values()),
+            lambda some: all(self._explaining_indexes(answered, each, some) is not None for each in answered),
         )
         return [request for request, _ in least]
 
-    def _that_explain(
-        self, answered: Sequence[_Told], left_out: _Told, unanswered: Sequence[tuple[Request, Action]]
+    def _explaining_indexes(
+        self, answered: Sequence[_Entry], left_out: _Entry, unanswered: Sequence[tuple[Request, Action]]
     ) -> list[int] | None:
         """Search for a linearization that ignores the reply of `left_out`.
 
@@ -137,14 +137,14 @@ class Contradiction:
         """
         known = [*unanswered, *_known(answered, [each for each in answered if each is not left_out])]
         search = Search(known, self._initial)
-        if not search.finds_an_order(min(self._steps, self._steps_max // _SHARE)):
+        if not search.finds_an_order(min(self._steps, self._steps_max // _ATTEMPT_DIVISOR)):
             return None
         return [number for number in search.unknown_that_happened() if number < len(unanswered)]
 
-    def _fails(self, history: Sequence[_Told], answered: Sequence[_Told]) -> bool:
+    def _fails(self, history: Sequence[_Entry], answered: Sequence[_Entry]) -> bool:
         """Check whether `history` provably has no linearization when only the replies of `answered` are known."""
         search = Search(_known(history, answered), self._initial)
-        found = search.finds_an_order(min(self._steps, self._steps_max // _SHARE))
+        found = search.finds_an_order(min(self._steps, self._steps_max // _ATTEMPT_DIVISOR))
         self._steps -= search.steps
         return found is False
 
@@ -153,43 +153,43 @@ def _end(request: Request) -> float:
     return math.inf if request.returned_at is None else request.returned_at
 
 
-def _known(history: Iterable[_Told], answered: Iterable[_Told]) -> list[tuple[Request, Action]]:
+def _known(history: Iterable[_Entry], answered: Iterable[_Entry]) -> list[tuple[Request, Action]]:
     """Return the history in which only the requests in `answered` keep their replies."""
     kept = dict.fromkeys(answered)
     unanswered = (each.unanswered for each in history if each not in kept)
     return [(each.request, each.action) for each in kept] + [each for each in unanswered if each is not None]
 
 
-def _after(cut: float, told: _Told) -> _Told | None:
+def _after(cut: float, entry: _Entry) -> _Entry | None:
     """Adapt a request to a history that starts at `cut`.
 
     A write in flight at `cut` gets an unknown outcome, because it may already have taken effect. Any other request
     invoked before `cut` gives None.
     """
-    request = told.request
+    request = entry.request
     if request.invoked_at >= cut:
-        return told
-    if told.unanswered is None or (request.returned_at is not None and request.returned_at < cut):
+        return entry
+    if entry.unanswered is None or (request.returned_at is not None and request.returned_at < cut):
         return None
-    return _Told(request=told.unanswered[0], action=told.unanswered[1], unanswered=told.unanswered)
+    return _Entry(request=entry.unanswered[0], action=entry.unanswered[1], unanswered=entry.unanswered)
 
 
-def _on(keys: frozenset[str], history: list[_Told]) -> list[_Told]:
+def _project(keys: frozenset[str], history: list[_Entry]) -> list[_Entry]:
     """Project the history onto `keys`; return it unchanged if a key's value may depend on other keys."""
     if not all(each.action.is_by_key for each in history):
         return history
     return [
-        _Told(
+        _Entry(
             request=each.request,
-            action=_part(keys, each.action),
-            unanswered=each.unanswered and (each.unanswered[0], _part(keys, each.unanswered[1])),
+            action=_project_action(keys, each.action),
+            unanswered=each.unanswered and (each.unanswered[0], _project_action(keys, each.unanswered[1])),
         )
         for each in history
         if not keys.isdisjoint(each.action.keys)
     ]
 
 
-def _part(keys: frozenset[str], action: Action) -> Action:
+def _project_action(keys: frozenset[str], action: Action) -> Action:
     """Project `action` onto `keys`, treating the values of its other keys as unknown."""
     if keys.issuperset(action.keys):
         return action

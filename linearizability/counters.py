@@ -48,8 +48,8 @@ def miscount(history: Iterable[Request], key: str, *, holds: int, held: int = 0)
         key=key,
         kind=kind,
         by=abs(by),
-        explanation=f"key {shown(key)} holds {holds} instead of {due}: {abs(by)} of what was added to it was {kind} "
-        f"({len(acknowledged)} additions acknowledged, {len(unknown)} of unknown outcome)",
+        explanation=f"key {shown(key)} holds {holds} instead of {due}: an amount of {abs(by)} was {kind} "
+        f"({len(acknowledged)} increments acknowledged, {len(unknown)} of unknown outcome)",
     )
 
 

@@ -108,14 +108,14 @@ def set_to(key: bytes, value: bytes, answered: object, *options: bytes) -> Deed:
     wanted = {each.upper() for each in options}
     if not wanted <= {b"NX", b"XX", b"GET"} or wanted >= {b"NX", b"XX"}:
         raise ValueError(f"the checker has no model of SET with {b' '.join(options)!r:.80}")
-    must_be_new, must_be_there, tells = b"NX" in wanted, b"XX" in wanted, b"GET" in wanted
+    must_be_new, must_be_there, returns_old = b"NX" in wanted, b"XX" in wanted, b"GET" in wanted
 
     def run(old: Text) -> tuple[object, Text]:
         writes = not (must_be_new if old is not None else must_be_there)
-        return old if tells else b"OK" if writes else None, value if writes else old
+        return old if returns_old else b"OK" if writes else None, value if writes else old
 
     recalled: object = ANYTHING
-    if tells:
+    if returns_old:
         recalled = _text_in(answered)
     elif (must_be_new and answered == b"OK") or (must_be_there and answered is None):
         recalled = None
@@ -126,13 +126,13 @@ def set_to(key: bytes, value: bytes, answered: object, *options: bytes) -> Deed:
         run,
         recalled=recalled,
         left=value if surely_writes else ANYTHING,
-        only_reads=_refused(answered, must_be_new=must_be_new, must_be_there=must_be_there, tells=tells),
+        only_reads=_refused(answered, must_be_new=must_be_new, must_be_there=must_be_there, returns_old=returns_old),
     )
 
 
-def _refused(answered: object, *, must_be_new: bool, must_be_there: bool, tells: bool) -> bool:
+def _refused(answered: object, *, must_be_new: bool, must_be_there: bool, returns_old: bool) -> bool:
     """Check whether the reply to a conditional SET shows that nothing was written."""
-    if tells and must_be_new:
+    if returns_old and must_be_new:
         return isinstance(answered, bytes)
     return (must_be_new or must_be_there) and answered is None
 

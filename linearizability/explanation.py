@@ -32,45 +32,49 @@ def explain(core: Sequence[Request], model: Model, *, zero_s: float) -> Unexplai
     culprit = max(core, key=lambda each: -math.inf if each.returned_at is None else each.returned_at)
     others = [each for each in sorted(core, key=lambda each: each.invoked_at) if each is not culprit]
     keys = model.action(culprit).keys
-    answer = f"{'key' if len(keys) == 1 else 'keys'} {', '.join(map(shown, keys))}: {_sentence(culprit, zero_s)}"
+    answer = f"{'key' if len(keys) == 1 else 'keys'} {', '.join(map(shown, keys))}: {_describe(culprit, zero_s)}"
     if others:
-        beside = [_sentence(each, zero_s) for each in others[:_SHOWN_REQUESTS]]
+        beside = [_describe(each, zero_s) for each in others[:_SHOWN_REQUESTS]]
         if len(others) > _SHOWN_REQUESTS:
             beside.append(f"{len(others) - _SHOWN_REQUESTS} more requests")
-        explanation = f"{answer}, which no order of execution explains beside {'; '.join(beside)}"
+        explanation = f"{answer}, which is not linearizable together with {'; '.join(beside)}"
     else:
-        explanation = f"{answer}, which nothing explains that anybody had asked for by then"
+        explanation = f"{answer}, which no request invoked by then can explain"
     requests = sorted([culprit, *others], key=lambda each: each.invoked_at)
-    return Unexplained(keys=keys, requests=tuple(_since(zero_s, each) for each in requests), explanation=explanation)
+    return Unexplained(
+        keys=keys, requests=tuple(_relative_to(zero_s, each) for each in requests), explanation=explanation
+    )
 
 
-def _since(zero_s: float, request: Request) -> Request:
+def _relative_to(zero_s: float, request: Request) -> Request:
     """Return the request with its times relative to `zero_s`."""
     returned_at = None if request.returned_at is None else request.returned_at - zero_s
     return replace(request, invoked_at=request.invoked_at - zero_s, returned_at=returned_at)
 
 
-def _sentence(request: Request, zero_s: float) -> str:
+def _describe(request: Request, zero_s: float) -> str:
     is_transaction = bool(request.asked) and all(isinstance(each, tuple) for each in request.asked)
     commands = request.asked if is_transaction else (request.asked,)
-    asked = ", ".join(" ".join(_word(each) for each in command) for command in commands if isinstance(command, tuple))
+    asked = ", ".join(
+        " ".join(_format_argument(each) for each in command) for command in commands if isinstance(command, tuple)
+    )
     invoked_at = f"{request.invoked_at - zero_s:.6f} s"
     if request.returned_at is None:
-        return f"{asked} of client {request.client} (from {invoked_at}, whatever became of it)"
-    answered = _answer(request.answered)
+        return f"{asked} of client {request.client} (from {invoked_at}, with any outcome)"
+    answered = _format_reply(request.answered)
     return (
         f"{asked} of client {request.client} answered {answered} ({invoked_at} to {request.returned_at - zero_s:.6f} s)"
     )
 
 
-def _answer(answered: Hashable) -> str:
+def _format_reply(answered: Hashable) -> str:
     match answered:
         case str():
             return shown(answered)
         case bytes():
             return shown(answered.decode("utf-8", "backslashreplace"))
         case tuple():
-            return f"({', '.join(map(_answer, answered))})"
+            return f"({', '.join(map(_format_reply, answered))})"
         case Enum():
             return answered.name
         case None:
@@ -79,7 +83,7 @@ def _answer(answered: Hashable) -> str:
             return str(answered)
 
 
-def _word(argument: Hashable) -> str:
+def _format_argument(argument: Hashable) -> str:
     """Format a command argument, quoted if it is empty, long, unprintable or contains a space."""
     text = argument.decode("utf-8", "replace") if isinstance(argument, bytes) else str(argument)
     return text if text.isprintable() and text and " " not in text and len(text) <= 40 else shown(text)

@@ -32,8 +32,8 @@ class Elements(tuple[bytes, ...]):
 Contents: TypeAlias = bytes | Hash | Members | Scores | Elements
 
 
-_OPENED: Final[dict[type[Contents], Callable[[Any], Any]]] = {Hash: dict, Members: set, Scores: dict, Elements: list}
-_ON_ONE: Final[dict[bytes, tuple[Any, Callable[[Any, Sequence[bytes]], object]]]] = {
+_MUTABLE: Final[dict[type[Contents], Callable[[Any], Any]]] = {Hash: dict, Members: set, Scores: dict, Elements: list}
+_SINGLE_KEY: Final[dict[bytes, tuple[Any, Callable[[Any, Sequence[bytes]], object]]]] = {
     name: (kind, run)
     for kind, commands in ((Hash, ON_HASHES), (Members, ON_SETS), (Scores, ON_SORTED_SETS), (Elements, ON_LISTS))
     for name, run in commands.items()
@@ -66,26 +66,26 @@ class _Keys:
             raise AssertionError("what may hold a hash or a set may end, too")
         return found
 
-    def opened(self, key: bytes, kind: type[Contents]) -> Any:  # noqa: ANN401 - the type depends on `kind`
+    def mutable(self, key: bytes, kind: type[Contents]) -> Any:  # noqa: ANN401 - the type depends on `kind`
         """Return a mutable copy (dict, set or list) of a key's value, which must have the type `kind`."""
         life = self.life(key)
         if life is not None and not isinstance(life.text, kind):
             raise _WrongTypeError
-        return _OPENED[kind](() if life is None else life.text)
+        return _MUTABLE[kind](() if life is None else life.text)
 
     def members(self, key: bytes) -> set[bytes]:
         """Return a mutable copy of the set at `key`."""
-        found: set[bytes] = self.opened(key, Members)
+        found: set[bytes] = self.mutable(key, Members)
         return found
 
     def scores(self, key: bytes) -> dict[bytes, float]:
         """Return a mutable copy of the sorted set at `key`."""
-        found: dict[bytes, float] = self.opened(key, Scores)
+        found: dict[bytes, float] = self.mutable(key, Scores)
         return found
 
     def elements(self, key: bytes) -> list[bytes]:
         """Return a mutable copy of the list at `key`."""
-        found: list[bytes] = self.opened(key, Elements)
+        found: list[bytes] = self.mutable(key, Elements)
         return found
 
     def keep(self, key: bytes, contents: Hash | Members | Scores | Elements) -> None:
@@ -115,9 +115,9 @@ def explains(command: Sequence[bytes], answered: object, held: dict[bytes, objec
 
 def _run(name: bytes, keys: _Keys, arguments: Sequence[bytes], answered: object) -> object:
     key, *rest = arguments
-    if name in _ON_ONE:
-        kind, run = _ON_ONE[name]
-        there = keys.opened(key, kind)
+    if name in _SINGLE_KEY:
+        kind, run = _SINGLE_KEY[name]
+        there = keys.mutable(key, kind)
         due = run(there, rest)
         if name == b"SPOP":
             there.difference_update(answered if isinstance(answered, tuple) else [answered])
@@ -136,7 +136,7 @@ def _run(name: bytes, keys: _Keys, arguments: Sequence[bytes], answered: object)
     elif name in _ON_KEYS:
         due = _ON_KEYS[name](keys, *arguments)
     else:
-        raise ValueError(f"the checker has no model of {name!r} on a key that may hold more than a text")
+        raise ValueError(f"the checker has no model of {name!r} on a key that may hold a non-string value")
     return due
 
 
@@ -216,7 +216,7 @@ def _del(keys: _Keys, *named: bytes) -> object:
 
 
 def _rename(keys: _Keys, source: bytes, destination: bytes) -> object:
-    life = _without_end(keys, source)
+    life = _without_ttl(keys, source)
     if life is None:
         return ERROR
     keys.put(source, None)
@@ -226,17 +226,17 @@ def _rename(keys: _Keys, source: bytes, destination: bytes) -> object:
 
 def _copy(keys: _Keys, source: bytes, destination: bytes, _: bytes) -> object:
     """Model COPY with REPLACE."""
-    life = _without_end(keys, source)
+    life = _without_ttl(keys, source)
     if life is not None:
         keys.put(destination, life)
     return int(life is not None)
 
 
-def _without_end(keys: _Keys, key: bytes) -> Life | None:
+def _without_ttl(keys: _Keys, key: bytes) -> Life | None:
     """Return the source key of RENAME or COPY; raises ValueError if it has a TTL, which the model cannot move."""
     life = keys.life(key)
     if life is not None and life.deadline is not None:
-        raise ValueError(f"the checker has no model of a key with a deadline, {key!r:.80}, that gets another name")
+        raise ValueError(f"the checker has no model of renaming or copying {key!r:.80}, which has a TTL")
     return life
 
 
@@ -257,17 +257,17 @@ _ON_KEYS: Final[dict[bytes, Callable[..., object]]] = {
     b"RENAME": _rename,
     b"COPY": _copy,
 }
-_WAITING: Final = frozenset({b"BLPOP", b"BRPOP", b"BZPOPMIN"})
+_BLOCKING: Final = frozenset({b"BLPOP", b"BRPOP", b"BZPOPMIN"})
 _MOVING: Final = frozenset({b"SMOVE", b"BLMOVE", b"LMOVE", b"RPOPLPUSH", b"RENAME", b"COPY"})
 
-HOLDING: Final = frozenset({*_ON_ONE, *STORE_SORTED, *COMBINED, *STORED, *_ON_KEYS}) - {
+TYPED_COMMANDS: Final = frozenset({*_SINGLE_KEY, *STORE_SORTED, *COMBINED, *STORED, *_ON_KEYS}) - {
     b"GET",
     b"SET",
     b"DEL",
     b"EXISTS",
 }
 """The commands whose keys may hold values other than strings."""
-ONLY_READING: Final = (HOLDING | {b"GET", b"EXISTS"}) - _CHANGING - {*_MOVING, *STORE_SORTED, *_WAITING}
+ONLY_READING: Final = (TYPED_COMMANDS | {b"GET", b"EXISTS"}) - _CHANGING - {*_MOVING, *STORE_SORTED, *_BLOCKING}
 
 
 def keys_of(command: Sequence[bytes]) -> Sequence[bytes]:

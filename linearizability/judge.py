@@ -47,14 +47,14 @@ def judge(
     store = Commands(seen) if model is None else model
     undecided: Undecided | None = None
     for group in _groups([(request, store.action(request)) for request in seen]):
-        found = _judged(_not_a_register(group), store, steps_max, zero_s)
+        found = _check_group(_after_register_check(group), store, steps_max, zero_s)
         if isinstance(found, Unexplained):
             return found
         undecided = undecided or found
     return undecided
 
 
-def _judged(
+def _check_group(
     group: Sequence[tuple[Request, Action]], model: Model, steps_max: int, zero_s: float
 ) -> Unexplained | Undecided | None:
     """Search for a linearization with a growing step budget; between rounds, look for a small counterexample."""
@@ -69,7 +69,7 @@ def _judged(
     return None if has_order else explain(Contradiction(group, model, search, steps_max).proven(), model, zero_s=zero_s)
 
 
-def _not_a_register(group: list[tuple[Request, Action]]) -> list[tuple[Request, Action]]:
+def _after_register_check(group: list[tuple[Request, Action]]) -> list[tuple[Request, Action]]:
     """Apply the fast register check where possible, and return the requests that still need the general search.
 
     It applies to gets and puts of one key in which no value is written twice. It leaves nothing if they are
@@ -84,20 +84,20 @@ def _not_a_register(group: list[tuple[Request, Action]]) -> list[tuple[Request, 
 
 def _groups(history: Sequence[tuple[Request, Action]]) -> Iterable[list[tuple[Request, Action]]]:
     """Partition the requests into groups connected by shared keys (union-find), omitting reads without a reply."""
-    leaders: dict[str, str] = {}
+    parents: dict[str, str] = {}
 
-    def leader(key: str) -> str:
-        while (above := leaders.setdefault(key, key)) != key:
-            leaders[key] = key = leaders[above]
+    def root(key: str) -> str:
+        while (above := parents.setdefault(key, key)) != key:
+            parents[key] = key = parents[above]
         return key
 
-    telling = [each for each in history if each[0].returned_at is not None or not each[1].only_reads]
-    for _, action in telling:
+    relevant = [each for each in history if each[0].returned_at is not None or not each[1].only_reads]
+    for _, action in relevant:
         for key in action.keys[1:]:
-            leaders[leader(key)] = leader(action.keys[0])
+            parents[root(key)] = root(action.keys[0])
     groups: dict[str, list[tuple[Request, Action]]] = {}
-    for request, action in telling:
-        groups.setdefault(leader(action.keys[0]), []).append((request, action))
+    for request, action in relevant:
+        groups.setdefault(root(action.keys[0]), []).append((request, action))
     return groups.values()
 
 
@@ -119,9 +119,9 @@ def _operations(group: Sequence[tuple[Request, Action]]) -> list[Operation]:
 
 def _undecided(group: Sequence[tuple[Request, Action]], steps_max: int) -> Undecided:
     keys = tuple(sorted({key for _, action in group for key in action.keys}))
-    told = ", ".join(map(repr, keys[:4])) + (f" and {len(keys) - 4} more" if len(keys) > 4 else "")
+    names = ", ".join(map(repr, keys[:4])) + (f" and {len(keys) - 4} more" if len(keys) > 4 else "")
     return Undecided(
         keys=keys,
         requests=len(group),
-        explanation=f"undecided after {steps_max} steps: {len(group)} requests on {told}",
+        explanation=f"undecided after {steps_max} steps: {len(group)} requests on {names}",
     )

@@ -15,7 +15,7 @@ from linearizability.answered_texts import text
 from linearizability.commands import Commands, deeds_of, plain_answer
 from linearizability.deeds import UNKNOWN
 from linearizability.draws import DRAWN
-from linearizability.holdings import HOLDING, ONLY_READING, Life, explains, keys_of
+from linearizability.holdings import ONLY_READING, TYPED_COMMANDS, Life, explains, keys_of
 from linearizability.requests import ANYTHING, Action, Request, Values
 
 ENDS: Final = "ENDS"
@@ -69,7 +69,7 @@ class Lifetimes:
         self._commands: Final = Commands(map(_as_read, seen))
         commands = [command for request in seen for command in _commands(request)]
         self._holding: Final = frozenset(
-            key for command in commands if command[0] in HOLDING for key in keys_of(command)
+            key for command in commands if command[0] in TYPED_COMMANDS for key in keys_of(command)
         )
         self._mortal: Final = self._holding.union(command[1] for command in commands if _concerns_deadlines(command))
 
@@ -126,7 +126,7 @@ class Lifetimes:
             if isinstance(old, Life) and is_done:
                 held[command[1]] = Life(old.text, None if command[0] == b"PERSIST" else name)
             return answer is UNKNOWN or answer == is_done
-        if command[0] in HOLDING or not self._holding.isdisjoint(_keys(command)):
+        if command[0] in TYPED_COMMANDS or not self._holding.isdisjoint(_keys(command)):
             return explains(command, answer, held)
         before = {key: held[key] for key in _keys(command)}
         texts: dict[bytes, object] = {
@@ -200,7 +200,7 @@ def _commands(request: Request) -> Iterator[tuple[bytes, ...]]:
 
 
 def _keys(command: Sequence[bytes]) -> Sequence[bytes]:
-    if command[0] in HOLDING:
+    if command[0] in TYPED_COMMANDS:
         return keys_of(command)
     if command[0] in {b"MGET", b"DEL", b"EXISTS"}:
         return command[1:]

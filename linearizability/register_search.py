@@ -127,7 +127,7 @@ def _linked(operations: Sequence[Operation]) -> _Event:
     return head
 
 
-def _left(coming: Sequence[_Call]) -> tuple[_Call, ...]:
+def _state_key(coming: Sequence[_Call]) -> tuple[_Call, ...]:
     """Return the memoization key of the set of remaining operations; it stays short however long the history is.
 
     `coming` holds the eligible calls; every call invoked after their first return also remains. Unknown-outcome writes
@@ -217,7 +217,7 @@ class _Search:
         """Return the writes worth trying next (rules 2 and 3), the most promising one last."""
         lost = self._reads_left[self._value] > 0 and not self._writes_left[self._value]
         coming = list(self._next_calls())
-        left = _left(coming) if self._has_unknown else tuple(coming)
+        left = _state_key(coming) if self._has_unknown else tuple(coming)
         if lost or left in self._tried:
             return []
         self._tried.add(left)

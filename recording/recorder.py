@@ -20,7 +20,7 @@ class Sink(Protocol):
         """Queue a record that keeps `weight_bytes` of payload in memory, or drop and count it."""
 
 
-class _Here(threading.local):
+class _ThreadContext(threading.local):
     """Thread-local state: the delivery that this thread is handling, or None outside an actor."""
 
     cause: Cause | None = None
@@ -31,7 +31,7 @@ class Recorder:
 
     def __init__(self, sink: Sink, *, node: str, clock: Callable[[], Instant], logical_clock: LogicalClock) -> None:
         self.logical_clock: Final = logical_clock
-        self.here: Final = _Here()
+        self.here: Final = _ThreadContext()
         self._record: Final = sink.record
         self._node: Final = node
         self._clock: Final = clock

@@ -15,7 +15,7 @@ P = ParamSpec("P")
 M = TypeVar("M")
 M_contra = TypeVar("M_contra", contravariant=True)
 
-Told: TypeAlias = tuple[Cause | None, M]
+Tagged: TypeAlias = tuple[Cause | None, M]
 """A message with its cause: the delivery that its sender was handling, or None if no actor sent it."""
 
 
@@ -35,55 +35,57 @@ class RecordingRuntime:
 
     def spawn(self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs) -> Address[M]:
         """Spawn an actor whose messages are recorded under `name`."""
-        return Noting(self._within.spawn(name, self._tapped(name, actor), *args, **kwargs), self._recorder)
+        return TaggingAddress(self._within.spawn(name, self._tapped(name, actor), *args, **kwargs), self._recorder)
 
     def spawn_beside(
         self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
         """Spawn a recorded actor on the core's thread."""
-        return Noting(self._within.spawn_beside(name, self._tapped(name, actor), *args, **kwargs), self._recorder)
+        return TaggingAddress(
+            self._within.spawn_beside(name, self._tapped(name, actor), *args, **kwargs), self._recorder
+        )
 
     def spawn_core(
         self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
         """Spawn the core actor, with recording."""
-        return Noting(self._within.spawn_core(name, self._tapped(name, actor), *args, **kwargs), self._recorder)
+        return TaggingAddress(self._within.spawn_core(name, self._tapped(name, actor), *args, **kwargs), self._recorder)
 
     def spawn_reader(
         self, name: str, reader: Callable[P, Receives[Datagrams | M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
         """Spawn the recorded socket reader, which receives datagrams and occasional messages from other actors."""
 
-        def build(*args: P.args, **kwargs: P.kwargs) -> Receives[Datagrams | Told[M]]:
+        def build(*args: P.args, **kwargs: P.kwargs) -> Receives[Datagrams | Tagged[M]]:
             built = reader(*args, **kwargs)
             tap = ReaderTap(name, built.on_receive, self._recorder)
-            tapped: Receives[Datagrams | Told[M]] = built  # type: ignore[assignment] # true after the next line
+            tapped: Receives[Datagrams | Tagged[M]] = built  # type: ignore[assignment] # true after the next line
             tapped.on_receive = tap.take  # type: ignore[method-assign]
             return tapped
 
-        return Noting(self._within.spawn_reader(name, build, *args, **kwargs), self._recorder)
+        return TaggingAddress(self._within.spawn_reader(name, build, *args, **kwargs), self._recorder)
 
     def timer(self, owner: Address[Rang], /) -> Timer:
         """Create a timer whose `set` calls are recorded."""
         return RecordingTimer(self._within.timer(owner), self._recorder)
 
-    def _tapped(self, name: str, actor: Callable[P, Receives[M]]) -> Callable[P, Receives[Told[M]]]:
+    def _tapped(self, name: str, actor: Callable[P, Receives[M]]) -> Callable[P, Receives[Tagged[M]]]:
         """Wrap an actor factory so that its actor accepts messages tagged with their cause, and records them."""
 
-        def build(*args: P.args, **kwargs: P.kwargs) -> Receives[Told[M]]:
+        def build(*args: P.args, **kwargs: P.kwargs) -> Receives[Tagged[M]]:
             built = actor(*args, **kwargs)
             tap = Tap(name, built.on_receive, self._recorder)
-            tapped: Receives[Told[M]] = built  # type: ignore[assignment] # true after the next line
+            tapped: Receives[Tagged[M]] = built  # type: ignore[assignment] # true after the next line
             tapped.on_receive = tap.take  # type: ignore[method-assign]
             return tapped
 
         return build
 
 
-class Noting(Generic[M]):
+class TaggingAddress(Generic[M]):
     """The address of a recorded actor, which tags each message with the delivery that the sender is handling."""
 
-    def __init__(self, address: Address[Told[M]], recorder: Recorder) -> None:
+    def __init__(self, address: Address[Tagged[M]], recorder: Recorder) -> None:
         self._tell: Final = address.tell
         self._here: Final = recorder.here
 
@@ -101,9 +103,9 @@ class Tap(Generic[M]):
         self._recorder: Final = recorder
         self._taken = 0
 
-    def take(self, told: Told[M], /) -> None:
+    def take(self, tagged: Tagged[M], /) -> None:
         """Record a message, then handle it with this delivery as the thread's current cause."""
-        by, message = told
+        by, message = tagged
         self._taken += 1
         self._recorder.took(self._name, self._taken, by, message)
         here = self._recorder.here
@@ -121,15 +123,15 @@ class ReaderTap(Generic[M]):
         self._recorder: Final = recorder
         self._taken = 0
 
-    def take(self, told: Datagrams | Told[M], /) -> None:
+    def take(self, tagged: Datagrams | Tagged[M], /) -> None:
         """Record datagrams or a message, then handle them with this delivery as the thread's current cause."""
         self._taken += 1
         message: Datagrams | M
-        if isinstance(told, Datagrams):
-            message = told
-            self._recorder.took_datagrams(self._name, self._taken, told)
+        if isinstance(tagged, Datagrams):
+            message = tagged
+            self._recorder.took_datagrams(self._name, self._taken, tagged)
         else:
-            by, message = told
+            by, message = tagged
             self._recorder.took(self._name, self._taken, by, message)
         here = self._recorder.here
         here.cause = (self._name, self._taken)

@@ -23,7 +23,7 @@ def level_from(environment: Mapping[str, str]) -> Level:
     for level in LEVELS:
         if level == named:
             return level
-    raise TrailError(f"{LEVEL_VARIABLE} must be one of {', '.join(LEVELS)}, and is {named[:40]!r}.")
+    raise TrailError(f"{LEVEL_VARIABLE} must be one of {', '.join(LEVELS)}, not {named[:40]!r}.")
 
 
 class _Sink:
@@ -81,7 +81,7 @@ class _Logger(structlog.BoundLoggerBase):
         self._logger.put(event, "critical", self._context, fields)
 
 
-class _Silence(structlog.BoundLoggerBase):
+class _NullLogger(structlog.BoundLoggerBase):
     """A bound logger that discards all events."""
 
     def debug(self, event: str, **fields: object) -> None:
@@ -103,6 +103,6 @@ def audit_log(
     Actors bind their own name as `actor`. At level `off`, an event costs only a function call.
     """
     sink = _Sink(write, node=node, clock=clock, logical_clock=logical_clock)
-    wrapper = _Silence if level == "off" else _Logger
+    wrapper = _NullLogger if level == "off" else _Logger
     logger: FilteringBoundLogger = structlog.wrap_logger(sink, processors=[], wrapper_class=wrapper)
     return logger

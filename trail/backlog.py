@@ -18,7 +18,7 @@ EVENTS_MAX: Final = 1_000_000
 """Maximum queue length, in records. Named events are never shed, so the trail ends when this limit is reached."""
 
 
-class _Heavy(msgspec.Struct, frozen=True, gc=False):
+class _WeightedRecord(msgspec.Struct, frozen=True, gc=False):
     """A queued record with the number of payload bytes that it keeps in memory."""
 
     record: Traced
@@ -33,11 +33,11 @@ class Backlog:
     """
 
     def __init__(self) -> None:
-        self._queue: Final[queue.SimpleQueue[Event | Traced | _Heavy]] = queue.SimpleQueue()
+        self._queue: Final[queue.SimpleQueue[Event | Traced | _WeightedRecord]] = queue.SimpleQueue()
         self._lock: Final = threading.Lock()
         self._weight_bytes = 0
         self._sheds = False
-        self._leaves_out = False
+        self._drops_traced = False
         self._first_missing: Traced | None = None
         self._missing = 0
 
@@ -45,7 +45,7 @@ class Backlog:
         """Queue a named event; return False if the queue is full."""
         if self._missing:
             with self._lock:
-                self._admit_missing()
+                self._queue_shed_event()
         if self._queue.qsize() >= EVENTS_MAX:
             return False
         self._queue.put(event)
@@ -57,7 +57,7 @@ class Backlog:
             self._add_or_shed(record, weight_bytes)
         elif weight_bytes:
             with self._lock:
-                self._put_heavy(record, weight_bytes)
+                self._put_weighted(record, weight_bytes)
         else:
             self._queue.put(record)
 
@@ -65,33 +65,33 @@ class Backlog:
         """Remove and return up to `count_max` of the oldest records."""
         if self._missing and self._queue.empty():
             with self._lock:
-                self._admit_missing()
+                self._queue_shed_event()
         taken: list[Record] = []
-        lifted_bytes = 0
+        freed_bytes = 0
         try:
             while len(taken) < count_max:
                 record = self._queue.get_nowait()
-                if isinstance(record, _Heavy):
-                    lifted_bytes += record.weight_bytes
+                if isinstance(record, _WeightedRecord):
+                    freed_bytes += record.weight_bytes
                     record = record.record
-                if self._leaves_out and isinstance(record, Took | Did):
-                    self._miss(record)
+                if self._drops_traced and isinstance(record, Took | Did):
+                    self._count_dropped(record)
                 else:
                     taken.append(record)
         except queue.Empty:
             pass
-        if lifted_bytes:
+        if freed_bytes:
             with self._lock:
-                self._weight_bytes -= lifted_bytes
+                self._weight_bytes -= freed_bytes
         return taken if taken or not self._missing else self.take(count_max)
 
-    def leave_out_what_is_traced(self) -> None:
+    def drop_traced_records(self) -> None:
         """Drop and count all traced records from now on, so that a node that is exiting has time to write its
         events.
         """
-        self._leaves_out = True
+        self._drops_traced = True
 
-    def _miss(self, record: Traced) -> None:
+    def _count_dropped(self, record: Traced) -> None:
         with self._lock:
             self._first_missing = self._first_missing or record
             self._missing += 1
@@ -103,8 +103,8 @@ class Backlog:
         """
         with self._lock:
             if self._sheds and self._is_half_empty():
-                self._admit_missing()
-                self._put_heavy(record, weight_bytes)
+                self._queue_shed_event()
+                self._put_weighted(record, weight_bytes)
                 self._sheds = False
                 return
             self._sheds = True
@@ -115,11 +115,11 @@ class Backlog:
     def _is_half_empty(self) -> bool:
         return self._queue.qsize() <= RECORDS_MAX // 2 and self._weight_bytes <= WEIGHT_BYTES_MAX // 2
 
-    def _put_heavy(self, record: Traced, weight_bytes: int) -> None:
+    def _put_weighted(self, record: Traced, weight_bytes: int) -> None:
         self._weight_bytes += weight_bytes
-        self._queue.put(_Heavy(record, weight_bytes))
+        self._queue.put(_WeightedRecord(record, weight_bytes))
 
-    def _admit_missing(self) -> None:
+    def _queue_shed_event(self) -> None:
         """Queue the `trail.shed` event for the records dropped so far. The caller holds the lock.
 
         The count is reset last, so a thread that reads zero without the lock knows that the event is already queued.

@@ -5,11 +5,11 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from trail.parts import Parts
+from trail.parts import PartWriter
 from trail.records import Event, Opening, Record, Traced
 from trail.rotation import KEEP_ALL, Rotation
 
-_LOT: Final = 500
+_BATCH_RECORDS: Final = 500
 """The number of records written per batch."""
 
 
@@ -25,8 +25,8 @@ class DirectTrail:
         clock: Callable[[], float] = time.monotonic,
         wall: Callable[[], float] = time.time,
     ) -> None:
-        self._parts: Final = Parts(directory, opening, rotation, clock, wall)
-        self._waiting: list[Record] = []
+        self._parts: Final = PartWriter(directory, opening, rotation, clock, wall)
+        self._pending: list[Record] = []
         self._is_closed = False
 
     def write(self, event: Event) -> None:
@@ -46,10 +46,10 @@ class DirectTrail:
             self._parts.close()
 
     def _put(self, record: Record) -> None:
-        self._waiting.append(record)
-        if len(self._waiting) >= _LOT:
+        self._pending.append(record)
+        if len(self._pending) >= _BATCH_RECORDS:
             self._flush()
 
     def _flush(self) -> None:
-        self._parts.write(self._waiting)
-        self._waiting = []
+        self._parts.write(self._pending)
+        self._pending = []

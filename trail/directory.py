@@ -29,5 +29,5 @@ def _start_tick(process: int) -> str | None:
         status = Path(f"/proc/{process}/stat").read_text(encoding="utf-8", errors="replace")
     except OSError:
         return None
-    behind_name = status.rpartition(")")[2].split()
-    return behind_name[19] if len(behind_name) > 19 else None
+    after_name = status.rpartition(")")[2].split()
+    return after_name[19] if len(after_name) > 19 else None

@@ -8,10 +8,10 @@ from typing import Final
 import msgspec
 
 from trail.format import CHECKSUM
-from trail.records import Event, Line, Payloads, moment
+from trail.records import Event, Line, Payloads, timestamps
 
 
-class Lines:
+class LineEncoder:
     """The encoder for the consecutive lines of one file.
 
     A line's last member, `crc`, is the CRC-32 of the bytes before it, seeded with the previous line's checksum. So a
@@ -61,7 +61,7 @@ def _readable(payload: bytes) -> str | dict[str, str]:
 
 def _unwritable(record: Line) -> Event:
     """Build the event that replaces a record that cannot be encoded, such as one with invalid Unicode."""
-    at, clock = moment(record)
+    at, clock = timestamps(record)
     node = record.get("node") if isinstance(record, Mapping) else record.node
     return {
         "record": "event",

@@ -10,12 +10,12 @@ from typing import BinaryIO, Final
 
 from trail.errors import TrailError
 from trail.format import TrailFile
-from trail.lines import Lines
-from trail.records import Line, Opening, Record, moment, opened
+from trail.lines import LineEncoder
+from trail.records import Line, Opening, Record, opened, timestamps
 from trail.rotation import Rotation
 
 
-class Parts:
+class PartWriter:
     """The writer of `<node>.jsonl`, `<node>.part2.jsonl` and so on; each file starts with a header from `opening`.
 
     After a restart, the node writes `<node>.2.jsonl`, `<node>.2.part2.jsonl`. The constructor raises TrailError if it
@@ -40,7 +40,7 @@ class Parts:
         self._part = 1
         self._incarnation, self._file = _claim(directory, opening.node)
         self.path = self._path(1)
-        self._lines = Lines()
+        self._lines = LineEncoder()
         self._begin()
 
     def write(self, records: list[Record]) -> None:
@@ -58,7 +58,7 @@ class Parts:
 
     def abandon(self) -> None:
         """Discard the buffered lines and close the file, ignoring errors."""
-        self._waiting.clear()
+        self._pending.clear()
         with contextlib.suppress(OSError):
             self._file.close()
 
@@ -67,8 +67,8 @@ class Parts:
         record.
         """
         before = self._lines.checksum if self._part > 1 else ""
-        self._lines = Lines()
-        self._waiting: list[bytes] = []
+        self._lines = LineEncoder()
+        self._pending: list[bytes] = []
         self._bytes = 0
         self._add(
             opened(
@@ -84,18 +84,18 @@ class Parts:
 
     def _add(self, record: Line) -> None:
         line = self._lines.line(record)
-        self._waiting.append(line)
+        self._pending.append(line)
         self._bytes += len(line)
         self._last = record
 
     def _flush(self) -> None:
-        self._file.write(b"".join(self._waiting))
-        self._waiting.clear()
+        self._file.write(b"".join(self._pending))
+        self._pending.clear()
         self._file.flush()
 
     def _rotate(self) -> None:
         self.close()
-        self._at, clock = moment(self._last)
+        self._at, clock = timestamps(self._last)
         self._clock = max(self._clock, clock)
         self._part += 1
         oldest = self._part - self._rotation.parts_max + 1
@@ -119,7 +119,7 @@ def _claim(directory: Path, node: str) -> tuple[int, BinaryIO]:
     try:
         directory.mkdir(0o700, parents=True, exist_ok=True)
     except FileExistsError as error:
-        raise TrailError(f"The audit trail cannot be written to {directory}: it is no directory.") from error
+        raise TrailError(f"Cannot write the audit trail to {directory}: not a directory.") from error
     except OSError as error:
         raise _unwritable(directory, error) from error
     try:
@@ -132,4 +132,4 @@ def _claim(directory: Path, node: str) -> tuple[int, BinaryIO]:
 
 
 def _unwritable(directory: Path, error: OSError) -> TrailError:
-    return TrailError(f"The audit trail cannot be written to {directory}: {(error.strerror or str(error)).lower()}.")
+    return TrailError(f"Cannot write the audit trail to {directory}: {(error.strerror or str(error)).lower()}.")

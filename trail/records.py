@@ -152,7 +152,7 @@ def shed_event(first: Traced, count: int) -> Event:
     }
 
 
-def moment(record: Line) -> tuple[float, int]:
+def timestamps(record: Line) -> tuple[float, int]:
     """Return a record's monotonic and logical time; a missing value is 0."""
     if isinstance(record, Took | Did | Opened):
         return record.at, record.clock

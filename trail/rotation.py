@@ -10,7 +10,7 @@ PART_VARIABLE: Final = "RAFT_TRAIL_PART_MB"
 PARTS_VARIABLE: Final = "RAFT_TRAIL_PARTS_MAX"
 
 BYTES_PER_MB: Final = 1_000_000
-LARGEST: Final = 100_000
+SETTING_MAX: Final = 100_000
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -31,11 +31,11 @@ KEEP_ALL: Final = Rotation()
 def rotation_from(environment: Mapping[str, str]) -> Rotation:
     """Read `RAFT_TRAIL_PART_MB` and `RAFT_TRAIL_PARTS_MAX`; raises TrailError if either is invalid."""
     part_mb, parts_max = environment.get(PART_VARIABLE, ""), environment.get(PARTS_VARIABLE, "")
-    if part_mb and not 1 <= _number(part_mb) <= LARGEST:
-        raise TrailError(f"{PART_VARIABLE} must be a whole number from 1 to {LARGEST}, and is {part_mb[:40]!r}.")
-    if parts_max and parts_max != "0" and not 2 <= _number(parts_max) <= LARGEST:
-        allowed = f"0, which keeps all parts, or a whole number from 2 to {LARGEST}"
-        raise TrailError(f"{PARTS_VARIABLE} must be {allowed}, and is {parts_max[:40]!r}.")
+    if part_mb and not 1 <= _number(part_mb) <= SETTING_MAX:
+        raise TrailError(f"{PART_VARIABLE} must be an integer from 1 to {SETTING_MAX}, not {part_mb[:40]!r}.")
+    if parts_max and parts_max != "0" and not 2 <= _number(parts_max) <= SETTING_MAX:
+        allowed = f"0, which keeps all parts, or an integer from 2 to {SETTING_MAX}"
+        raise TrailError(f"{PARTS_VARIABLE} must be {allowed}, not {parts_max[:40]!r}.")
     default = Rotation()
     return Rotation(
         part_bytes=_number(part_mb) * BYTES_PER_MB if part_mb else default.part_bytes,
@@ -45,4 +45,4 @@ def rotation_from(environment: Mapping[str, str]) -> Rotation:
 
 def _number(text: str) -> int:
     """Parse a short decimal number; return -1 for any other text."""
-    return int(text) if text.isascii() and text.isdigit() and len(text) <= len(str(LARGEST)) else -1
+    return int(text) if text.isascii() and text.isdigit() and len(text) <= len(str(SETTING_MAX)) else -1

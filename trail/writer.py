@@ -9,11 +9,11 @@ from pathlib import Path
 from typing import Final, TextIO
 
 from trail.backlog import Backlog
-from trail.parts import Parts
+from trail.parts import PartWriter
 from trail.records import Event, Opening, Traced
 from trail.rotation import KEEP_ALL, Rotation
 
-LOT: Final = 256
+BATCH_RECORDS: Final = 256
 """Maximum records encoded per batch, which bounds how long the writer keeps the GIL from the actors.
 
 Each batch costs two thread switches. At saturation, put throughput relative to a node without a trail is 0.83 with
@@ -21,10 +21,10 @@ batches of 32, and 0.91 to 0.98 with this size. Batches of 1000 without a pause 
 99th percentile, this size by less than 1 ms.
 """
 
-GIVE_WAY_S: Final = 0.0002
+BATCH_PAUSE_S: Final = 0.0002
 """The pause after each full batch, in seconds, which lets other threads take the GIL."""
 
-IDLE_S: Final = 0.05
+POLL_INTERVAL_S: Final = 0.05
 """The idle writer's polling interval, in seconds. Polling saves the actors the cost of waking it."""
 
 
@@ -46,7 +46,7 @@ class Trail:
         wall: Callable[[], float] = time.time,
     ) -> None:
         self._complaints: Final = sys.stderr if complaints is None else complaints
-        self._parts: Final = Parts(directory, opening, rotation, clock, wall)
+        self._parts: Final = PartWriter(directory, opening, rotation, clock, wall)
         self._backlog = Backlog()
         self._ended = False
         self._ending: Final = threading.Lock()
@@ -62,7 +62,7 @@ class Trail:
     def write(self, event: Event) -> None:
         """Queue a named event, which is never shed. It is encoded later, so it must not be mutated."""
         if not self._ended and not self._backlog.add_event(event):
-            self._end("too many records wait")
+            self._end("the record queue is full")
 
     def record(self, record: Traced, weight_bytes: int = 0) -> None:
         """Queue a traced record that keeps about `weight_bytes` in memory; under overload, drop and count it."""
@@ -76,7 +76,7 @@ class Trail:
 
     def close_with_events_only(self, *, within_s: float) -> None:
         """Close the trail, writing only the queued named events; the other queued records are counted as shed."""
-        self._backlog.leave_out_what_is_traced()
+        self._backlog.drop_traced_records()
         self.close(within_s=within_s)
 
     def _run(self) -> None:
@@ -96,18 +96,18 @@ class Trail:
         self._parts.write([])
         while not self._ended:
             last = self._closing.is_set()
-            self._write_waiting()
+            self._write_queued()
             if last:
                 self._parts.close()
                 return
-            self._closing.wait(IDLE_S)
+            self._closing.wait(POLL_INTERVAL_S)
 
-    def _write_waiting(self) -> None:
+    def _write_queued(self) -> None:
         """Write all queued records in batches, with a pause between them for the actors' threads."""
-        while (taken := self._backlog.take(LOT)) and not self._ended:
+        while (taken := self._backlog.take(BATCH_RECORDS)) and not self._ended:
             self._parts.write(taken)
-            if len(taken) == LOT and not self._closing.is_set():
-                time.sleep(GIVE_WAY_S)
+            if len(taken) == BATCH_RECORDS and not self._closing.is_set():
+                time.sleep(BATCH_PAUSE_S)
 
     def _end(self, why: str) -> None:
         """Stop the trail and report the reason, once."""
@@ -116,5 +116,5 @@ class Trail:
                 return
             self._ended = True
         with contextlib.suppress(OSError, ValueError):  # the stream is closed, or has no reader
-            self._complaints.write(f"The audit trail {self.path} ends here: {why}.\n")
+            self._complaints.write(f"Stopped writing the audit trail {self.path}: {why}.\n")
             self._complaints.flush()

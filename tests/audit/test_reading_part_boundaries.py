@@ -7,13 +7,13 @@ import pytest
 from audit.reading.directory import Severity, read
 from tests.trail.stage import OPENING, event
 from trail import Rotation
-from trail.parts import Parts
+from trail.parts import PartWriter
 
 
 @pytest.fixture
 def rotated(tmp_path: Path) -> Path:
     """A trail of several parts."""
-    parts = Parts(tmp_path, OPENING, Rotation(part_bytes=2000), lambda: 0.0, lambda: 1000.0)
+    parts = PartWriter(tmp_path, OPENING, Rotation(part_bytes=2000), lambda: 0.0, lambda: 1000.0)
     for number in range(60):
         parts.write([event(number)])
     parts.close()

@@ -71,7 +71,7 @@ def test_an_actor_that_fails_ends_the_node_with_its_traceback_on_stderr_and_in_t
         replica.network.setblocking(False)
         with pytest.raises(BlockingIOError):
             replica.receive()
-    assert complaints.startswith("Replica 0000 stops: Traceback (most recent call last):\n")
+    assert complaints.startswith("Replica 0000 failed: Traceback (most recent call last):\n")
     assert complaints.endswith("OSError: [Errno 5] Input/output error\n")
     (failed,) = [event for event in events if event["event"] == "node.failed"]
     assert failed["error"] == "OSError(5, 'Input/output error')"

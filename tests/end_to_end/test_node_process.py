@@ -57,7 +57,7 @@ def test_a_trail_that_cannot_be_written_costs_the_trail_and_not_the_node(tmp_pat
         assert said(replica.receive()) == HELLO
         assert replica.end(signal.SIGTERM)[0] == 0
         complaints = replica.complaints()
-    assert complaints.startswith("The audit trail cannot be written to /proc/nowhere: ")
+    assert complaints.startswith("Cannot write the audit trail to /proc/nowhere: ")
     assert complaints.count("\n") == 1
 
 
@@ -99,8 +99,8 @@ def test_help_tells_of_arguments_and_of_every_setting(option: str) -> None:
 def test_help_tells_how_ids_and_values_are_written() -> None:
     told = run("--help").stdout
     for how in (
-        "letters as capitals: 0001, 00A1. FFFF is none",
-        "A variable that is empty counts as unset, but RAFT_DATA",
+        "upper-case hexadecimal digits: 0001, 00A1. FFFF is reserved",
+        "An empty variable counts as unset, but RAFT_DATA",
     ):
         assert how in " ".join(told.split())
 
@@ -117,17 +117,17 @@ def test_version_tells_name_and_version() -> None:
         ([], "PORT"),
         (["9000"], "ID"),
         (["9000", "0000"], "OTHER"),
-        (["x", "0000", "0001"], "'x' is no UDP port"),
-        (["0", "0000", "0001"], "'0' is no UDP port"),
-        (["65536", "0000", "0001"], "'65536' is no UDP port"),
+        (["x", "0000", "0001"], "'x' is not a valid UDP port"),
+        (["0", "0000", "0001"], "'0' is not a valid UDP port"),
+        (["65536", "0000", "0001"], "'65536' is not a valid UDP port"),
         (["9" * 5000, "0000", "0001"], "UDP port"),
-        (["9000", "zzzz", "0001"], "'zzzz' is no ID"),
-        (["9000", "00a1", "0001"], "'00a1' is no ID: four hexadecimal digits, letters as capitals, such as 00A1; FFFF"),
-        (["9000", "00000", "0001"], "'00000' is no ID"),
-        (["9000", "0000\n", "0001"], "is no ID"),
-        (["9000", "0000", "FFFF"], "'FFFF' is no ID"),
-        (["9000", "0000", "0000"], "each replica must be named once"),
-        (["9000", "0000", "0001", "0001"], "each replica must be named once"),
+        (["9000", "zzzz", "0001"], "'zzzz' is not a valid ID"),
+        (["9000", "00a1", "0001"], "'00a1' is not a valid ID: expected four upper-case hex digits, such as 00A1; FFFF"),
+        (["9000", "00000", "0001"], "'00000' is not a valid ID"),
+        (["9000", "0000\n", "0001"], "is not a valid ID"),
+        (["9000", "0000", "FFFF"], "'FFFF' is not a valid ID"),
+        (["9000", "0000", "0000"], "replica IDs must be unique"),
+        (["9000", "0000", "0001", "0001"], "replica IDs must be unique"),
         (["9000", "0000", "0001", "--faster"], "--faster"),
     ],
 )
@@ -154,7 +154,7 @@ def test_so_ends_its_process() -> None:
         ({"RAFT_HEARTBEAT_MS": "soon"}, "RAFT_HEARTBEAT_MS must be a whole number from 1 to "),
         ({"RAFT_HEARTBEAT_MS": "700"}, "RAFT_HEARTBEAT_MS (700) must be at most a third of "),
         ({"RAFT_ELECTION_TIMEOUT_MAX_MS": "500"}, "RAFT_ELECTION_TIMEOUT_MAX_MS (500) must be above "),
-        ({"RAFT_DATA": ""}, "RAFT_DATA is empty; name a directory, or unset it"),
+        ({"RAFT_DATA": ""}, "RAFT_DATA is empty; set it to a directory, or unset it"),
         ({"RAFT_DATA": "/" + "x" * 300}, f"/{'x' * 300} cannot be used as RAFT_DATA: file name too long."),
         ({"RAFT_TRAIL_LEVEL": "loud"}, "RAFT_TRAIL_LEVEL must be one of "),
         ({"RAFT_HEARTBEAT": "100"}, "'RAFT_HEARTBEAT' is no setting"),
@@ -207,12 +207,12 @@ def test_where_only_old_packages_are_it_names_the_versions_that_it_needs(tmp_pat
     command = [str(python), str(copy), "9000", "0000", "0001"]
     done = subprocess.run(command, env=PLAIN, capture_output=True, text=True, check=False, timeout=GENEROUS_S)
     assert done.returncode == 2
-    assert "msgspec 0.20, pykka 4.5, structlog 25, or newer ones: run 'make environment' in" in done.stderr
+    assert "at least msgspec 0.20, pykka 4.5, structlog 25: run 'make environment' in" in done.stderr
     assert done.stderr.count("\n") == 1
 
 
 def test_the_versions_that_it_needs_are_those_of_the_project() -> None:
     listed = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]["dependencies"]
-    for name, (least, below) in node.NEEDED.items():
+    for name, (least, below) in node.REQUIREMENTS.items():
         bounds = f"{name}>={'.'.join(map(str, least))}" + (f",<{'.'.join(map(str, below))}" if below else "")
         assert bounds in listed

@@ -210,8 +210,8 @@ def test_a_directory_that_cannot_be_written_to_is_said_once_and_the_node_serves(
         assert json.loads(asked(replica))["type"] == "pre_vote_reply"
         assert replica.end(signal.SIGTERM)[0] == 0
         complaints = replica.complaints()
-    why = f"The audit trail cannot be written to {tmp_path / 'file'}: it is no directory."
-    assert complaints == f"{why} The replica goes on without it.\n"
+    why = f"Cannot write the audit trail to {tmp_path / 'file'}: not a directory."
+    assert complaints == f"{why} Continuing without a trail.\n"
 
 
 @pytest.mark.parametrize(

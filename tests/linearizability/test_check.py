@@ -143,8 +143,8 @@ def test_the_explanation_is_a_sentence_with_the_answer_and_the_operations_beside
     violation = check([put("a", 0, None), put("b", 1, 2), get("b", 3, 4), get("", 5, 6.25)])
     assert violation is not None
     assert violation.explanation == (
-        "key 'k': get g5 of client 0016 answered '' (5.000000 s to 6.250000 s), which no order of execution "
-        "explains beside put p1 of client 0015 writing 'b' (1.000000 s to 2.000000 s)"
+        "key 'k': get g5 of client 0016 answered '' (5.000000 s to 6.250000 s), which is not linearizable "
+        "together with put p1 of client 0015 writing 'b' (1.000000 s to 2.000000 s)"
     )
 
 
@@ -152,8 +152,7 @@ def test_the_explanation_says_when_nobody_had_written_the_value() -> None:
     violation = check([get("a", 0, 1), put("a", 2, 3)])
     assert violation is not None
     assert violation.explanation == (
-        "key 'k': get g0 of client 0016 answered 'a' (0.000000 s to 1.000000 s), "
-        "which nobody had begun to write by then"
+        "key 'k': get g0 of client 0016 answered 'a' (0.000000 s to 1.000000 s), but no write of that value had started"
     )
 
 

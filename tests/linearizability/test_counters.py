@@ -39,8 +39,8 @@ def test_too_much_was_applied_twice() -> None:
     assert found is not None
     assert (found.kind, found.by) == ("applied twice", 3)
     assert found.explanation == (
-        "key 'hits' holds 13 instead of 8 to 10: 3 of what was added to it was applied twice "
-        "(5 additions acknowledged, 2 of unknown outcome)"
+        "key 'hits' holds 13 instead of 8 to 10: an amount of 3 was applied twice "
+        "(5 increments acknowledged, 2 of unknown outcome)"
     )
 
 

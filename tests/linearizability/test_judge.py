@@ -114,7 +114,7 @@ def test_the_explanation_names_key_client_answer_and_time() -> None:
     assert isinstance(found, Unexplained)
     assert found.explanation == (
         "key 'hits': INCR hits of client a answered 57 (1.000000 s to 2.000000 s), "
-        "which nothing explains that anybody had asked for by then"
+        "which no request invoked by then can explain"
     )
     history = [asked("SET k a", "OK", 10, 11), asked("SET x 1;GET k", ("OK", None), 12, 13, client="b")]
     found = judge(history, zero_s=10)
@@ -122,7 +122,7 @@ def test_the_explanation_names_key_client_answer_and_time() -> None:
     assert found.keys == ("x", "k")
     assert found.explanation == (
         "keys 'x', 'k': SET x 1, GET k of client b answered ('OK', nothing) (2.000000 s to 3.000000 s), "
-        "which no order of execution explains beside SET k a of client a answered 'OK' (0.000000 s to 1.000000 s)"
+        "which is not linearizable together with SET k a of client a answered 'OK' (0.000000 s to 1.000000 s)"
     )
 
 
@@ -130,7 +130,7 @@ def test_a_request_whose_answer_does_not_matter_is_told_without_it() -> None:
     found = judge(NOT_LINEARIZABLE["MSET half seen"][0])
     assert isinstance(found, Unexplained)
     assert found.requests[0].returned_at is None
-    assert "MSET x 1 y 1 of client a (from 0.000000 s, whatever became of it)" in found.explanation
+    assert "MSET x 1 y 1 of client a (from 0.000000 s, with any outcome)" in found.explanation
 
 
 def test_a_lock_that_many_want_is_judged_cheaply_while_some_outcomes_are_unknown() -> None:
@@ -164,7 +164,7 @@ def test_a_command_without_a_model_is_refused(command: str) -> None:
 
 
 def test_a_transaction_needs_an_answer_for_each_command() -> None:
-    with pytest.raises(ValueError, match="2 answers are due in a tuple, not None"):
+    with pytest.raises(ValueError, match="expected a tuple of 2 replies, not None"):
         judge([asked("GET a;GET b", None, 0, 1)])
 
 

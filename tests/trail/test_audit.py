@@ -62,5 +62,5 @@ def test_the_level_comes_from_the_environment(environment: Mapping[str, str], le
 
 
 def test_a_level_that_there_is_not_is_refused_in_one_sentence() -> None:
-    with pytest.raises(TrailError, match=r"^RAFT_TRAIL_LEVEL must be one of off, .*, and is 'loud'\.$"):
+    with pytest.raises(TrailError, match=r"^RAFT_TRAIL_LEVEL must be one of off, .*, not 'loud'\.$"):
         level_from({"RAFT_TRAIL_LEVEL": "loud"})

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from tests.trail.stage import did, event, records, took
 from trail import Payloads
-from trail.lines import Lines
+from trail.lines import LineEncoder
 from trail.records import Record
 
 TEXTS = st.text(st.characters(codec=None), max_size=20)
@@ -36,7 +36,7 @@ class Message:
 
 
 def lines(*given: Record) -> bytes:
-    writer = Lines()
+    writer = LineEncoder()
     return b"".join(writer.line(record) for record in given)
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from tests.trail.stage import GENEROUS_S, OPENING, event, numbers, records, took
 from trail import Rotation, Trail, TrailError, rotation_from
-from trail.parts import Parts
+from trail.parts import PartWriter
 
 SMALL = 2000
 """Bytes of a part: the opening and some dozen events."""
@@ -16,7 +16,7 @@ SMALL = 2000
 
 def rotated(directory: Path, count: int, *, parts_max: int = 0) -> list[str]:
     """The files that `count` events leave behind, oldest first."""
-    parts = Parts(directory, OPENING, Rotation(part_bytes=SMALL, parts_max=parts_max), lambda: 0.0, lambda: 1000.0)
+    parts = PartWriter(directory, OPENING, Rotation(part_bytes=SMALL, parts_max=parts_max), lambda: 0.0, lambda: 1000.0)
     for number in range(count):
         parts.write([event(number)])
     parts.close()
@@ -24,7 +24,7 @@ def rotated(directory: Path, count: int, *, parts_max: int = 0) -> list[str]:
 
 
 def test_a_part_begins_with_what_running_it_again_needs(tmp_path: Path) -> None:
-    Parts(tmp_path, OPENING, Rotation(), lambda: 12.5, lambda: 1000.0).close()
+    PartWriter(tmp_path, OPENING, Rotation(), lambda: 12.5, lambda: 1000.0).close()
     (opened,) = records((tmp_path / "0001.jsonl").read_bytes())
     assert list(opened.items()) == [
         ("record", "opened"),
@@ -89,7 +89,7 @@ def test_a_part_ends_with_the_line_that_fills_it(tmp_path: Path) -> None:
 
 
 def test_parts_also_change_within_what_is_written_at_once(tmp_path: Path) -> None:
-    parts = Parts(tmp_path, OPENING, Rotation(part_bytes=SMALL))
+    parts = PartWriter(tmp_path, OPENING, Rotation(part_bytes=SMALL))
     parts.write([event(number) for number in range(60)])
     parts.close()
     files = sorted(tmp_path.iterdir(), key=lambda path: (len(path.name), path.name))
@@ -99,7 +99,7 @@ def test_parts_also_change_within_what_is_written_at_once(tmp_path: Path) -> Non
 
 def test_a_later_part_begins_at_the_moment_of_the_record_before_it(tmp_path: Path) -> None:
     """Were it ahead of what still waits, receipts elsewhere could seem to come before their sendings."""
-    parts = Parts(tmp_path, OPENING, Rotation(part_bytes=1), lambda: 100.0, lambda: 5000.0)
+    parts = PartWriter(tmp_path, OPENING, Rotation(part_bytes=1), lambda: 100.0, lambda: 5000.0)
     parts.write([took(30), took(20), took(40)])
     parts.close()
     second, third = (records((tmp_path / f"0001.part{part}.jsonl").read_bytes())[0] for part in (3, 4))
@@ -118,7 +118,7 @@ def test_of_many_parts_the_first_and_the_newest_are_kept(tmp_path: Path) -> None
 
 
 def test_a_part_that_somebody_has_deleted_is_no_reason_to_stop(tmp_path: Path) -> None:
-    parts = Parts(tmp_path, OPENING, Rotation(part_bytes=1, parts_max=2))
+    parts = PartWriter(tmp_path, OPENING, Rotation(part_bytes=1, parts_max=2))
     parts.write([event(1), event(2)])
     parts.path.unlink()
     parts.write([event(3), event(4), event(5)])
@@ -136,16 +136,12 @@ def test_sizes_come_from_the_environment() -> None:
 
 @pytest.mark.parametrize("text", ["0", "-1", "1.5", "100001", "many", "٣", "9" * 5000])
 def test_a_size_that_cannot_be_is_refused_in_one_sentence(text: str) -> None:
-    with pytest.raises(
-        TrailError, match=r"^RAFT_TRAIL_PART_MB must be a whole number from 1 to 100000, and is '.*'\.$"
-    ):
+    with pytest.raises(TrailError, match=r"^RAFT_TRAIL_PART_MB must be an integer from 1 to 100000, not '.*'\.$"):
         rotation_from({"RAFT_TRAIL_PART_MB": text})
 
 
 @pytest.mark.parametrize("text", ["1", "-1", "100001", "all"])
 def test_a_number_of_parts_that_cannot_be_is_refused_in_one_sentence(text: str) -> None:
-    sentence = (
-        r"^RAFT_TRAIL_PARTS_MAX must be 0, which keeps all parts, or a whole number from 2 to 100000, and is '.*'\.$"
-    )
+    sentence = r"^RAFT_TRAIL_PARTS_MAX must be 0, which keeps all parts, or an integer from 2 to 100000, not '.*'\.$"
     with pytest.raises(TrailError, match=sentence):
         rotation_from({"RAFT_TRAIL_PARTS_MAX": text})

@@ -10,7 +10,7 @@ import pytest
 
 from tests.trail.stage import GENEROUS_S, OPENING, Gate, behind_opened, event, numbers, records, took, written
 from trail import Rotation, Trail, TrailError, backlog, parts
-from trail.writer import LOT
+from trail.writer import BATCH_RECORDS
 
 
 class Kept(dict[str, object]):
@@ -97,7 +97,7 @@ def test_what_leaves_the_process_are_whole_lines(monkeypatch: pytest.MonkeyPatch
     for number in range(1000):
         trail.record(took(number, "a long message" * number))
     trail.close(within_s=GENEROUS_S)
-    assert len(file.held) > 1000 // LOT, "in lots"
+    assert len(file.held) > 1000 // BATCH_RECORDS, "in lots"
     assert all(held.endswith(b"\n") for held in file.held)
     assert len(behind_opened(file.held[-1])) == 1000
 
@@ -107,7 +107,7 @@ def test_a_directory_that_cannot_be_written_is_one_sentence(tmp_path: Path) -> N
     file.write_text("not a directory")
     with pytest.raises(TrailError) as caught:
         Trail(file / "trail", OPENING)
-    assert str(caught.value) == f"The audit trail cannot be written to {file / 'trail'}: not a directory."
+    assert str(caught.value) == f"Cannot write the audit trail to {file / 'trail'}: not a directory."
 
 
 def test_a_disk_that_is_full_is_reported_once_and_costs_only_the_trail(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -119,7 +119,7 @@ def test_a_disk_that_is_full_is_reported_once_and_costs_only_the_trail(monkeypat
     trail.close(within_s=GENEROUS_S)
     trail.write(event(100))
     trail.record(took(101))
-    assert complaints.getvalue() == "The audit trail nowhere/0001.jsonl ends here: No space left on device.\n"
+    assert complaints.getvalue() == "Stopped writing the audit trail nowhere/0001.jsonl: No space left on device.\n"
 
 
 def test_a_disk_that_refuses_the_next_part_is_reported_once(tmp_path: Path) -> None:
@@ -130,7 +130,7 @@ def test_a_disk_that_refuses_the_next_part_is_reported_once(tmp_path: Path) -> N
     for number in range(1000):
         trail.write(event(number))
     trail.close(within_s=GENEROUS_S)
-    assert complaints.getvalue() == f"The audit trail {directory}/0001.part2.jsonl ends here: File exists.\n"
+    assert complaints.getvalue() == f"Stopped writing the audit trail {directory}/0001.part2.jsonl: File exists.\n"
     found = numbers((directory / "0001.jsonl").read_bytes())
     assert found
     assert found == list(range(len(found))), "what came before is there"
@@ -168,7 +168,7 @@ def test_an_end_is_said_once_also_when_there_are_two_reasons(monkeypatch: pytest
         trail.write(event(number))
     file.opened.set()
     trail.close(within_s=GENEROUS_S)
-    assert complaints.getvalue().count("ends here") == 1
+    assert complaints.getvalue().count("Stopped writing") == 1
 
 
 def test_a_disk_that_hangs_delays_an_end_no_longer_than_it_may(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -220,5 +220,6 @@ def test_more_events_than_can_ever_be_written_end_the_trail_loudly(monkeypatch: 
     said = complaints.getvalue()
     file.opened.set()
     trail.close(within_s=GENEROUS_S)
-    assert said == complaints.getvalue() == "The audit trail nowhere/0001.jsonl ends here: too many records wait.\n"
+    assert said == complaints.getvalue()
+    assert said == "Stopped writing the audit trail nowhere/0001.jsonl: the record queue is full.\n"
     assert len(records(file.getvalue())) == 1

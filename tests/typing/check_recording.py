@@ -23,7 +23,7 @@ from messages.wire import Get, Hello
 from recording import Recorder, RecordingDatagrams, RecordingRuntime, RecordingStorage
 from recording.ports import Network, RecordingTimer
 from recording.recorder import Sink
-from recording.runtime import Noting, Told
+from recording.runtime import Tagged, TaggingAddress
 from trail import Trail
 
 START = Start(at=Instant(1.0))
@@ -75,13 +75,13 @@ def wirings_are_checked_through_the_recording(
 
 
 def a_noting_address_takes_what_is_behind_it(
-    behind: Address[Told[Flush]], bare: Address[Flush], recorder: Recorder
+    behind: Address[Tagged[Flush]], bare: Address[Flush], recorder: Recorder
 ) -> None:
     """It adds the cause; the mailbox must take both."""
-    noting = Noting(behind, recorder)
+    noting = TaggingAddress(behind, recorder)
     noting.tell(Flush(moves_on=False))
     noting.tell(RESET)  # type: ignore[arg-type]
-    Noting[Flush](bare, recorder)  # type: ignore[arg-type]
+    TaggingAddress[Flush](bare, recorder)  # type: ignore[arg-type]
 
 
 def recording_ports_are_the_ports(
