@@ -1,7 +1,7 @@
-"""Keys that end, whatever they hold: one is gone some time after its deadline, and not before.
+"""The checker's model of key expiry: a key of any type disappears some time after its expiry time, never before.
 
-The checker knows no clock. What takes a key away is a request of its own, which `with_ends` adds to a history for each
-deadline that is set; and it takes the key away only if that still has this deadline.
+The model has no clock. Instead, `with_ends` adds an expiry request to the history for each TTL that is set. That
+request deletes the key only if the key still has the same TTL.
 """
 
 from __future__ import annotations
@@ -19,12 +19,12 @@ from linearizability.holdings import ONLY_READING, TYPED_COMMANDS, Life, explain
 from linearizability.requests import ANYTHING, Action, Request, Values
 
 ENDS: Final = "ENDS"
-"""Not a command: the time of a key is over."""
+"""A pseudo-command, `("ENDS", key, ttl_id)`: the key expires."""
 CHANGED: Final = "CHANGED"
-"""`("CHANGED", "k", "v")` is no command either: a transaction was refused, for `k` did not hold `v` any more."""
+"""A pseudo-command, `("CHANGED", "k", "v")`: a transaction was aborted because the watched `k` no longer held `v`."""
 
-Name: TypeAlias = Hashable
-"""Of a deadline: which request has set it."""
+TtlId: TypeAlias = Hashable
+"""The identity of a TTL: the request and command that set it."""
 
 _UNITS: Final = {b"PX": 0.001, b"EX": 1.0}
 _EXPIRY: Final = {b"PEXPIRE": 0.001, b"EXPIRE": 1.0}
@@ -32,34 +32,32 @@ _CONDITIONS: Final = frozenset({b"NX", b"XX", b"GET"})
 
 
 def with_ends(history: Iterable[Request], *, early_s: float, late_s: float | None) -> list[Request]:
-    """The history, and in it the ends of all deadlines that it sets.
+    """Return the history with an added expiry request for each TTL that it sets.
 
-    A key is there until `early_s` before its time is over, counted from when its deadline may have been set, and not
-    `late_s` after it; where that is None, it may be there for any time.
+    A key may expire up to `early_s` seconds before its earliest possible expiry time, and must be gone `late_s` seconds
+    after its latest possible one. If `late_s` is None, it may remain indefinitely.
     """
     seen = list(history)
     ends = (
         Request(
             client="time",
-            asked=(ENDS, key.decode("utf-8", "surrogateescape"), _name(request, number)),
-            invoked_at=max(request.invoked_at, request.invoked_at + lasts_s - early_s),
-            returned_at=None
-            if late_s is None or request.returned_at is None
-            else request.returned_at + lasts_s + late_s,
+            asked=(ENDS, key.decode("utf-8", "surrogateescape"), _ttl_id(request, number)),
+            invoked_at=max(request.invoked_at, request.invoked_at + ttl_s - early_s),
+            returned_at=None if late_s is None or request.returned_at is None else request.returned_at + ttl_s + late_s,
         )
         for request in seen
         for number, command in enumerate(_commands(request))
-        for key, lasts_s in _deadlines(command)
+        for key, ttl_s in _ttls(command)
     )
     return [*seen, *ends]
 
 
 class Lifetimes:
-    """The model of a store that knows, beside all that `Commands` does, deadlines, hashes and sets.
+    """The model of a store with the string commands of `Commands`, plus TTLs, hashes, sets, sorted sets and lists.
 
-    Deadlines are set by SET with PX or EX, PEXPIRE and EXPIRE without options, kept by SET with KEEPTTL and by whatever
-    changes a part of what is there, and ended by PERSIST and by any other SET. On a key that is ever used as a hash or
-    a set, the commands of `holdings` are known, and those on deadlines.
+    A TTL is set by SET with PX or EX, and by PEXPIRE and EXPIRE without options. It is kept by SET with KEEPTTL and by
+    commands that modify a value in place, and removed by PERSIST and any other SET. A key that is ever used as a
+    collection supports the commands of `holdings` and the TTL commands.
     """
 
     initial: Hashable = None
@@ -68,22 +66,22 @@ class Lifetimes:
         seen = list(history)
         self._commands: Final = Commands(map(_as_read, seen))
         commands = [command for request in seen for command in _commands(request)]
-        self._holding: Final = frozenset(
+        self._typed: Final = frozenset(
             key for command in commands if command[0] in TYPED_COMMANDS for key in keys_of(command)
         )
-        self._mortal: Final = self._holding.union(command[1] for command in commands if _concerns_deadlines(command))
+        self._expiring: Final = self._typed.union(command[1] for command in commands if _uses_ttl(command))
 
     def action(self, request: Request) -> Action:
-        """Say what `request` does; ValueError for a command or an option that is not known."""
+        """Return the effect of `request`; raises ValueError for an unsupported command or option."""
         if request.asked[0] == CHANGED:
             return _changed(request)
         if request.asked[0] == ENDS:
-            return _ends(request)
+            return _expiry_action(request)
         if request.asked[0] == DRAWN:
             return self._drawn(request)
         commands = tuple(_commands(request))
         keys = tuple(dict.fromkeys(key for command in commands for key in _keys(command)))
-        if self._mortal.isdisjoint(keys):
+        if self._expiring.isdisjoint(keys):
             return self._commands.action(request)
         answered = UNKNOWN if request.returned_at is None else plain_answer(request.answered)
         is_transaction = isinstance(request.asked[0], tuple)
@@ -92,7 +90,7 @@ class Lifetimes:
         def step(values: Values) -> Values | None:
             held = dict(zip(keys, values, strict=True))
             for number, (command, answer) in enumerate(zip(commands, answers, strict=True)):
-                if not self._explains(command, answer, held, _name(request, number)):
+                if not self._explains(command, answer, held, _ttl_id(request, number)):
                     return None
             return tuple(held.values())
 
@@ -100,11 +98,11 @@ class Lifetimes:
             keys=tuple(key.decode("utf-8", "surrogateescape") for key in keys),
             step=step,
             only_reads=all(command[0] in ONLY_READING or command[0] == b"MGET" for command in commands),
-            same_as=(commands, answered, _name(request, 0) if any(map(_lasts_s, commands)) else None),
+            same_as=(commands, answered, _ttl_id(request, 0) if any(map(_ttl_s, commands)) else None),
         )
 
     def _drawn(self, request: Request) -> Action:
-        """What chance may have decided, if it has not decided otherwise."""
+        """Model one possible outcome of an unanswered SPOP; it does nothing if another outcome has taken effect."""
         _, token, commands = request.asked
         assert isinstance(commands, tuple)
         action = self.action(replace(request, asked=commands))
@@ -118,42 +116,42 @@ class Lifetimes:
 
         return Action(keys=(*action.keys, str(token)), step=step)
 
-    def _explains(self, command: Sequence[bytes], answer: object, held: dict[bytes, object], name: Name) -> bool:
-        """Run one command, and say whether its answer can be the one that was given."""
+    def _explains(self, command: Sequence[bytes], answer: object, held: dict[bytes, object], name: TtlId) -> bool:
+        """Apply one command to the values in `held`, and check that the received reply is possible."""
         if command[0] in _EXPIRY or command[0] == b"PERSIST":
             old = held[command[1]]
             is_done = isinstance(old, Life) and (command[0] != b"PERSIST" or old.deadline is not None)
             if isinstance(old, Life) and is_done:
                 held[command[1]] = Life(old.text, None if command[0] == b"PERSIST" else name)
             return answer is UNKNOWN or answer == is_done
-        if command[0] in TYPED_COMMANDS or not self._holding.isdisjoint(_keys(command)):
+        if command[0] in TYPED_COMMANDS or not self._typed.isdisjoint(_keys(command)):
             return explains(command, answer, held)
         before = {key: held[key] for key in _keys(command)}
         texts: dict[bytes, object] = {
             key: life.text if isinstance(life, Life) else life for key, life in before.items()
         }
-        for deed in deeds_of(_without_deadline(command), answer):
+        for deed in deeds_of(_without_ttl(command), answer):
             if not deed.explains(texts):
                 return False
         for key, new in texts.items():
             held[key] = new
-            if key in self._mortal and isinstance(new, bytes):
-                held[key] = Life(new, _deadline_after(command, before[key], name))
+            if key in self._expiring and isinstance(new, bytes):
+                held[key] = Life(new, _ttl_after(command, before[key], name))
         return True
 
 
-def _deadline_after(command: Sequence[bytes], before: object, name: Name) -> Name | None:
-    """The deadline of a key that is there after a command: whatever writes a text anew says that of it, too."""
+def _ttl_after(command: Sequence[bytes], before: object, name: TtlId) -> TtlId | None:
+    """Return a key's TTL after a string command: overwriting the value replaces the TTL, unless KEEPTTL is given."""
     options = command[3:] if command[0] == b"SET" else ()
     old = before if isinstance(before, Life) else None
     is_refused = (b"NX" in options and old is not None) or (b"XX" in options and old is None)
     if command[0] not in {b"SET", b"GETSET", b"MSET"} or b"KEEPTTL" in options or is_refused:
         return None if old is None else old.deadline
-    return None if _lasts_s(command) is None else name
+    return None if _ttl_s(command) is None else name
 
 
-def _ends(request: Request) -> Action:
-    """A key goes if it still has that deadline."""
+def _expiry_action(request: Request) -> Action:
+    """Model an expiry request: it deletes the key if the key still has that TTL."""
     _, key, name = request.asked
 
     def step(values: Values) -> Values | None:
@@ -164,12 +162,12 @@ def _ends(request: Request) -> Action:
 
 
 def _as_read(request: Request) -> Request:
-    """What was read before a transaction that is refused is told apart from all else, like any answer."""
+    """Treat an aborted transaction's watched value as a reply, so that it is not replaced by a placeholder."""
     return replace(request, answered=request.asked[2]) if request.asked[0] == CHANGED else request
 
 
 def _changed(request: Request) -> Action:
-    """A key holds something else."""
+    """Model an aborted transaction: the key must differ from the watched value."""
     _, key, was = request.asked
     before = None if was is None else text(was)
 
@@ -181,13 +179,13 @@ def _changed(request: Request) -> Action:
     return Action(keys=(str(key),), step=step, only_reads=True, is_by_key=True)
 
 
-def _name(request: Request, number: int) -> Name:
-    """What tells the deadline that a command of a request sets from all others."""
+def _ttl_id(request: Request, number: int) -> TtlId:
+    """Return the identity of the TTL that command `number` of `request` sets."""
     return request.client, request.invoked_at, request.asked, number
 
 
 def _commands(request: Request) -> Iterator[tuple[bytes, ...]]:
-    """All commands of a request, their names and options in capitals."""
+    """Yield the commands of a request as bytes, with their names and SET options in upper case."""
     if request.asked[0] in {ENDS, CHANGED}:
         return
     asked = request.asked[2] if request.asked[0] == DRAWN else request.asked
@@ -207,18 +205,18 @@ def _keys(command: Sequence[bytes]) -> Sequence[bytes]:
     return command[1::2] if command[0] == b"MSET" else command[1:2]
 
 
-def _deadlines(command: Sequence[bytes]) -> Iterator[tuple[bytes, float]]:
-    """Which key a command gives a deadline, and how long that is from then on, in seconds."""
-    found = _lasts_s(command)
+def _ttls(command: Sequence[bytes]) -> Iterator[tuple[bytes, float]]:
+    """Yield the key and the TTL in seconds, if the command sets a TTL."""
+    found = _ttl_s(command)
     if found is not None:
         yield command[1], found
 
 
-def _concerns_deadlines(command: Sequence[bytes]) -> bool:
+def _uses_ttl(command: Sequence[bytes]) -> bool:
     return command[0] in {*_EXPIRY, b"PERSIST"} or (command[0] == b"SET" and not _CONDITIONS.issuperset(command[3:]))
 
 
-def _lasts_s(command: Sequence[bytes]) -> float | None:
+def _ttl_s(command: Sequence[bytes]) -> float | None:
     if command[0] in _EXPIRY:
         return int(command[2]) * _EXPIRY[command[0]]
     if command[0] == b"SET":
@@ -228,8 +226,8 @@ def _lasts_s(command: Sequence[bytes]) -> float | None:
     return None
 
 
-def _without_deadline(command: Sequence[bytes]) -> Sequence[bytes]:
-    """A SET as `Commands` knows it."""
+def _without_ttl(command: Sequence[bytes]) -> Sequence[bytes]:
+    """Remove the TTL options from a SET, so that the string model accepts it."""
     if command[0] != b"SET":
         return command
     kept = list(command[:3])

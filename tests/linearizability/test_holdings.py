@@ -140,7 +140,8 @@ def test_what_one_copy_of_the_data_answers_is_explained(history: History) -> Non
 
 @pytest.mark.parametrize("history", WRONG.values(), ids=WRONG)
 def test_what_it_never_answers_is_found(history: History) -> None:
-    assert "which no" in judged(history)
+    explanation = judged(history)
+    assert "is not linearizable together with" in explanation or "no request invoked by then" in explanation
 
 
 def answered_in_turn(seed: int, protocol: str, some: type[RandomHoldings | RandomRanked]) -> list[Request]:
