@@ -232,6 +232,6 @@ def test_a_wrong_value_is_one_sentence_and_exit_code_2(tmp_path: Path, variable:
     done = run("9000", "0000", "0001", "0002", environment=environment)
     assert (done.returncode, done.stdout) == (2, "")
     assert done.stderr.startswith(f"{variable} must be ")
-    assert done.stderr.endswith(f"and is {value!r}.\n")
+    assert done.stderr.endswith(f", not {value!r}.\n")
     assert done.stderr.count("\n") == 1
     assert list(tmp_path.iterdir()) == []
