@@ -17,7 +17,7 @@ def require_environment() -> None:
     if sys.version_info >= (3, 11) and all(importlib.util.find_spec(name) for name in NEEDED):
         return
     root = Path(__file__).resolve().parent.parent
-    sentence = "Reading a trail needs Python 3.11 or newer with {}: run 'make environment' in {} once, then use {}.\n"
+    sentence = "The audit tool needs Python 3.11 or newer with {}: run 'make environment' in {} once, then use {}.\n"
     sys.stderr.write(sentence.format(", ".join(NEEDED), root, root / ".venv" / "bin" / "python"))
     sys.exit(2)
 

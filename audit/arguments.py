@@ -8,20 +8,21 @@ from typing import Final, Protocol
 from util.installation import document, load_module
 from util.program_name import command
 
-_DESCRIPTION: Final = "Look into the audit trail of a run: what happened, in which order, and why."
+_DESCRIPTION: Final = "Inspect, verify and replay the audit trail of a run."
 _EXAMPLES: Final = f"""\
-A trail is a directory of files like 0001.jsonl, one for each replica. Without a directory, the newest under ./runs is
-read. To begin with:
+A trail is a directory of files like 0001.jsonl, one for each replica. The default is the newest one under ./runs.
 
-  typed-raft audit summary                          what happened, anomalies first
-  typed-raft audit timeline --event-only            the named events, in the order of cause and effect
-  typed-raft audit timeline --mid M17               the whole life of one request, through all replicas
-  typed-raft audit timeline --term 3 --node 0002    what replica 0002 did in term 3
-  typed-raft audit COMMAND --help                   what a command takes, with examples
+examples:
 
-Exit code: 0 when all is well; 1 when something is wrong in the run, or the trail is damaged; 2 when nothing can be
-read, or for a bad command line; verify also gives 3, when nothing wrong was found but records are missing.
-{document("debugging.md")} walks through it all."""
+  typed-raft audit summary                          overview of the run, anomalies first
+  typed-raft audit timeline --event-only            named events in causal order
+  typed-raft audit timeline --mid M17               trace one request through all replicas
+  typed-raft audit timeline --term 3 --node 0002    records of replica 0002 in term 3
+  typed-raft audit COMMAND --help                   options and examples of a command
+
+Exit code: 0 on success; 1 if the run has errors or the trail is damaged; 2 if nothing can be read, or on a usage
+error; 3 (verify only) if no error was found but records are missing.
+For a walkthrough, see {document("debugging.md")}"""
 
 
 class CommandModule(Protocol):
@@ -44,23 +45,21 @@ class Command:
 
 
 COMMANDS: Final = (
-    Command(name="summary", module="audit.summary.command", line="what happened in the run, anomalies first"),
-    Command(
-        name="timeline", module="audit.timeline.command", line="all records in the order of cause and effect, filtered"
-    ),
+    Command(name="summary", module="audit.summary.command", line="summarize the run, anomalies first"),
+    Command(name="timeline", module="audit.timeline.command", line="list and filter records in causal order"),
     Command(
         name="verify",
         module="audit.rules.verify",
-        line="run every actor again, check Raft's invariants and the clients",
+        line="replay all actors, and check Raft invariants and client histories",
     ),
-    Command(name="state", module="audit.replaying.state", line="the state of every actor at a point of the run"),
-    Command(name="diff", module="audit.replaying.diff", line="how two states differ: two points, or two replicas"),
+    Command(name="state", module="audit.replaying.state", line="show the state of every actor at a point in the run"),
+    Command(name="diff", module="audit.replaying.diff", line="compare actor states between two points or two replicas"),
     Command(
-        name="extract", module="audit.replaying.extract", line="make a regression test of a stretch of one actor's life"
+        name="extract", module="audit.replaying.extract", line="generate a regression test from an actor's deliveries"
     ),
-    Command(name="page", module="audit.page.command", line="one HTML file with a diagram of the whole run"),
-    Command(name="log", module="audit.data.log", line="of a data directory, not a trail: term, vote and log"),
-    Command(name="check", module="audit.data.check", line="of a data directory, not a trail: is it what was written"),
+    Command(name="page", module="audit.page.command", line="write a diagram of the run as one HTML file"),
+    Command(name="log", module="audit.data.log", line="show the term, vote and log stored in a data directory"),
+    Command(name="check", module="audit.data.check", line="check the integrity of a data directory"),
 )
 """All subcommands. To add one, add a row and its module; a module is imported only when its subcommand is used."""
 

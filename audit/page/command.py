@@ -26,15 +26,15 @@ SUMMARY_WIDTH: Final = 52
 """Width of the summary text in characters, chosen to fit the page's side panel."""
 
 _DESCRIPTION: Final = """\
-Write one self-contained HTML file that shows the run: a lane for each replica with its roles and terms, messages as
-arrows, lost ones ending in a cross, commits, requests; to zoom, pan and search, with every record behind it. It opens
-from disk and needs no network."""
+Write an interactive diagram of the run as one self-contained HTML file that needs no network. Each replica has a lane
+with its roles, terms, commits and requests; messages are arrows, and lost ones end in a cross. You can zoom, pan,
+search and inspect every record."""
 _EPILOG: Final = """\
 examples:
   typed-raft audit page runs/run-1 -o run.html
   typed-raft audit page runs/run-1 --from 12 --to 15      three seconds of a long run
 
-exit code: 0; 1 when the trail is damaged, but the page is written; 2 when nothing can be read or written."""
+exit code: 0 on success; 1 if the trail is damaged (the page is still written); 2 if reading or writing fails."""
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -47,11 +47,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         type=float,
         dest="begin",
         metavar="S",
-        help="only what came at this second or later; it may be negative",
+        help="start of the time range, in seconds (may be negative)",
     )
-    parser.add_argument("--to", type=float, dest="end", metavar="S", help="only what came no later than that")
+    parser.add_argument("--to", type=float, dest="end", metavar="S", help="end of the time range, in seconds")
     parser.add_argument(
-        "-o", "--output", metavar="OUT.html", type=Path, help="where to write it (default: named after the directory)"
+        "-o", "--output", metavar="OUT.html", type=Path, help="output file (default: named after the directory)"
     )
 
 
@@ -64,7 +64,7 @@ def run(parsed: argparse.Namespace) -> int:
     try:
         remark = page_of(trails, out, title=directory.resolve().name, begin=parsed.begin, end=parsed.end)
     except OSError as error:
-        raise ReadError(f"{out}: the page cannot be written: {reason_of(error)}.") from error
+        raise ReadError(f"Cannot write the page to {out}: {reason_of(error)}.") from error
     if remark:
         sys.stderr.write(f"{remark}\n")
     print(f"Wrote {out} ({out.stat().st_size / 1e6:.1f} MB).")
@@ -96,13 +96,13 @@ def page_of(trails: Trails, out: Path, *, title: str, begin: float | None = None
 
 def _shown(trails: Trails, begin: float | None, end: float | None) -> tuple[list[Located], str]:
     """Return the records for the page and a warning; if they exceed the size limit, only the named events."""
-    how = f"no browser opens a page with more than {RECORDS_BYTES_MAX / 1e6:.0f} MB of records"
+    how = f"browsers cannot open a page with more than {RECORDS_BYTES_MAX / 1e6:.0f} MB of records"
     try:
         return select_records(trails, begin=begin, end=end), ""
     except TooLargeError:
         pass
     try:
-        remark = f"Only named events are in the page, for {how}: name a part of the run with --from and --to."
+        remark = f"The page has only named events, because {how}: select a time range with --from and --to."
         return select_records(trails, begin=begin, end=end, events_only=True), remark
     except TooLargeError:
-        raise ReadError(f"The page is not written: {how}; name a part of the run with --from and --to.") from None
+        raise ReadError(f"Cannot write the page: {how}; select a time range with --from and --to.") from None

@@ -24,18 +24,18 @@ class Caveats:
         at, end = self._at(cut), max(map(self._end, self._trails.nodes))
         if at < self._began_s:
             began = f"{self._began_s:.3f} s" if self._began_s else "0"
-            yield f"{cut.point} lies before the run, which began at {began}: every actor is shown as it was built."
+            yield f"{cut.point} lies before the run, which began at {began}: actors are shown in their initial state."
         if at > end:
-            yield f"{cut.point} lies after the run, which ended at {end:.3f} s: its end is shown."
+            yield f"{cut.point} lies after the run, which ended at {end:.3f} s: the final state is shown."
 
     def of_replica(self, trail: NodeTrail, cut: Cut) -> Iterator[str]:
         """Yield a caveat if the replica's trail starts after the point or ends before it."""
         at = min(self._at(cut), max(map(self._end, self._trails.nodes)))
         begin, end = self._times.since_start(trail.records[0].record), self._end(trail)
         if self._began_s <= at < begin:
-            yield f"its trail begins at {begin:.3f} s, after this point: every actor is shown as it was built"
+            yield f"its trail begins at {begin:.3f} s, after this point: actors are shown in their initial state"
         if end < at - _TOGETHER_S and cut.counts[trail.name] == len(trail.records):
-            yield f"its trail ends at {end:.3f} s, before this point: this is what it knew last"
+            yield f"its trail ends at {end:.3f} s, before this point: its last known state is shown"
 
     def clock(self, trail: NodeTrail) -> str:
         """Describe the replica's clock reading at second 0, needed to interpret times in its state (`core.now`)."""

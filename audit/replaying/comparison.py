@@ -89,7 +89,7 @@ def check_replay(trail: NodeTrail) -> ReplayResult:
     if trail.opened is None or not trail.is_complete_from_start:
         return _not_run(trail, "its beginning is missing")
     if trail.level != "full":
-        return _not_run(trail, f"its trail is of level {trail.level!r}, which has no messages")
+        return _not_run(trail, f"its trail is of level {trail.level!r}, which records no messages")
     try:
         return _Comparison(trail, Replay(trail.opened, sync_failures(trail.records))).result()
     except ReplayError as error:
@@ -152,7 +152,7 @@ class _Comparison:
             case Did():
                 self._did(located, located.record)
             case Event(event="node.failed"):
-                self._failed_then(located)
+                self._recorded_failure(located)
             case _:
                 return
         self._replayed += 1
@@ -167,25 +167,25 @@ class _Comparison:
                 raise _StoppedError(f"a part before {located.place} is missing")
             self._part = record.part
         elif located.line != before.line + 1 or located.file != before.file:
-            raise _StoppedError(f"what stands before {located.place} cannot be read")
+            raise _StoppedError(f"the records before {located.place} cannot be read")
         elif isinstance(record, Event) and record.event == "trail.shed":
-            raise _StoppedError(f"records are missing from {located.place} on: the replica shed them")
+            raise _StoppedError(f"records are missing from {located.place} on: the replica dropped them under load")
         elif isinstance(record, Event) and record.event == "trail.unwritable":
             raise _StoppedError(f"the record at {located.place} could not be written")
         self._before = located
 
-    # --- what was taken ----------------------------------------------------------------------------------------
+    # --- deliveries --------------------------------------------------------------------------------------------
 
     def _took(self, located: Located, took: Took) -> None:
         self._check_number(located, took)
-        self._check_teller(located, took)
+        self._check_sender(located, took)
         self._check_all_done(located, took)
         try:
             done = self._replay.deliver(took)
         except UndecodableError as error:
-            raise self._diverged(located, None, "a message that this actor takes", f"none: {error}") from error
+            raise self._diverged(located, None, "a valid message for this actor", f"none: {error}") from error
         except Exception as error:
-            raise self._failed_now(located, took, error) from error
+            raise self._replay_failed(located, took, error) from error
         for each in done:
             if isinstance(each, SentMessage):
                 self._told[took.actor, each.to].append(_Pending(by=located, n=took.n, done=each))
@@ -195,31 +195,31 @@ class _Comparison:
     def _check_number(self, located: Located, took: Took) -> None:
         taken = self._taken.get(took.actor, 0)
         if took.actor not in self._replay.actors:
-            raise self._diverged(located, None, "an actor of this replica", f"none is called {took.actor!r}")
+            raise self._diverged(located, None, "an actor of this replica", f"no actor named {took.actor!r}")
         if took.n != taken + 1:
             if self._trail.has_gaps:
                 raise _StoppedError(f"records are missing before {located.place}")
             raise self._diverged(located, None, f"delivery {taken + 1} of {took.actor}", f"delivery {took.n}")
         self._taken[took.actor] = took.n
 
-    def _check_teller(self, located: Located, took: Took) -> None:
+    def _check_sender(self, located: Located, took: Took) -> None:
         """Check that a recorded delivery equals the oldest undelivered message that its sender produced in the
         replay.
         """
         if took.by is None:
             if took.type not in _FROM_OUTSIDE:
-                raise self._diverged(located, None, f"a {took.type} that an actor tells", "one that nobody told")
+                raise self._diverged(located, None, f"a {took.type} sent by an actor", "one without a sender")
             return
-        teller, n = took.by
-        waiting = self._told[teller, took.actor]
+        sender, n = took.by
+        waiting = self._told[sender, took.actor]
         if not waiting or waiting[0].n > n:
-            expected = f"{teller}, in its delivery {n}, tells {took.actor} nothing more"
-            raise self._diverged(located, self._delivery(teller, n), expected, describe_delivery(took))
+            expected = f"{sender}, in its delivery {n}, sends {took.actor} nothing more"
+            raise self._diverged(located, self._delivery(sender, n), expected, describe_delivery(took))
         pending = waiting.popleft()
         told = pending.done
         if (pending.n, told.type, told.message) != (n, took.type, bytes(took.message)):
-            expected = describe_send(teller, pending.n, told)
-            raise self._diverged(located, pending.by, expected, describe_send(teller, n, took))
+            expected = describe_send(sender, pending.n, told)
+            raise self._diverged(located, pending.by, expected, describe_send(sender, n, took))
 
     def _check_all_arrived(self) -> None:
         """Check that no message undelivered at the end of the trail was overtaken by a later one: mailboxes are FIFO.
@@ -238,7 +238,7 @@ class _Comparison:
             for place, took in deliveries:
                 if took.actor == receiver and took.by is not None and places.get(took.by, -1) >= gone_on:
                     expected = describe_send(_actor(pending.by), pending.n, pending.done)
-                    got = f"it never came, and this, which {took.by[0]} told later, did"
+                    got = f"it never arrived, but this later message from {took.by[0]} did"
                     raise self._diverged(self._trail.records[place], pending.by, expected, got)
 
     def _check_not_idle(
@@ -254,9 +254,7 @@ class _Comparison:
         if gone_on >= idle_from or any(place >= idle_from and took.actor == receiver for place, took in deliveries):
             return
         expected = describe_send(_actor(pending.by), pending.n, pending.done)
-        raise self._diverged(
-            self._trail.records[-1], pending.by, expected, f"{receiver} never took it, and stands idle"
-        )
+        raise self._diverged(self._trail.records[-1], pending.by, expected, f"{receiver} is idle and never received it")
 
     def _idle_from(self) -> int:
         """Return the position of the record at which the replica's last `IDLE_S` seconds of activity begin."""
@@ -270,20 +268,20 @@ class _Comparison:
     def _deliveries(self) -> list[tuple[int, Took]]:
         return [(place, each.record) for place, each in enumerate(self._trail.records) if isinstance(each.record, Took)]
 
-    # --- what was done -----------------------------------------------------------------------------------------
+    # --- port calls --------------------------------------------------------------------------------------------
 
     def _check_all_done(self, located: Located, took: Took) -> None:
         """Check that all port calls of an actor's previous delivery appear in the trail before its next delivery."""
         waiting = self._acted[took.actor]
         if waiting:
             pending = waiting[0]
-            got = f"{took.actor} took its next message without"
+            got = f"{took.actor} received its next message without making this call"
             raise self._diverged(located, pending.by, describe_port_call(took.actor, pending.done), got)
 
     def _did(self, located: Located, did: Did) -> None:
         waiting = self._acted[did.actor]
         if not waiting:
-            nothing = f"{did.actor} does nothing more through a port"
+            nothing = f"{did.actor} makes no further port call"
             raise self._diverged(located, self._delivery(did.actor, did.n), nothing, describe_recorded_call(did))
         pending = waiting.popleft()
         acted = pending.done
@@ -292,19 +290,19 @@ class _Comparison:
 
     # --- failures ----------------------------------------------------------------------------------------------
 
-    def _failed_now(self, located: Located, took: Took, error: Exception) -> Exception:
+    def _replay_failed(self, located: Located, took: Took, error: Exception) -> Exception:
         """Handle an exception during replay. It is a divergence if the trail has further deliveries to that actor."""
         rest = self._trail.records[located.position + 1 :]
         if any(isinstance(each.record, Took) and each.record.actor == took.actor for each in rest):
-            return self._diverged(located, located, f"{took.actor} fails with {error!r}", "it goes on")
+            return self._diverged(located, located, f"{took.actor} fails with {error!r}", "it keeps running")
         at = None if self._failure is None else self._failure.at
         self._failure = Failure(node=self._trail.name, error=repr(error), at=at, handling=located)
-        return _StoppedError("it fails, as it did then")
+        return _StoppedError("the replay reproduces its failure")
 
-    def _failed_then(self, located: Located) -> None:
+    def _recorded_failure(self, located: Located) -> None:
         """Report a divergence: the trail records a failure, but no actor raised an exception during replay."""
         failure = self._failure
-        assert failure is not None, "here it is said"
+        assert failure is not None, "the trail has a node.failed event"
         raise self._diverged(located, failure.handling, "no actor fails", f"one fails with {failure.error}")
 
     def _delivery(self, actor: str, n: int) -> Located | None:
@@ -316,5 +314,5 @@ class _Comparison:
 
 
 def _actor(located: Located) -> str:
-    assert isinstance(located.record, Took), "what is pending was done in the handling of a delivery"
+    assert isinstance(located.record, Took), "pending output always belongs to a delivery"
     return located.record.actor

@@ -19,11 +19,11 @@ from audit.replaying.points import HELP, cut_at, find_trail
 from audit.replaying.state import format_value
 from audit.replaying.time_travel import ReplicaState, check_states, replay_to
 
-_DESCRIPTION: Final = "Show how the actors' states differ: between two points, or between two replicas."
+_DESCRIPTION: Final = "Compare actor states between two points in a run, or between two replicas."
 _EPILOG: Final = """\
 examples:
   typed-raft audit diff --at 5 --to 6 --node 0001         what changed in 0001 in that second
-  typed-raft audit diff --at end --node 0001 --with 0002  how the two ended differently"""
+  typed-raft audit diff --at end --node 0001 --with 0002  differences between the two at the end"""
 
 _ABSENT: Final = "(absent)"
 _SHORT_MAX: Final = 60
@@ -36,20 +36,20 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.epilog = _EPILOG
     add_directory(parser)
     parser.add_argument("--at", metavar="POINT", required=True, help=HELP)
-    parser.add_argument("--to", metavar="POINT", help="another point, for the same replicas")
-    parser.add_argument("--node", metavar="N", help="the replica (default with --to: all)")
-    parser.add_argument("--with", metavar="N", dest="other", help="another replica, at the same point")
-    parser.add_argument("--actor", action="append", metavar="A", help="only this actor; may be given again")
+    parser.add_argument("--to", metavar="POINT", help="second point, to compare each replica with itself")
+    parser.add_argument("--node", metavar="N", help="replica to compare (default with --to: all)")
+    parser.add_argument("--with", metavar="N", dest="other", help="second replica, to compare at the same point")
+    parser.add_argument("--actor", action="append", metavar="A", help="show only this actor (repeatable)")
 
 
 def run(parsed: argparse.Namespace) -> int:
     """Print the differences. Returns 1 if a replay stopped before the requested point, else 0."""
     if parsed.to is not None and parsed.other is not None:
-        raise ReadError("Name another point with --to, or another replica with --with, not both.")
+        raise ReadError("--to and --with cannot be combined.")
     if parsed.to is None and parsed.other is None:
-        raise ReadError("Name another point with --to, or another replica with --with.")
+        raise ReadError("Either --to POINT or --with REPLICA is required.")
     if parsed.other is not None and parsed.node is None:
-        raise ReadError("Name the replica to compare with by --node.")
+        raise ReadError("--with requires --node.")
     directory: Path = directory_of(parsed)
     trails = read_replica_trails(directory, "diff")
     check_memory("diff", trails)
@@ -99,7 +99,7 @@ def _lines(before: ReplicaState, after: ReplicaState, parsed: argparse.Namespace
     yield from (f"  {remark}" for remark in _remarks(before, after, parsed, trails))
     for each in (before, after):
         if each.stopped is not None:
-            yield f"  {each.node} NOT as far as asked for: {each.stopped}"
+            yield f"  {each.node} replay STOPPED EARLY: {each.stopped}"
     changes = [
         (name, path, *values)
         for name in before.states
@@ -150,10 +150,10 @@ def _changes(before: Sequence[Plain], after: Sequence[Plain]) -> str:
     gone, come = Counter(old) - Counter(new), Counter(new) - Counter(old)
     told = [
         f"{count.total():,} {what}, the last: {_last(items, count)}"
-        for what, count, items in (("gone", gone, before), ("new", come, after))
+        for what, count, items in (("removed", gone, before), ("added", come, after))
         if count
     ]
-    return "; ".join(told) or "in another order"
+    return "; ".join(told) or "reordered"
 
 
 def _last(items: Sequence[Plain], some: Counter[bytes]) -> str:

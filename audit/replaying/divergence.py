@@ -25,7 +25,7 @@ class Divergence:
         """Report text that names the diverging actor and the delivery that it handled differently."""
         took = self.blamed.record
         if not isinstance(took, Took):
-            return f"no actor of {self.node}, but a record"
+            return f"an invalid record of {self.node}"
         return f"{took.actor} of {self.node}, delivery {took.n} ({took.type})"
 
     @property
@@ -36,20 +36,20 @@ class Divergence:
 
 def describe_delivery(took: Took) -> str:
     """Format a recorded delivery: the receiving actor, the message class and its JSON."""
-    return f"{took.actor} took {took.type} {bytes(took.message).decode()}"
+    return f"{took.actor} received {took.type} {bytes(took.message).decode()}"
 
 
-def describe_send(teller: str, n: int, told: SentMessage | Took) -> str:
-    """Format a message that actor `teller` sends to another actor while handling its delivery number `n`."""
+def describe_send(sender: str, n: int, told: SentMessage | Took) -> str:
+    """Format a message that actor `sender` sends to another actor while handling its delivery number `n`."""
     to = told.to if isinstance(told, SentMessage) else told.actor
-    return f"{teller}, in its delivery {n}, tells {to} {told.type} {bytes(told.message).decode()}"
+    return f"{sender}, in its delivery {n}, sends {to} {told.type} {bytes(told.message).decode()}"
 
 
 def describe_port_call(actor: str, acted: PortCall) -> str:
     """Format a port call (datagram, storage or timer) that an actor makes during replay."""
-    return f"{actor} does {acted.port}.{acted.call} {acted.value.decode()}"
+    return f"{actor} calls {acted.port}.{acted.call} {acted.value.decode()}"
 
 
 def describe_recorded_call(did: Did) -> str:
     """Format a port call (datagram, storage or timer) that is recorded in the trail."""
-    return f"{did.actor} does {did.port}.{did.call} {bytes(did.value).decode()}"
+    return f"{did.actor} calls {did.port}.{did.call} {bytes(did.value).decode()}"

@@ -20,9 +20,9 @@ from audit.replaying.replay import Replay
 from audit.replaying.stage import Doings, group_by_receiver
 
 _DESCRIPTION: Final = """\
-Write a pytest test that tells one actor, alone on a stage, what it took in a run, and compares what it does with what
-the trail says it did. Deliveries before the stretch are told, too, without being compared. A stretch is named by the
-numbers of the actor's deliveries (not by seconds); `timeline --places` shows them."""
+Generate a pytest test that delivers recorded messages to one isolated actor and compares its output with the trail.
+Deliveries before the range are replayed without being compared. The range is given in delivery numbers of the actor,
+not in seconds; `timeline --places` shows them."""
 _EPILOG: Final = """\
 example:
   typed-raft audit extract --node 0001 --actor consensus --from 12 --to 20 -o tests/test_regression.py"""
@@ -52,19 +52,21 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.description = _DESCRIPTION
     parser.epilog = _EPILOG
     add_directory(parser)
-    parser.add_argument("--node", metavar="N", required=True, help="the replica")
-    parser.add_argument("--actor", metavar="A", required=True, help="the actor, like consensus or replicator/0002")
+    parser.add_argument("--node", metavar="N", required=True, help="replica id")
+    parser.add_argument("--actor", metavar="A", required=True, help="actor name, such as consensus or replicator/0002")
     parser.add_argument(
-        "--from", dest="first", metavar="K", type=int, default=1, help="the number of its first delivery (default: 1)"
+        "--from", dest="first", metavar="K", type=int, default=1, help="first delivery number (default: 1)"
     )
     parser.add_argument(
         "--to",
         dest="last",
         metavar="L",
         type=int,
-        help="the number of its last delivery (default: that of the last there is)",
+        help="last delivery number (default: the last one recorded)",
     )
-    parser.add_argument("-o", "--output", metavar="FILE", type=Path, help="where to write it (default: named after it)")
+    parser.add_argument(
+        "-o", "--output", metavar="FILE", type=Path, help="output file (default: named after the range)"
+    )
 
 
 def run(parsed: argparse.Namespace) -> int:
@@ -78,20 +80,18 @@ def run(parsed: argparse.Namespace) -> int:
         with path.open("x", encoding="utf-8") as file:
             file.write(generate_test(stretch))
     except OSError as error:
-        raise ReadError(f"{path}: the test cannot be written: {reason_of(error)}.") from error
-    print(f"Wrote {path}; it runs with: python -m pytest {path}")
+        raise ReadError(f"Cannot write the test to {path}: {reason_of(error)}.") from error
+    print(f"Wrote {path}; run it with: python -m pytest {path}")
     return 0
 
 
 def extract_range(trail: NodeTrail, actor: str, first: int, last: int | None) -> DeliveryRange:
     """Extract deliveries `first` to `last` of `actor`. Raises ReadError if any is missing or damaged."""
     if trail.opened is None or not trail.is_complete_from_start:
-        raise ReadError(
-            f"The beginning of the trail of {trail.name} is missing: its actors cannot be built as they were."
-        )
+        raise ReadError(f"The beginning of the trail of {trail.name} is missing, so its actors cannot be rebuilt.")
     taken = [each.record for each in trail.records if isinstance(each.record, Took) and each.record.actor == actor]
     if not taken:
-        raise ReadError(f"The trail of {trail.name} shows no delivery to {actor!r}; it has {_actors(trail)}.")
+        raise ReadError(f"The trail of {trail.name} has no delivery to {actor!r}; its actors: {_actors(trail)}.")
     end = taken[-1].n if last is None else last
     _check_numbers(trail.name, actor, [took.n for took in taken], first, end)
     _check_damage(trail, actor)
@@ -120,13 +120,13 @@ def _check_numbers(name: str, actor: str, there: Sequence[int], first: int, last
     whole = next((n - 1 for n, found in enumerate(there, start=1) if found != n), len(there))
     for asked in (first, last):
         if whole < asked <= there[-1]:
-            raise ReadError(f"The trail of {name} lacks delivery {whole + 1} of {actor}: name a stretch before it.")
+            raise ReadError(f"The trail of {name} lacks delivery {whole + 1} of {actor}: choose an earlier range.")
         if not 1 <= asked <= whole:
             raise ReadError(
-                f"The trail of {name} holds deliveries 1 to {there[-1]} of {actor}: {asked} is none of them."
+                f"The trail of {name} holds deliveries 1 to {there[-1]} of {actor}: {asked} is out of range."
             )
     if first > last:
-        raise ReadError(f"--from {first} is behind --to {last}: name the first delivery, and then the last.")
+        raise ReadError(f"--from {first} must not be greater than --to {last}.")
 
 
 def _check_damage(trail: NodeTrail, actor: str) -> None:
@@ -134,16 +134,16 @@ def _check_damage(trail: NodeTrail, actor: str) -> None:
     for each in trail.records:
         match each.record:
             case Took(actor=name, by=by) if actor in {name, by and by[0]} and each.position in trail.damaged:
-                raise ReadError(f"The record at {each.place}, which a test would be made of, is damaged.")
+                raise ReadError(f"Cannot generate the test: the record at {each.place} is damaged.")
             case Did(actor=name) if name == actor and each.position in trail.damaged:
-                raise ReadError(f"The record at {each.place}, which a test would be made of, is damaged.")
+                raise ReadError(f"Cannot generate the test: the record at {each.place} is damaged.")
             case _:
                 pass
 
 
 def _actors(trail: NodeTrail) -> str:
     names = {each.record.actor for each in trail.records if isinstance(each.record, Took)}
-    return ", ".join(sorted(names)) or "none, for its level has no messages"
+    return ", ".join(sorted(names)) or "none (its trail level records no messages)"
 
 
 def _recorded(trail: NodeTrail, actor: str) -> dict[int, Doings]:
@@ -151,7 +151,7 @@ def _recorded(trail: NodeTrail, actor: str) -> dict[int, Doings]:
     found: dict[int, Doings] = {}
     for located in trail.records:
         match located.record:
-            case Took(by=(teller, n)) as took if teller == actor:
+            case Took(by=(sender, n)) as took if sender == actor:
                 found.setdefault(n, {}).setdefault(took.actor, []).append((took.type, bytes(took.message).decode()))
             case Did(actor=name, n=n) as did if name == actor:
                 found.setdefault(n, {}).setdefault(did.port, []).append((did.call, bytes(did.value).decode()))
@@ -201,7 +201,7 @@ def _source(stretch: DeliveryRange) -> Iterator[str]:
     numbers = f"{stretch.first} to {stretch.last}"
     yield f'"""Deliveries {numbers} of {stretch.actor}, replica {opened.node}, from its trail."""'
     yield ""
-    yield "# ruff: noqa: E501  # messages stand as they were recorded"
+    yield "# ruff: noqa: E501  # recorded messages are kept verbatim"
     yield "# fmt: off"
     yield ""
     yield "from typed_raft.replay import ActorStage, Doings"
@@ -212,22 +212,22 @@ def _source(stretch: DeliveryRange) -> Iterator[str]:
         yield "RESTORED: tuple[tuple[str, str], ...] = ("
         yield from (f"    ({took.type!a}, {_json(took)})," for took in stretch.restored)
         yield ")"
-        yield '"""What its storage held when the replica was started, as Consensus was told."""'
+        yield '"""Storage contents at start-up, as the messages that Consensus received."""'
         yield ""
     yield "BEFORE: tuple[tuple[str, str], ...] = ("
     yield from (f"    ({took.type!a}, {_json(took)})," for took in stretch.before)
     yield ")"
-    yield '"""What it had taken already: classes of messages, and their JSON."""'
+    yield '"""Earlier deliveries that set up the state, as (message class, JSON)."""'
     yield ""
     yield "DELIVERIES: tuple[tuple[str, str, Doings], ...] = ("
     for took, done in stretch.deliveries:
         yield from _delivery(took, done)
     yield ")"
-    yield '"""What it took, and what it did then, by whom it told and which port it used."""'
+    yield '"""Deliveries under test, as (message class, JSON, expected output by receiver or port)."""'
     yield ""
     yield ""
     yield f"def test_{_identifier(stretch)}() -> None:"
-    yield '    """It does what it did."""'
+    yield '    """The actor produces the recorded output."""'
     yield f"    actor = ActorStage({stretch.actor!a}, OPENED, BEFORE{', RESTORED' if stretch.restored else ''})"
     yield f"    for number, (kind, message, done) in enumerate(DELIVERIES, start={stretch.first}):"
     yield "        does = actor.take(kind, message)"
@@ -235,7 +235,7 @@ def _source(stretch: DeliveryRange) -> Iterator[str]:
 
 
 def _delivery(took: Took, done: Doings) -> Iterator[str]:
-    by = "from outside" if took.by is None else f"told by {took.by[0]}, in its delivery {took.by[1]}"
+    by = "from outside" if took.by is None else f"sent by {took.by[0]}, in its delivery {took.by[1]}"
     yield f"    # delivery {took.n}, {by}"
     yield f"    ({took.type!a}, {_json(took)}, {{"
     for receiver, does in done.items():

@@ -14,8 +14,8 @@ from audit.reading.times import times_of
 from audit.reading.trails import NodeTrail, Trails
 
 HELP: Final = (
-    "a point of the run: seconds since it began (12.5), a record (0001.jsonl:17), a delivery (0001/consensus/42), or "
-    "'end'; every replica is shown as far as it can have influenced that record"
+    "point in the run: seconds since it began (12.5), a record (0001.jsonl:17), a delivery (0001/consensus/42), or "
+    "'end'; for a record, every replica is shown up to that record in causal order"
 )
 
 _PLACE: Final = re.compile(r"(?P<file>[^/:]+\.jsonl):(?P<line>\d{1,15})", re.ASCII)
@@ -87,7 +87,7 @@ def _found(trails: Trails, point: str) -> Located:
         found = _deliveries(trails, delivery["node"], delivery["actor"], int(delivery["n"]))
     else:
         raise ReadError(
-            f"{point[:_SHOWN_MAX]!r} is no point of a run: name seconds, FILE:LINE, NODE/ACTOR/NUMBER or 'end'."
+            f"Invalid point {point[:_SHOWN_MAX]!r}: expected seconds, FILE:LINE, NODE/ACTOR/NUMBER or 'end'."
         )
     for located in found:
         return located
@@ -115,4 +115,4 @@ def find_trail(trails: Trails, name: str) -> NodeTrail:
         if trail.name == name:
             return trail
     there = ", ".join(trail.name for trail in trails.nodes)
-    raise ReadError(f"There is no trail of {name!r} in {trails.directory}; there are those of {there}.")
+    raise ReadError(f"There is no trail of {name!r} in {trails.directory}; available: {there}.")

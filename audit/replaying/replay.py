@@ -73,7 +73,7 @@ class Replay:
 
     def __init__(self, opened: Opened, failures: Mapping[int, SyncFailed] | None = None) -> None:
         if opened.storage not in {MEMORY, SYNCED_MEMORY, DISK}:
-            raise ReplayError(f"Storage {opened.storage!r} cannot be run again by this version.")
+            raise ReplayError(f"Storage {opened.storage!r} cannot be replayed by this version.")
         self.actors: Final[dict[str, object]] = {}
         self._handle: Final[dict[str, Callable[[object], object]]] = {}
         self._done: list[SentMessage | PortCall] = []
@@ -111,7 +111,7 @@ class Replay:
         Consensus.
         """
         part = decoded(type_name, message)
-        assert isinstance(part, RestoredChunk | Restored), "what a storage held is told so"
+        assert isinstance(part, RestoredChunk | Restored), "storage contents arrive only in these messages"
         self.storage.restore(part)
 
     # --- the runtime -------------------------------------------------------------------------------------------
@@ -290,7 +290,7 @@ def _settings(recorded: Mapping[str, int]) -> Settings:
     try:
         return Settings(**recorded)
     except TypeError as error:
-        raise ReplayError(f"The settings are not this version's: {error}.") from error
+        raise ReplayError(f"The recorded settings are incompatible with this version: {error}.") from error
 
 
 def _forget(_record: object) -> None:

@@ -23,8 +23,8 @@ _KEYS_MAX: Final = 24
 _LOG_STORE: Final = "log_store"
 
 _DESCRIPTION: Final = """\
-Show the state of every actor at a point of the run, by running it again from the beginning. Instants in a state
-(core.now) are what the replica's clock showed; the line of each replica says what that was at second 0."""
+Show the state of every actor at a point in the run, by replaying the trail from the beginning. Times in a state
+(core.now) are readings of the replica's own clock; each replica's heading gives its reading at second 0."""
 _EPILOG: Final = """\
 examples:
   typed-raft audit state --at 12.5                      all replicas, at second 12.5 of the timeline
@@ -38,9 +38,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.epilog = _EPILOG
     add_directory(parser)
     parser.add_argument("--at", metavar="POINT", required=True, help=HELP)
-    parser.add_argument("--node", action="append", metavar="N", help="only this replica; may be given again")
-    parser.add_argument("--actor", action="append", metavar="A", help="only this actor; may be given again")
-    parser.add_argument("--json", action="store_true", help="everything, for machines")
+    parser.add_argument("--node", action="append", metavar="N", help="show only this replica (repeatable)")
+    parser.add_argument("--actor", action="append", metavar="A", help="show only this actor (repeatable)")
+    parser.add_argument("--json", action="store_true", help="print the complete states as JSON")
 
 
 def run(parsed: argparse.Namespace) -> int:
@@ -86,14 +86,14 @@ def _as_json(moments: list[ReplicaState], actors: list[str]) -> str:
 
 def _lines(moment: ReplicaState, actors: list[str]) -> Iterator[str]:
     if moment.stopped is not None:
-        yield f"  NOT as far as asked for: {moment.stopped}"
+        yield f"  replay STOPPED EARLY: {moment.stopped}"
     for name, state in moment.states.items():
         if not actors or name in actors:
             yield f"  {name}, after {moment.taken[name]:,} messages:"
             if name == _LOG_STORE and moment.kept is not None:
                 yield f"    {_kept(moment.kept)}"
             if state is None:
-                yield "    nothing to remember"
+                yield "    no state"
                 continue
             yield from (f"    {path}: {format_value(value)}" for path, value in leaves(state, is_leaf=_fits))
 
@@ -102,7 +102,7 @@ def _kept(kept: StorageExtent) -> str:
     """Format the index range of the stored log and the extent of the snapshot."""
     entries = f"entries {kept.first_index:,} to {kept.last_index:,}"
     if kept.last_index < kept.first_index:
-        entries = "no entries" if kept.last_index == 0 else f"no entries behind {kept.last_index:,}"
+        entries = "no entries" if kept.last_index == 0 else f"no entries after {kept.last_index:,}"
     if kept.snapshot_index == 0:
         return f"({entries}; no snapshot)"
     return f"({entries}; a snapshot up to {kept.snapshot_index:,}/t{kept.snapshot_term}, {kept.records:,} records)"

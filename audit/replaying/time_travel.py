@@ -33,7 +33,7 @@ def replay_to(trail: NodeTrail, cut: Cut) -> ReplicaState:
     if trail.opened is None or not trail.is_complete_from_start:
         return _unknown(trail, "the beginning of its trail is missing")
     if trail.level != "full":
-        return _unknown(trail, f"its trail, of level {trail.level!r}, has no messages")
+        return _unknown(trail, f"its trail, of level {trail.level!r}, records no messages")
     try:
         replay = Replay(trail.opened, sync_failures(trail.records))
     except ReplayError as error:
@@ -53,7 +53,7 @@ def check_states(moments: Sequence[ReplicaState], actors: Sequence[str]) -> None
     """Raise ReadError if no state could be reconstructed, or if one of `actors` exists in no replica."""
     known = {name for each in moments for name in each.states}
     if not known:
-        why = "; ".join(f"the state of {each.node} cannot be known: {each.stopped}" for each in moments)
+        why = "; ".join(f"the state of {each.node} cannot be reconstructed: {each.stopped}" for each in moments)
         raise ReadError(f"There is no state to show: {why}.")
     for actor in actors:
         if actor not in known:
@@ -65,7 +65,7 @@ def _run_to(trail: NodeTrail, cut: Cut, replay: Replay, taken: Counter[str]) -> 
     for located in cut.of(trail):
         record = located.record
         if isinstance(record, Event) and record.event == "trail.shed":
-            return f"records are missing from {located.place} on: the replica shed them"
+            return f"records are missing from {located.place} on: the replica dropped them under load"
         if not isinstance(record, Took):
             continue
         if located.position in trail.damaged or taken[record.actor] != record.n - 1:
@@ -73,7 +73,7 @@ def _run_to(trail: NodeTrail, cut: Cut, replay: Replay, taken: Counter[str]) -> 
         try:
             replay.deliver(record)
         except UndecodableError as error:
-            return f"{located.place} cannot be understood: {error}"
+            return f"{located.place} cannot be decoded: {error}"
         except Exception as error:  # noqa: BLE001 # any exception of an actor ends the replay
             return f"{record.actor} fails at {located.place}: {error!r}"
         taken[record.actor] = record.n

@@ -89,9 +89,9 @@ def _early_end(life: IncarnationSummary) -> str:
         case "killed":
             return f"was killed at {life.ended_at:.3f} s."
         case "lost":
-            return f"was given up at {life.ended_at:.3f} s: others spoke to it before it had said hello."
+            return f"was abandoned at {life.ended_at:.3f} s: it was sent messages before its hello."
         case "running":
-            return f"is still running? The last that it wrote is of {life.ended_at:.3f} s."
+            return f"may still be running: its last record is at {life.ended_at:.3f} s."
         case _:
             return (
                 f"was killed, cut off, or is still running: its trail ends at {life.ended_at:.3f} s, before the others."
@@ -102,7 +102,7 @@ def _of_elections(summary: Summary) -> Iterator[Anomaly]:
     for term, names in summary.terms_with_two_leaders:
         yield _wrong(f"Term {term} had more than one leader: {', '.join(names)}.")
     if not summary.leaderships:
-        yield _unusual("Nobody was elected.")
+        yield _unusual("No leader was elected.")
     if len(summary.leaderships) > 1:
         yield _unusual(f"The leader changed: {_in_turn(summary)}.")
     if summary.terms_without_leader:
@@ -136,7 +136,7 @@ def _of_snapshots(summary: Summary) -> Iterator[Anomaly]:
     sent = sum((node.sent for node in summary.snapshots.values()), Counter[str]())
     if sent:
         to_peers = ", ".join(f"{count} to {peer}" for peer, count in sorted(sent.items()))
-        yield _unusual(f"{sent.total()} snapshot{_s(sent.total())} sent, where the log was not enough: {to_peers}.")
+        yield _unusual(f"{sent.total()} snapshot{_s(sent.total())} sent to lagging followers: {to_peers}.")
 
 
 def _s(count: int) -> str:

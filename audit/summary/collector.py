@@ -117,20 +117,20 @@ class _Collector:
             self._traffic.record(position, record)
             self._by_actor[name_of(located)][actor_of(record)] += 1
             if isinstance(record, Event):
-                self._look(name_of(located), record)
+                self._observe(name_of(located), record)
             elif isinstance(record, Took):
                 self._requests.take(name_of(located), record)
                 self._snapshots.take(name_of(located), record)
 
-    def _look(self, name: str, event: Event) -> None:
+    def _observe(self, name: str, event: Event) -> None:
         at = self._times.since_start(event)
-        self._roles.look(name, event, at)
-        self._requests.look(name, event)
-        self._commits.look(name, event, at)
-        self._losses.look(name, event, at)
-        self._memberships.look(name, event, at)
-        self._snapshots.look(name, event)
-        self._traffic.look(event)
+        self._roles.observe(name, event, at)
+        self._requests.observe(name, event)
+        self._commits.observe(name, event, at)
+        self._losses.observe(name, event, at)
+        self._memberships.observe(name, event, at)
+        self._snapshots.observe(name, event)
+        self._traffic.observe(event)
 
     def summary(self, now_s: float) -> Summary:
         """Assemble the summary from the collected data; `now_s` is the current Unix time."""

@@ -17,17 +17,16 @@ from audit.timeline.text import painter_for
 from util.json_output import to_json
 
 _DESCRIPTION = """\
-Sum up a run: what is wrong or unusual, who led when and how each election went, how far each replica applied the log,
-what clients asked and were answered, what was sent, lost and dropped. Times are in seconds
-since the first request of a run under the simulator, else since the run began. Of replicas that left no trail of their
-own, it tells what passed over the simulator's network, and what they printed."""
+Summarize a run: errors and anomalies, leaders and elections, applied log entries, client requests, and messages sent,
+lost and dropped. Times are in seconds since the first request in a simulator run, otherwise since the run began.
+For replicas that wrote no trail, the summary covers their traffic on the simulator's network and their output."""
 _EPILOG = """\
 examples:
   typed-raft audit summary                 the newest run under ./runs
   typed-raft audit summary runs/run-1
   typed-raft audit summary runs/run-1 --json | jq .summary.leaderships
 
-exit code: 0; 1 when something is wrong (marked WRONG), damage of the trail included; 2 when nothing can be read."""
+exit code: 0 on success; 1 if there are errors (marked WRONG) or the trail is damaged; 2 if nothing can be read."""
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -35,7 +34,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.description = _DESCRIPTION
     parser.epilog = _EPILOG
     add_directory(parser)
-    parser.add_argument("--json", action="store_true", help="for machines: everything, as one JSON object")
+    parser.add_argument("--json", action="store_true", help="print the complete summary as one JSON object")
 
 
 def run(parsed: argparse.Namespace) -> int:

@@ -9,11 +9,11 @@ from audit.summary.collector import IncarnationSummary, Summary
 from audit.summary.roles import RoleChange
 
 LEGEND: Final = (
-    "· follows",
-    "p asks for pre-votes",
-    "c asks for votes",
-    "━ leads (behind its term)",
-    "x ends before the others",
+    "· follower",
+    "p pre-candidate",
+    "c candidate",
+    "━ leader (number: term)",
+    "x trail ends early",
 )
 _SIGNS: Final = {"follower": "·", "pre_candidate": "p", "candidate": "c", "leader": "━"}
 _RANKS: Final = {" ": 0, "·": 1, "p": 2, "c": 3, "━": 4}

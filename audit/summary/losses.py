@@ -23,7 +23,7 @@ class Losses:
     def __init__(self) -> None:
         self.found: Final[list[Loss]] = []
 
-    def look(self, name: str, event: Event, at: float) -> None:
+    def observe(self, name: str, event: Event, at: float) -> None:
         """Record a loss if `event`, from the trail `name`, is `follower.lost_entries`."""
         if event.event == "follower.lost_entries":
             node, match_index = str(event.fields.get("peer")), event.fields.get("match_index")

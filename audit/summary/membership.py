@@ -25,7 +25,7 @@ class Memberships:
         self._members: Final = Members()
         self._are_told = False
 
-    def look(self, name: str, event: Event, at: float) -> None:
+    def observe(self, name: str, event: Event, at: float) -> None:
         """Process the next event of the trail `name`, and record the membership if it changed."""
         self._members.look(name, event)
         self._are_told = self._are_told or event.event == "members.replaced"
@@ -46,12 +46,12 @@ def lines_of(memberships: Iterable[Membership]) -> Iterator[str]:
     before: Membership | None = None
     for each in memberships:
         if before is None:
-            said = [*_told(each.voters, "vote", "votes"), *_told(each.learners, "learn", "learns")]
+            said = [*_told(each.voters, "vote", "votes"), *_told(each.learners, "are learners", "is a learner")]
         else:
             old, new = {*before.voters, *before.learners}, {*each.voters, *each.learners}
             said = [
                 *_told(set(each.learners) - old, "join", "joins"),
-                *_told(set(each.learners) & set(before.voters), "vote no more", "votes no more"),
+                *_told(set(each.learners) & set(before.voters), "stop voting", "stops voting"),
                 *_told(set(each.voters) - set(before.voters), "vote", "votes"),
                 *_told(old - new, "leave", "leaves"),
             ]

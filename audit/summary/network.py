@@ -78,13 +78,13 @@ class NetworkSummary:
 
 def summarize_network(network: NetworkTrail) -> NetworkSummary:
     """Build the network summary in one pass over the network trail."""
-    gathering = _Collector(network.requests_began_at or 0.0)
+    collector = _Collector(network.requests_began_at or 0.0)
     for _, seen in events_of(network.directory):
-        gathering.look(seen)
+        collector.observe(seen)
     began, judged = network.began, network.judged
     streams = Counter((line.node, line.stream) for line in network.printed)
-    for replica, _ in gathering.open.values():
-        gathering.requests[replica].open += 1
+    for replica, _ in collector.open.values():
+        collector.requests[replica].open += 1
     return NetworkSummary(
         is_alone=network.is_alone,
         scenario="" if began is None else began.scenario,
@@ -93,11 +93,11 @@ def summarize_network(network: NetworkTrail) -> NetworkSummary:
         passed=None if judged is None else judged.passed,
         broken=() if judged is None else tuple(check for check in judged.checks if not check.held),
         tracebacks=tuple(tracebacks_in(network.printed)),
-        messages=dict(sorted(gathering.messages.items(), key=lambda each: -each[1].total())),
-        requests=dict(sorted(gathering.requests.items())),
-        wandered={first: count for first, count in gathering.attempts.items() if count > 1},
-        answered=latency_of(list(gathering.latencies_ms)),
-        wrong=tuple(gathering.wrong),
+        messages=dict(sorted(collector.messages.items(), key=lambda each: -each[1].total())),
+        requests=dict(sorted(collector.requests.items())),
+        wandered={first: count for first, count in collector.attempts.items() if count > 1},
+        answered=latency_of(list(collector.latencies_ms)),
+        wrong=tuple(collector.wrong),
         printed={
             node: OutputLineCounts(out=streams[node, "out"], err=streams[node, "err"])
             for node in sorted({node for node, _ in streams})
@@ -117,10 +117,10 @@ class _Collector:
         self.open: Final[dict[str, tuple[str, str]]] = {}
         """Pending requests by MID: the target replica and the MID of the operation's first attempt."""
         self._began: Final[dict[str, float]] = {}
-        self._under_way: Final[dict[int, str]] = {}
+        self._in_flight: Final[dict[int, str]] = {}
         self._zero: Final = zero
 
-    def look(self, seen: Event) -> None:
+    def observe(self, seen: Event) -> None:
         """Count the next event of the network trail."""
         match seen:
             case events.DatagramSent():
@@ -137,12 +137,12 @@ class _Collector:
     def _sent(self, seen: events.DatagramSent) -> None:
         fates = self.messages[seen.type]
         if seen.fate == "under way":
-            self._under_way[seen.number] = seen.type
+            self._in_flight[seen.number] = seen.type
         fates[seen.fate if seen.fate in LOST else "delivered"] += 1
 
     def _arrived(self, seen: events.DatagramArrived) -> None:
         """Count a datagram that arrived with no process to receive it. Duplicate arrivals are ignored."""
-        kind = self._under_way.pop(seen.number, None)
+        kind = self._in_flight.pop(seen.number, None)
         if kind is not None and not seen.is_received:
             self.messages[kind].subtract(["delivered"])
             self.messages[kind]["to nobody"] += 1

@@ -23,9 +23,9 @@ Sections = Iterator[tuple[str, Sequence[str]]]
 def first_sections(seen: NetworkSummary, painter: Painter) -> Sections:
     """Yield the sections that open the report: tracebacks, failed checks and incorrect replies, if there are any."""
     if seen.tracebacks:
-        yield "Printed when it failed", list(_tracebacks(seen))
+        yield "Crash output", list(_tracebacks(seen))
     if seen.broken:
-        yield "Checks that did not hold", list(_broken(seen, painter))
+        yield "Failed checks", list(_broken(seen, painter))
     if seen.wrong:
         yield "Wrong answers", list(_wrong(seen))
 
@@ -72,17 +72,17 @@ def _requests(seen: NetworkSummary) -> Iterator[str]:
     if not seen.requests:
         yield "none"
         return
-    rows = [["replica", "asked", "ok", "redirect", "fail", "wrong", "never answered"]]
+    rows = [["replica", "requests", "ok", "redirect", "fail", "wrong", "never answered"]]
     for name, asked in seen.requests.items():
         answers = (asked.answers[kind] for kind in ("ok", "redirect", "fail"))
         rows.append([name, *map(str, (asked.requests, *answers, asked.wrong, asked.open))])
     yield from table(rows)
     if seen.answered is not None:
-        yield latency_line("all", seen.answered, "from the first attempt on")
+        yield latency_line("all", seen.answered, "from the first attempt")
     if seen.wandered:
         longest = sorted(seen.wandered.items(), key=lambda each: -each[1])[:_RETRIED_SHOWN]
         named = ", ".join(f"{first} ({count})" for first, count in longest)
-        yield f"{len(seen.wandered)} took several attempts, these the most: {named}"
+        yield f"{len(seen.wandered)} needed several attempts; the most: {named}"
 
 
 def _messages(seen: NetworkSummary) -> Iterator[str]:

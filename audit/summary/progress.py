@@ -38,7 +38,7 @@ class Commits:
     def __init__(self) -> None:
         self._steps: Final[defaultdict[str, _Steps]] = defaultdict(_Steps)
 
-    def look(self, name: str, event: Event, at: float) -> None:
+    def observe(self, name: str, event: Event, at: float) -> None:
         """Record the index that replica `name` reached by applying committed entries or by loading a snapshot."""
         last = event.fields.get("last")
         if event.event in {"entry.committed", "state.replaced"} and isinstance(last, int):

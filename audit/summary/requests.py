@@ -69,7 +69,7 @@ class Requests:
             node.open.add(request.MID)
             self._came[name, request.MID] = request.type, at
 
-    def look(self, name: str, event: Event) -> None:
+    def observe(self, name: str, event: Event) -> None:
         """Count a `request.held` or `request.answered` event of replica `name`."""
         match event.event, event.fields:
             case "request.held", {"mid": str()}:

@@ -67,7 +67,7 @@ class Roles:
         self._campaign: Final[dict[str, Campaign]] = {}
         self._leadership: Final[dict[str, Leadership]] = {}
 
-    def look(self, name: str, event: Event, at: float) -> None:
+    def observe(self, name: str, event: Event, at: float) -> None:
         """Process the next event of the trail `name`; events other than role, term and vote events are ignored."""
         match event.event, event.fields:
             case "role.changed", {"role": str() as role, "term": int() as term, "reason": str() as reason}:

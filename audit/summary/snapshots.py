@@ -49,7 +49,7 @@ class Snapshots:
             with suppress(msgspec.MsgspecError):  # a damaged record is reported elsewhere
                 self._begins.setdefault(name, _restored.decode(took.message).first)
 
-    def look(self, name: str, event: Event) -> None:
+    def observe(self, name: str, event: Event) -> None:
         """Count a snapshot event of replica `name`; other events are ignored."""
         match event.event, event.fields:
             case "snapshot.saved", {"last_included": int() as last, "first": int() as first}:

@@ -19,9 +19,7 @@ _CAMPAIGNS_SHOWN: Final = 30
 _ENDINGS: Final = {"cut off": "its trail ends", "running": "still running?"}
 _RED: Final = 31
 _BOLD: Final = 1
-_SENTENCES: Final = frozenset(
-    {"Anomalies", "Leaders", "Members", "Elections", "Checks that did not hold", "Wrong answers"}
-)
+_SENTENCES: Final = frozenset({"Anomalies", "Leaders", "Members", "Elections", "Failed checks", "Wrong answers"})
 _HANGING: Final = " " * 9
 
 
@@ -146,14 +144,16 @@ def _progress(summary: Summary) -> Iterator[str]:
     rows += [[name, *map(str, applied)] for name, applied in summary.progress.applied.items()]
     yield from table(rows)
     if summary.commit_rate is not None:
-        yield f"{summary.commit_rate:.1f} entries a second between the first commit and the last"
+        yield f"{summary.commit_rate:.1f} entries per second between the first commit and the last"
 
 
 def _snapshots(summary: Summary) -> Iterator[str]:
     if not summary.snapshots:
         yield "none"
         return
-    rows = [["replica", "taken", "up to", "log from", "held back", "sent", "parts again", "installed", "parts refused"]]
+    rows = [
+        ["replica", "taken", "up to", "log from", "held back", "sent", "chunks resent", "installed", "chunks refused"]
+    ]
     for name, node in sorted(summary.snapshots.items()):
         first = "?" if node.first is None else str(node.first)
         counts = (node.held_back, node.sent.total(), node.parts_again, node.installed, node.refused.total())
@@ -166,14 +166,14 @@ def _requests(summary: Summary) -> Iterator[str]:
         yield "none"
         return
     is_full = any(node.taken for node in summary.requests.values())
-    rows = [["replica", "taken", "ok", "redirect", "fail", "held", "open at the end"]]
+    rows = [["replica", "received", "ok", "redirect", "fail", "held", "unanswered"]]
     for name, node in sorted(summary.requests.items()):
         counts = [node.answers["ok"], node.answers["redirect"], node.answers["fail"], node.held]
         taken, still_open = (str(node.taken), str(len(node.open))) if is_full else ("?", "?")
         rows.append([name, taken, *map(str, counts), still_open])
     yield from table(rows)
     if not is_full:
-        yield "Messages were not recorded (level events): what was taken is not known, nor how long answers took."
+        yield "Messages were not recorded (level events): received requests and latencies are unknown."
     for kind, latency in sorted(summary.latencies.items()):
         yield latency_line(kind, latency, "at the replica")
 
@@ -188,7 +188,7 @@ def _messages(summary: Summary) -> Iterator[str]:
     ]
     rows = [[each.type, *map(str, row)] for each, row in zip(summary.messages, counts, strict=True)]
     totals = ["all", *(str(sum(column)) for column in zip(*counts, strict=True))]
-    yield from table([["type", "sent", "received", "lost", "receiver not recorded", "arrived again"], *rows, totals])
+    yield from table([["type", "sent", "received", "lost", "receiver not recorded", "duplicated"], *rows, totals])
 
 
 def _dropped(summary: Summary) -> Iterator[str]:

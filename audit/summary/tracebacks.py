@@ -71,5 +71,5 @@ def _traceback(lines: list[PrintedLine]) -> Traceback:
     if len(texts) > LINES_MAX:
         left_out = len(texts) - LINES_MAX + 1
         half = LINES_MAX // 2
-        texts = (*texts[: half - 1], f"… {left_out} lines more, in {first.file} …", *texts[-half:])
+        texts = (*texts[: half - 1], f"… {left_out} more lines in {first.file} …", *texts[-half:])
     return Traceback(node=first.node, at_s=first.at_s, place=f"{first.file}:{first.number}", lines=texts)

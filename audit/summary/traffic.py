@@ -54,7 +54,7 @@ class Traffic:
         if message is not None:
             self._fates[message.kind, message.fate] += 1
 
-    def look(self, event: Event) -> None:
+    def observe(self, event: Event) -> None:
         """Count `event` by reason if it reports a dropped or rejected message."""
         fields = event.fields
         match event.event:

@@ -31,30 +31,30 @@ from trail.network.events import FILE
 POLL_S: Final = 0.2
 
 _DESCRIPTION: Final = """\
-Show the records of all replicas in one order, in which no effect stands before its cause. A line is: seconds, replica,
-actor, what it is, and its essentials. What begins with a capital is a message that the actor took; 'sends' is a
-datagram that left; a name with a dot is a named event. Terms are written t3, positions in the log 17/t3 (index 17, an
-entry of term 3). Seconds count from the first request of a run under the simulator, else from the run's beginning.
-Of replicas that left no trail of their own, it shows what passed over the simulator's network, and what they print."""
+List the records of all replicas in causal order. The columns are seconds, replica, actor, kind and details.
+A capitalized kind is a message that the actor received, 'sends' is an outgoing datagram, and a dotted name is a named
+event. Terms are written t3, and log positions 17/t3 (index 17, term 3). Seconds count from the first request in a
+simulator run, otherwise from the start of the run. For replicas that wrote no trail, the timeline shows their traffic
+on the simulator's network and their output."""
 _EPILOG: Final = """\
 examples:
-  typed-raft audit timeline runs/run-1 --event-only            named events only: a good beginning
-  typed-raft audit timeline runs/run-1 --mid M17               one request, from the client's datagram to the answer
-  typed-raft audit timeline runs/run-1 --index 17              one entry of the log, and the request that it is of
-  typed-raft audit timeline runs/run-1 --term 3 --kind '*vote*'    who was asked for votes in term 3, and gave them
+  typed-raft audit timeline runs/run-1 --event-only            named events only: a good first step
+  typed-raft audit timeline runs/run-1 --mid M17               one request, from the client's datagram to the reply
+  typed-raft audit timeline runs/run-1 --index 17              one log entry and its request
+  typed-raft audit timeline runs/run-1 --term 3 --kind '*vote*'    vote requests and replies in term 3
   typed-raft audit timeline runs/run-1 --node 0002 --actor log_store --from 5 --to 5.5
-  typed-raft audit timeline runs/run-1 --mid M17 --places      where each stands, for state, diff and extract
-  typed-raft audit timeline --follow --event-only              the newest run, while it goes on; ends with Ctrl-C
+  typed-raft audit timeline runs/run-1 --mid M17 --places      with positions for state, diff and extract
+  typed-raft audit timeline --follow --event-only              follow the newest run until Ctrl-C
 
-A kind is what a record is (event, took, did), the name of an event (role.changed), the class of a message (Inbound),
-the type of a message between replicas or with clients (append, put), a port (storage) or what was done there
-(truncate). Patterns may hold * and ?; every option may be given several times, for any of several.
+A kind is a record type (event, took, did), an event name (role.changed), a message class (Inbound), a network message
+type (append, put), a port (storage) or a port call (truncate). Patterns may contain * and ?. Repeat a filter option to
+match any of several values.
 
-exit code: 0; 1 when the trail is damaged; 2 when nothing can be read, or for a bad command line. Ctrl-C ends --follow
-as it is meant to, so that is no other code."""
+exit code: 0 on success; 1 if the trail is damaged; 2 if nothing can be read, or on a usage error. Ending --follow with
+Ctrl-C does not change the exit code."""
 
 _NO_SUCH_MID: Final = (
-    "No request of the MID {} is in the trail; timeline --event-only --kind 'request.*' shows which there are.\n"
+    "The trail has no request with MID {}; list the requests with: timeline --event-only --kind 'request.*'\n"
 )
 
 
@@ -69,24 +69,24 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         action="append",
         default=[],
         metavar="MID",
-        help="what belongs to this request of a client, say 0017-000116",
+        help="trace this client request, such as 0017-000116",
     )
-    add("--index", action="append", default=[], type=int, metavar="N", help="what belongs to the entry at this index")
-    add("--term", action="append", default=[], type=int, metavar="N", help="what is about this term")
-    add("--node", action="append", default=[], metavar="ID", help="what this replica wrote, say 0002")
-    add("--actor", action="append", default=[], metavar="NAME", help="what this actor took and did (a pattern)")
-    add("--kind", action="append", default=[], metavar="KIND", help="records and messages of this kind (a pattern)")
-    add("--from", type=float, dest="begin", metavar="S", help="not before this second, which may be negative")
-    add("--to", type=float, dest="end", metavar="S", help="not after this second")
+    add("--index", action="append", default=[], type=int, metavar="N", help="trace the log entry at this index")
+    add("--term", action="append", default=[], type=int, metavar="N", help="only records about this term")
+    add("--node", action="append", default=[], metavar="ID", help="only records of this replica, such as 0002")
+    add("--actor", action="append", default=[], metavar="NAME", help="only records of this actor (a pattern)")
+    add("--kind", action="append", default=[], metavar="KIND", help="only records of this kind (a pattern)")
+    add("--from", type=float, dest="begin", metavar="S", help="start of the time range, in seconds (may be negative)")
+    add("--to", type=float, dest="end", metavar="S", help="end of the time range, in seconds")
     add("--event-only", action="store_true", help="only the named events")
-    add("--limit", type=int, metavar="N", help="at most so many lines")
+    add("--limit", type=int, metavar="N", help="maximum number of lines")
     add(
         "--places",
         action="store_true",
-        help="before each line where it stands (FILE:LINE), and of which delivery it is",
+        help="prefix each line with its position (FILE:LINE) and delivery id",
     )
-    add("--json", action="store_true", help="the records as they are, one JSON object a line")
-    add("--follow", action="store_true", help="go on while the run does")
+    add("--json", action="store_true", help="print the raw records, one JSON object per line")
+    add("--follow", action="store_true", help="keep printing records as they are written")
 
 
 def run(parsed: argparse.Namespace) -> int:
@@ -112,7 +112,7 @@ def _check_numbers(parsed: argparse.Namespace) -> None:
     """Raise ReadError for a time range, limit, index or term that no record could match."""
     check_span(parsed.begin, parsed.end)
     if parsed.limit is not None and parsed.limit < 1:
-        raise ReadError(f"--limit {parsed.limit}: at least 1 line must be allowed.")
+        raise ReadError(f"--limit {parsed.limit}: must be at least 1.")
     for index in parsed.index:
         if index < 1:
             raise ReadError(f"--index {index}: the first entry of a log has index 1.")
@@ -125,9 +125,9 @@ def check_span(begin: float | None, end: float | None) -> None:
     """Raise ReadError if --from or --to is NaN, or if --from is later than --to."""
     for option, seconds in (("--from", begin), ("--to", end)):
         if seconds is not None and math.isnan(seconds):
-            raise ReadError(f"{option} {seconds}: so many seconds since the run began must be a number.")
+            raise ReadError(f"{option} {seconds}: must be a number of seconds since the run began.")
     if begin is not None and end is not None and not begin <= end:
-        raise ReadError(f"--from {begin:g} is behind --to {end:g}: nothing can be between them.")
+        raise ReadError(f"--from {begin:g} must not be greater than --to {end:g}.")
 
 
 class _Formatter:
@@ -159,34 +159,34 @@ class View:
 
     def __init__(self, asked: Filter, story: RequestTrace | None, form: _Formatter, *, limit: int | None) -> None:
         self.story = story
-        self._asked: Final = asked
+        self._requested: Final = asked
         self._form: Final = form
         self._limit: Final = limit
         self.lines = 0
 
     @property
-    def is_for_machines(self) -> bool:
+    def is_json(self) -> bool:
         """True if the output is JSON."""
         return self._form.is_json
 
     @property
     def asked(self) -> Filter:
         """The filter built from the command-line options."""
-        return self._asked
+        return self._requested
 
     def explain(self, losses: Losses) -> None:
         """Append the reason from `losses` to the line of each lost datagram from now on."""
         self._form.losses = losses
 
     @property
-    def is_over(self) -> bool:
+    def limit_reached(self) -> bool:
         """True once the `--limit` on output lines has been reached."""
         return self._limit is not None and self.lines >= self._limit
 
     def lines_of(self, order: Iterable[Located], times: Times) -> Iterator[str]:
         """Yield the formatted lines of the matching records, until the line limit is reached."""
         for located in order:
-            if self.is_over:
+            if self.limit_reached:
                 return
             at = times.since_start(located.record)
             line = self._line(located, at)
@@ -197,19 +197,19 @@ class View:
     def _line(self, located: Located, at: float) -> str | None:
         """Format a record, or return None if it is filtered out. A request trace must see filtered records too."""
         record, story = located.record, self.story
-        is_let_through = self._asked.lets_through(record, at)
-        if story is None and not is_let_through:
+        is_match = self._requested.matches_header(record, at)
+        if story is None and not is_match:
             return None
         content = (
-            content_of(record) if story is not None or self._asked.looks_inside or not self._form.is_json else None
+            content_of(record) if story is not None or self._requested.needs_content or not self._form.is_json else None
         )
         belongs = story is None or story.has(located, content)
-        if not belongs or not is_let_through or not self._asked.lets_content_through(record, content):
+        if not belongs or not is_match or not self._requested.matches_content(record, content):
             return None
         return self._form.line(located, content, at, self._relevant(located))
 
     def _relevant(self, located: Located) -> Relevant:
-        return self._asked.relevant_in(located.record) if self.story is None else self.story.is_relevant
+        return self._requested.relevant_in(located.record) if self.story is None else self.story.is_relevant
 
 
 def _show(directory: Path, view: View) -> int:
@@ -218,7 +218,7 @@ def _show(directory: Path, view: View) -> int:
     _check_nodes(view.asked.nodes, sorted({trail.node for trail in trails.nodes}), is_watched=network is not None)
     if view.asked.kinds or view.asked.actors:
         check_patterns(view.asked, (located.record for located in whole_run(trails)))
-    if network is not None and not network.is_alone and not view.is_for_machines:
+    if network is not None and not network.is_alone and not view.is_json:
         view.explain(Losses(directory))
     belonging = 0
     if view.story is not None:
@@ -230,9 +230,9 @@ def _show(directory: Path, view: View) -> int:
     if view.story is not None and view.story.mids and not belonging:
         sys.stderr.write(_NO_SUCH_MID.format(" or ".join(sorted(view.story.mids))))
     elif not view.lines:
-        sys.stderr.write("No record is what was asked for.\n")
-    elif view.is_over:
-        sys.stderr.write(f"There may be more: --limit ended the list after {view.lines} lines.\n")
+        sys.stderr.write("No record matches the filters.\n")
+    elif view.limit_reached:
+        sys.stderr.write(f"Stopped after {view.lines} lines (--limit); more records may match.\n")
     return 1 if trails.is_damaged else 0
 
 
@@ -259,7 +259,7 @@ def _follow(directory: Path, view: View) -> int:
     settling = ReorderBuffer()
     times: Times | None = None
     try:
-        while not view.is_over:
+        while not view.limit_reached:
             lot = follower.poll()
             if times is None and lot:
                 times = times_of_first(lot, network_in(directory, is_alone=is_alone))

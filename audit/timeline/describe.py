@@ -108,7 +108,7 @@ def _content_words(content: object, relevant: Relevant) -> str:  # noqa: C901, P
         case SavedHardState():
             return f"t{content.term} vote for {content.voted_for or 'nobody'}"
         case SavedDisk():
-            return f"{content.replica} has {content.disk}"
+            return f"{content.replica} has disk {content.disk}"
         case Truncated():
             return f"after {content.after}"
         case SyncFailed():
@@ -124,7 +124,7 @@ def _content_words(content: object, relevant: Relevant) -> str:  # noqa: C901, P
 def _arrived_words(arrived: Arrived) -> str:
     message = arrived.message
     if isinstance(message, Rejection):
-        return f"{arrived.bytes} bytes that are no message: {message.reason} at {message.where}"
+        return f"{arrived.bytes} bytes of an invalid message: {message.reason} at {message.where}"
     return describe_received(message)
 
 

@@ -106,7 +106,7 @@ def describe_fields(message: Inbound | Outbound) -> str:  # noqa: PLR0911  # a c
         case Forward():
             return f"{len(message.asked)} requests from {message.first} on, of {message.asker}"
         case Answers():
-            return f"{len(message.answers)} answers, {message.taken} requests taken, of {message.asker}"
+            return f"{len(message.answers)} answers, {message.taken} requests accepted, of {message.asker}"
         case _:
             return _replicas_words(message)
 
@@ -166,7 +166,7 @@ def _replicas_words(message: _OfReplicas) -> str:  # noqa: C901, PLR0911  # a ca
         case Introduce():
             return f"with disk {message.disk}"
         case Introduced():
-            return f"with disk {message.disk}{'' if message.known else ', and was known with another'}"
+            return f"with disk {message.disk}{'' if message.known else ', previously known with a different disk'}"
 
 
 def _appended(message: AppendEntries) -> str:
@@ -208,7 +208,7 @@ def _log_words(message: object) -> str:  # noqa: PLR0911  # a case for each mess
         case SaveHardState():
             return _hard_state(message.term, message.voted_for)
         case SaveDisk():
-            return f"{message.replica} has {message.disk}"
+            return f"{message.replica} has disk {message.disk}"
         case Append():
             return f"t{message.term} {describe_entries(message.entries, message.after + 1)}"
         case Truncate():
@@ -236,7 +236,7 @@ def _replicator_words(message: object) -> str:
             return f"match {_position(message.match_index, message.match_term)} commit {message.commit_index}"
         case Rejected():
             next_prev = _position(message.next_prev_index, message.next_prev_term)
-            return f"prev {message.prev_log_index}, next behind {next_prev}"
+            return f"prev {message.prev_log_index}, next after {next_prev}"
         case _:
             return describe_snapshot_message(message) or ""
 

@@ -17,8 +17,8 @@ def describe_snapshot_message(message: object) -> str | None:  # noqa: PLR0911  
         case StoreChunk() | TakeChunk() | RestoredChunk():
             return describe_chunk(message.chunk)
         case ReadChunk():
-            behind = _counted(message.offset, "record")
-            return f"for {message.peer} up to {message.last_included_index}, behind {behind}"
+            offset = _counted(message.offset, "record")
+            return f"for {message.peer} up to {message.last_included_index}, after {offset}"
         case ChunkRead():
             return f"t{message.term} {describe_chunk(message.chunk)}"
         case ChunkTaken():

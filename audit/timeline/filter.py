@@ -31,7 +31,7 @@ class Filter:
     end: float | None = None
     events_only: bool = False
 
-    def lets_through(self, record: Record, at: float) -> bool:
+    def matches_header(self, record: Record, at: float) -> bool:
         """Check the criteria that need no decoding of the record: replica, actor, time `at` and events only."""
         return (
             (not self.events_only or isinstance(record, Event))
@@ -42,11 +42,11 @@ class Filter:
         )
 
     @property
-    def looks_inside(self) -> bool:
+    def needs_content(self) -> bool:
         """True if the filter needs the decoded content of records, because it selects by kind or term."""
         return bool(self.kinds or self.terms)
 
-    def lets_content_through(self, record: Record, content: object) -> bool:
+    def matches_content(self, record: Record, content: object) -> bool:
         """Check the criteria that need the decoded content of the record: kind and term."""
         if self.kinds and not any(_matches(kind, self.kinds) for kind in kinds_of(record, content)):
             return False

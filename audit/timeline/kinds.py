@@ -140,7 +140,7 @@ def check_patterns(asked: Filter, records: Iterable[Record]) -> None:
             peers.update(f"replicator/{peer}" for peer in record.peers)
     named = asked.actors if peers else (name for name in asked.actors if "/" not in name)
     _check("actor", named, actors | peers, f"there are {', '.join(sorted(ACTORS))}.")
-    _check("kind", asked.kinds, kinds, "'timeline --help' says what a kind is.")
+    _check("kind", asked.kinds, kinds, "'timeline --help' explains the kinds.")
 
 
 def _check(what: str, asked: Iterable[str], known: Collection[str], otherwise: str) -> None:

@@ -44,7 +44,7 @@ class RequestTrace:
     def __init__(self, mids: Iterable[str] = (), indexes: Iterable[int] = ()) -> None:
         self.mids: Final = set(mids)
         self.indexes: Final = set(indexes)
-        self._asked: Final = frozenset(indexes)
+        self._requested: Final = frozenset(indexes)
         """The indexes given by the user, whose requests are traced too. `indexes` also gains those of traced
         requests.
         """
@@ -61,7 +61,7 @@ class RequestTrace:
 
     def again(self) -> "RequestTrace":
         """Return a fresh trace for a second pass, keeping the MIDs, indexes and arrivals that this pass has learned."""
-        story = RequestTrace(self.mids, self._asked)
+        story = RequestTrace(self.mids, self._requested)
         story.indexes.update(self.indexes)
         story.arrived = self.arrived
         return story
@@ -171,7 +171,7 @@ class RequestTrace:
                 is_known = record.node in self._applied or not self._covers(content.last_log_index)
                 return not is_known and self._is_first("is durable", record.node)
             case Truncate():
-                return record.node in self._holders and self._covers_behind(content.after)
+                return record.node in self._holders and self._covers_after(content.after)
             case Truncated():
                 return self._loses(record.node, content.after)
             case _:
@@ -216,7 +216,7 @@ class RequestTrace:
         return not (isinstance(content, Replicate) and content.sent)
 
     def _loses(self, node: str, after: int) -> bool:
-        if node not in self._holders or not self._covers_behind(after):
+        if node not in self._holders or not self._covers_after(after):
             return False
         self._holders.remove(node)
         return True
@@ -258,14 +258,14 @@ class RequestTrace:
                 carries = True
             elif index in self.indexes:
                 carries = True
-            if mid is not None and index in self._asked:
+            if mid is not None and index in self._requested:
                 self.mids.add(mid)
         return carries
 
     def _covers(self, last: int) -> bool:
         return any(index <= last for index in self.indexes)
 
-    def _covers_behind(self, after: int) -> bool:
+    def _covers_after(self, after: int) -> bool:
         return any(index > after for index in self.indexes)
 
     def _is_first(self, what: str, node: str) -> bool:

@@ -30,8 +30,8 @@ def of_run(trails: Trails, point: str) -> list[str]:
     return list(Caveats(trails).of_run(cut_at(trails, point)))
 
 
-BEFORE = ["its trail begins at 2.000 s, after this point: every actor is shown as it was built"]
-AFTER = ["its trail ends at 4.000 s, before this point: this is what it knew last"]
+BEFORE = ["its trail begins at 2.000 s, after this point: actors are shown in their initial state"]
+AFTER = ["its trail ends at 4.000 s, before this point: its last known state is shown"]
 
 
 @pytest.mark.parametrize(
@@ -53,8 +53,10 @@ def test_a_replica_that_was_not_there_at_the_point_is_said(trails: Trails, point
 
 
 def test_a_point_outside_the_run_is_said(trails: Trails) -> None:
-    assert of_run(trails, "-1") == ["-1 lies before the run, which began at 0: every actor is shown as it was built."]
-    assert of_run(trails, "9.5") == ["9.5 lies after the run, which ended at 9.000 s: its end is shown."]
+    assert of_run(trails, "-1") == [
+        "-1 lies before the run, which began at 0: actors are shown in their initial state."
+    ]
+    assert of_run(trails, "9.5") == ["9.5 lies after the run, which ended at 9.000 s: the final state is shown."]
     for point in ("0", "9", "end", "0002.jsonl:2"):
         assert of_run(trails, point) == []
 

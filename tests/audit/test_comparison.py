@@ -66,7 +66,7 @@ def test_an_output_too_much_is_the_fault_of_whose_it_is(trail: NodeTrail) -> Non
     divergence = diverging(check_replay(of(trail, kept)))
     assert divergence.at.position == place + 1
     assert divergence.guilty.startswith(f"{twice.actor} of {trail.name}, delivery {twice.n} (")
-    assert divergence.expected == f"{twice.actor} does nothing more through a port"
+    assert divergence.expected == f"{twice.actor} makes no further port call"
 
 
 def test_outputs_in_another_order_are_a_divergence(trail: NodeTrail) -> None:
@@ -88,8 +88,8 @@ def test_another_output_is_shown_beside_the_expected_one(trail: NodeTrail) -> No
     kept[place] = changed(other, value=msgspec.Raw(b'{"term":9,"voted_for":null}'))
     divergence = diverging(check_replay(of(trail, kept)))
     assert divergence.at.position == place
-    assert divergence.expected == f"log_store does storage.save_hard_state {bytes(other.value).decode()}"
-    assert divergence.got == 'log_store does storage.save_hard_state {"term":9,"voted_for":null}'
+    assert divergence.expected == f"log_store calls storage.save_hard_state {bytes(other.value).decode()}"
+    assert divergence.got == 'log_store calls storage.save_hard_state {"term":9,"voted_for":null}'
 
 
 # --- what actors tell -------------------------------------------------------------------------------------------
@@ -115,13 +115,13 @@ def test_a_message_that_nobody_told_is_a_divergence(trail: NodeTrail) -> None:
     divergence = diverging(check_replay(of(trail, [*records(trail), extra])))
     assert divergence.at.position == len(trail.records)
     assert divergence.guilty == f"election_timer of {trail.name}, delivery {teller.n} ({teller.type})"
-    assert divergence.expected.endswith("tells state_machine nothing more")
+    assert divergence.expected.endswith("sends state_machine nothing more")
 
 
 def test_only_the_network_timers_and_the_wiring_tell_from_outside(trail: NodeTrail) -> None:
     extra = took(trail, "state_machine", "Apply", b'{"first":1,"entries":[]}')
     divergence = diverging(check_replay(of(trail, [*records(trail), extra])))
-    assert divergence.got == "one that nobody told"
+    assert divergence.got == "one without a sender"
 
 
 def test_an_extra_message_between_two_is_the_fault_of_the_delivery_that_told_it(trail: NodeTrail) -> None:
@@ -156,7 +156,9 @@ def test_a_message_that_was_lost_between_two_actors_is_missed(
     actor, n = lost[0]
     assert divergence.guilty.startswith(f"{actor} of {divergence.node}, delivery {n} (")
     assert f" {kind.__name__} " in divergence.expected
-    assert divergence.got.startswith("it never came, and this, which ") == (kind in {HardStateSaved, HeartbeatDue})
+    assert divergence.got.startswith("it never arrived, but this later message from ") == (
+        kind in {HardStateSaved, HeartbeatDue}
+    )
 
 
 def lose_the_first(kind: type[object], patch: pytest.MonkeyPatch) -> list[tuple[str, int]]:

@@ -42,7 +42,7 @@ def test_a_number_that_is_left_out_is_a_divergence_unless_something_is_known_to_
 def test_an_actor_that_the_replica_does_not_have_is_a_divergence(trail: NodeTrail) -> None:
     stranger = changed(last(trail, "state_machine"), actor="oracle", n=1)
     divergence = diverging(check_replay(of(trail, [*records(trail), stranger])))
-    assert divergence.got == "none is called 'oracle'"
+    assert divergence.got == "no actor named 'oracle'"
 
 
 def test_a_message_that_no_actor_takes_is_a_divergence(trail: NodeTrail) -> None:
@@ -64,7 +64,7 @@ def test_a_failure_that_happens_again_is_no_divergence(trail: NodeTrail) -> None
     failed = event(trail, "node.failed", error="AssertionError()", handling=["consensus", 1])
     result = check_replay(of(trail, [*failing(trail), failed]))
     assert result.divergence is None
-    assert result.stopped == "it fails, as it did then"
+    assert result.stopped == "the replay reproduces its failure"
     assert result.failure is not None
     assert result.failure.at is not None
     n = last(trail, "consensus").n + 1
@@ -87,7 +87,7 @@ def test_an_actor_that_goes_on_after_what_it_fails_at_is_to_blame(trail: NodeTra
     assert isinstance(before, Took)
     divergence = diverging(check_replay(of(trail, [*more, changed(before, n=before.n + 1)])))
     assert divergence.guilty.endswith("(Rang)")
-    assert divergence.got == "it goes on"
+    assert divergence.got == "it keeps running"
 
 
 def test_a_failure_that_does_not_happen_again_is_the_fault_of_who_failed(trail: NodeTrail) -> None:
@@ -103,7 +103,7 @@ def test_a_failure_that_does_not_happen_again_is_the_fault_of_who_failed(trail: 
 def test_a_failure_that_names_no_delivery_blames_no_actor(trail: NodeTrail) -> None:
     failed = event(trail, "node.failed", error="OSError(28)")
     divergence = diverging(check_replay(of(trail, [*records(trail), failed])))
-    assert divergence.guilty == f"no actor of {trail.name}, but a record"
+    assert divergence.guilty == f"an invalid record of {trail.name}"
 
 
 # --- what cannot be run again -----------------------------------------------------------------------------------
@@ -112,7 +112,7 @@ def test_a_failure_that_names_no_delivery_blames_no_actor(trail: NodeTrail) -> N
 @pytest.mark.parametrize(
     ("name", "sentence"),
     [
-        ("trail.shed", "records are missing from {} on: the replica shed them"),
+        ("trail.shed", "records are missing from {} on: the replica dropped them under load"),
         ("trail.unwritable", "the record at {} could not be written"),
     ],
 )
@@ -138,7 +138,7 @@ def test_a_rerun_stops_behind_a_line_that_cannot_be_read(trail: NodeTrail) -> No
     rest = [changed(each, position=each.position - 1) for each in whole[place + 1 :]]
     result = check_replay(replace(trail, records=[*whole[:place], *rest], has_gaps=True))
     assert result.divergence is None
-    assert result.stopped == f"what stands before {trail.node}.jsonl:{place + 2} cannot be read"
+    assert result.stopped == f"the records before {trail.node}.jsonl:{place + 2} cannot be read"
 
 
 def test_a_rerun_stops_where_a_part_is_missing(trail: NodeTrail) -> None:
@@ -156,9 +156,9 @@ def test_a_trail_without_beginning_is_not_run(trail: NodeTrail) -> None:
 @pytest.mark.parametrize(
     ("others", "sentence"),
     [
-        ({"level": "events"}, "its trail is of level 'events', which has no messages"),
-        ({"storage": "stone"}, "Storage 'stone' cannot be run again by this version."),
-        ({"settings": {"patience_ms": 5}}, "The settings are not this version's: "),
+        ({"level": "events"}, "its trail is of level 'events', which records no messages"),
+        ({"storage": "stone"}, "Storage 'stone' cannot be replayed by this version."),
+        ({"settings": {"patience_ms": 5}}, "The recorded settings are incompatible with this version: "),
     ],
 )
 def test_a_replica_that_this_version_cannot_run_is_not_run(
@@ -197,14 +197,14 @@ def test_a_log_store_without_a_disk_has_nothing_to_wait_for(tmp_path: Path) -> N
     appends = [each.at for each in records(follower) if is_told(each) and each.type == "Append"]
     begins_s = max(at for at in appends if at < follower.records[-1].record.at - 1.2)
     divergence = diverging(check_replay(of(follower, silenced(follower, "log_store", begins_s))))
-    assert divergence.got == "log_store never took it, and stands idle"
+    assert divergence.got == "log_store is idle and never received it"
 
 
 def test_an_actor_that_takes_nothing_any_more_of_what_it_is_told_is_missed(trail: NodeTrail) -> None:
     divergence = diverging(check_replay(of(trail, silenced(trail, "state_machine", 0.0))))
     assert divergence.guilty.startswith(f"consensus of {trail.name}, delivery ")
-    assert " tells state_machine Apply " in divergence.expected
-    assert divergence.got == "state_machine never took it, and stands idle"
+    assert " sends state_machine Apply " in divergence.expected
+    assert divergence.got == "state_machine is idle and never received it"
 
 
 def test_an_actor_that_has_been_silent_for_a_moment_may_take_it_yet(trail: NodeTrail) -> None:

@@ -54,7 +54,7 @@ def inbound(request: Json) -> Took:
             took(
                 "log_store", "ReadChunk", peer="0002", term=3, last_included_index=40, offset=1, after="t", bytes_max=9
             ),
-            "ReadChunk for 0002 up to 40, behind 1 record",
+            "ReadChunk for 0002 up to 40, after 1 record",
         ),
         (took("replicator/0002", "ChunkRead", term=3, chunk=PART), "ChunkRead t3 up to 40/t1, records 8 to 9"),
         (

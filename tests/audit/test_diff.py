@@ -67,13 +67,13 @@ def test_a_point_outside_the_run_is_said_once(run: NotedRun, capsys: pytest.Capt
 @pytest.mark.parametrize(
     ("arguments", "told"),
     [
-        (["--at", "end"], "Name another point with --to, or another replica with --with."),
+        (["--at", "end"], "Either --to POINT or --with REPLICA is required."),
         (
             ["--at", "1", "--to", "2", "--node", "0000", "--with", "0001"],
-            "Name another point with --to, or another replica with --with, not both.",
+            "--to and --with cannot be combined.",
         ),
-        (["--at", "1", "--with", "0001"], "Name the replica to compare with by --node."),
-        (["--at", "1", "--to", "later"], "'later' is no point of a run: "),
+        (["--at", "1", "--with", "0001"], "--with requires --node."),
+        (["--at", "1", "--to", "later"], "Invalid point 'later': "),
         (["--at", "1", "--to", "2", "--node", "0009"], "There is no trail of '0009' in "),
         (["--at", "1", "--node", "0000", "--with", "0009"], "There is no trail of '0009' in "),
         (["--at", "1", "--to", "2", "--actor", "brain"], "There is no actor 'brain'; there are "),
@@ -122,12 +122,12 @@ LAST_OF_3 = '{"term":1,"write":{"client":"0010","MID":"3"}}'
 @pytest.mark.parametrize(
     ("before", "after", "told"),
     [
-        (entries(1, 6), entries(4, 9), f"6 items: 3 gone, the last: {LAST_OF_3}; 3 new, the last: {LAST_OF_9}"),
-        (entries(1, 6), entries(1, 9), f"9 items: 3 new, the last: {LAST_OF_9}"),
-        (entries(4, 9), entries(7, 9), f"3 items: 3 gone, the last: {LAST_OF_9.replace('9', '6')}"),
-        (entries(4, 9), [], f"0 items: 6 gone, the last: {LAST_OF_9}"),
-        (["one two three", "four"] * 4, ["four", "one two three"] * 4, "8 items: in another order"),
-        (["a" * 70], ["a" * 70] * 2, f"2 items: 1 new, the last: {json.dumps('a' * 70)}"),
+        (entries(1, 6), entries(4, 9), f"6 items: 3 removed, the last: {LAST_OF_3}; 3 added, the last: {LAST_OF_9}"),
+        (entries(1, 6), entries(1, 9), f"9 items: 3 added, the last: {LAST_OF_9}"),
+        (entries(4, 9), entries(7, 9), f"3 items: 3 removed, the last: {LAST_OF_9.replace('9', '6')}"),
+        (entries(4, 9), [], f"0 items: 6 removed, the last: {LAST_OF_9}"),
+        (["one two three", "four"] * 4, ["four", "one two three"] * 4, "8 items: reordered"),
+        (["a" * 70], ["a" * 70] * 2, f"2 items: 1 added, the last: {json.dumps('a' * 70)}"),
     ],
 )
 def test_of_long_lists_it_is_told_what_has_gone_and_what_has_come(before: Plain, after: Plain, told: str) -> None:

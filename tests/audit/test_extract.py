@@ -75,7 +75,7 @@ def test_it_is_clean_code_that_pytest_runs(run: NotedRun, tmp_path: Path, capsys
     for number, actor in enumerate(("consensus", "socket_reader")):
         command = ["extract", str(run.directory), "--node", "0000", "--actor", actor, "--from", "3", "--to", "200"]
         assert main([*command, "-o", str(tmp_path / f"test_{number}.py")]) == 0
-    assert capsys.readouterr().out.startswith(f"Wrote {tmp_path / 'test_0.py'}; it runs with: python -m pytest ")
+    assert capsys.readouterr().out.startswith(f"Wrote {tmp_path / 'test_0.py'}; run it with: python -m pytest ")
     for tool in (
         ["ruff", "check", "--config", str(ROOT / "pyproject.toml")],
         ["ruff", "format", "--check", "--config", str(ROOT / "pyproject.toml")],
@@ -211,9 +211,15 @@ def test_what_is_missing_at_a_port_before_the_last_delivery_is_no_end(tmp_path: 
     ("arguments", "told"),
     [
         (["--node", "0009", "--actor", "consensus"], "There is no trail of '0009' in "),
-        (["--node", "0000", "--actor", "brain"], "The trail of 0000 shows no delivery to 'brain'; it has consensus, "),
+        (
+            ["--node", "0000", "--actor", "brain"],
+            "The trail of 0000 has no delivery to 'brain'; its actors: consensus, ",
+        ),
         (["--node", "0000", "--actor", "consensus", "--from", "0"], "The trail of 0000 holds deliveries 1 to "),
-        (["--node", "0000", "--actor", "consensus", "--from", "9", "--to", "8"], "--from 9 is behind --to 8: "),
+        (
+            ["--node", "0000", "--actor", "consensus", "--from", "9", "--to", "8"],
+            "--from 9 must not be greater than --to 8.",
+        ),
         (["--node", "0000", "--actor", "consensus", "--to", "99999"], "The trail of 0000 holds deliveries 1 to "),
     ],
 )
@@ -236,7 +242,7 @@ def test_a_delivery_that_is_not_there_is_named_with_those_that_are(
     with pytest.raises(ReadError) as refused:
         extract_range(trail, "consensus", first, last)
     assert (
-        str(refused.value) == f"The trail of 0000 holds deliveries 1 to {there} of consensus: {wrong} is none of them."
+        str(refused.value) == f"The trail of 0000 holds deliveries 1 to {there} of consensus: {wrong} is out of range."
     )
 
 
@@ -248,7 +254,7 @@ def test_a_delivery_that_is_missing_before_the_stretch_is_named(trail: NodeTrail
     ]
     gap = replace(trail, records=records)
     with pytest.raises(
-        ReadError, match=r"^The trail of 0000 lacks delivery 7 of consensus: name a stretch before it\.$"
+        ReadError, match=r"^The trail of 0000 lacks delivery 7 of consensus: choose an earlier range\.$"
     ):
         extract_range(gap, "consensus", 9, 10)
     assert extract_range(gap, "consensus", 2, 6).last == 6
@@ -259,7 +265,7 @@ def test_no_file_is_overwritten(run: NotedRun, tmp_path: Path, capsys: pytest.Ca
     file.write_text("mine")
     command = ["extract", str(run.directory), "--node", "0000", "--actor", "election_timer", "-o", str(file)]
     assert main(command) == 2
-    assert capsys.readouterr().err == f"{file}: the test cannot be written: file exists.\n"
+    assert capsys.readouterr().err == f"Cannot write the test to {file}: file exists.\n"
     assert file.read_text() == "mine"
 
 
@@ -291,9 +297,7 @@ def test_without_its_beginning_an_actor_cannot_be_built(trail: NodeTrail) -> Non
 def test_of_a_damaged_record_no_test_is_made(tmp_path: Path) -> None:
     whole = small(tmp_path)
     for position in (1, 2, 3):
-        with pytest.raises(
-            ReadError, match=rf"The record at 0001\.jsonl:{position + 1}, which a test would be made of"
-        ):
+        with pytest.raises(ReadError, match=rf"the record at 0001\.jsonl:{position + 1} is damaged"):
             extracted(replace(whole, damaged=frozenset({position})), "log_store")
 
 
@@ -301,4 +305,4 @@ def test_a_trail_without_messages_has_nothing_to_extract(tmp_path: Path, capsys:
     records = [opened(level="events", settings={}), event("0001", 1.0, 1, "node.stopped")]
     (tmp_path / "0001.jsonl").write_bytes(encoded(records))
     assert main(["extract", str(tmp_path), "--node", "0001", "--actor", "consensus"]) == 2
-    assert "it has none, for its level has no messages.\n" in capsys.readouterr().err
+    assert "its actors: none (its trail level records no messages).\n" in capsys.readouterr().err

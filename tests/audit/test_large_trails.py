@@ -143,12 +143,12 @@ def test_of_a_run_that_no_browser_would_open_the_page_has_the_named_events(run, 
     out = tmp_path / "run.html"
     assert main(["page", str(run), "-o", str(out)]) == 0
     assert capsys.readouterr().err.startswith(
-        "Only named events are in the page, for no browser opens a page with more"
+        "The page has only named events, because browsers cannot open a page with more"
     )
     monkeypatch.setattr(selection, "RECORDS_BYTES_MAX", 100)
     out.unlink()
     assert main(["page", str(run), "-o", str(out)]) == 2
-    assert capsys.readouterr().err.endswith("name a part of the run with --from and --to.\n")
+    assert capsys.readouterr().err.endswith("select a time range with --from and --to.\n")
     assert not out.exists()
 
 

@@ -85,7 +85,7 @@ def test_members_are_known_also_where_only_named_events_were_recorded(run: Path,
     said = capsys.readouterr()
     assert said.out == "Members: 0001 (leader), 0002 (follower), 0003 (learner)\n"
     assert said.err.startswith(
-        "There is no state to show: the state of 0001 cannot be known: its trail, of level 'events'"
+        "There is no state to show: the state of 0001 cannot be reconstructed: its trail, of level 'events'"
     )
 
 

@@ -82,7 +82,7 @@ def test_the_page_of_a_damaged_trail_is_written_and_gives_exit_code_1(tmp_path: 
 def test_a_page_that_cannot_be_written_is_one_sentence(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     small_run(tmp_path)
     assert main(["page", str(tmp_path), "-o", str(tmp_path)]) == 2
-    assert capsys.readouterr().err == f"{tmp_path}: the page cannot be written: is a directory.\n"
+    assert capsys.readouterr().err == f"Cannot write the page to {tmp_path}: is a directory.\n"
 
 
 def test_the_summary_of_the_page_fits_its_panel_but_for_its_tables(tmp_path: Path) -> None:

@@ -169,7 +169,7 @@ def test_the_actor_of_a_delivery_may_have_a_slash_in_its_name(tmp_path: Path) ->
 
 def test_a_replica_that_left_no_trail_is_named_with_those_that_did(small: Trails) -> None:
     assert find_trail(small, "0002") is small.nodes[1]
-    with pytest.raises(ReadError, match=r"There is no trail of '0009' in .*; there are those of 0001, 0002\."):
+    with pytest.raises(ReadError, match=r"There is no trail of '0009' in .*; available: 0001, 0002\."):
         find_trail(small, "0009")
 
 

@@ -132,8 +132,8 @@ def test_what_is_no_message_of_this_version_is_refused(type_name: str, message: 
 @pytest.mark.parametrize(
     ("others", "told"),
     [
-        ({"storage": "tape"}, "Storage 'tape' cannot be run again by this version."),
-        ({"settings": {"haste": 1}}, "The settings are not this version's: "),
+        ({"storage": "tape"}, "Storage 'tape' cannot be replayed by this version."),
+        ({"settings": {"haste": 1}}, "The recorded settings are incompatible with this version: "),
     ],
 )
 def test_what_this_version_does_not_know_is_said_in_one_sentence(others: dict[str, object], told: str) -> None:

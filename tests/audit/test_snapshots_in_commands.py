@@ -79,7 +79,7 @@ def test_a_difference_tells_the_log_in_one_line_however_far_it_was_compacted(
     arguments = ("--at", "0000.jsonl:400", "--to", f"0000.jsonl:{line}", "--node", "0000", "--actor", "log_store")
     lines = said(capsys, run, "diff", *arguments)
     (entries,) = [each for each in lines if "storage.entries" in each]
-    assert " gone, the last: " in entries
+    assert " removed, the last: " in entries
     assert any(each.startswith("  log_store  storage.first: ") for each in lines)
 
 

@@ -22,7 +22,7 @@ def test_every_actor_of_every_replica_is_shown_with_what_it_had_taken(
     assert [line[:4] for line in lines if not line.startswith(" ")] == ["0000", "0001", "0002"]
     assert "  consensus, after 100 messages:" in lines
     assert sum(line.startswith("  replicator/") for line in lines) == 6
-    assert "    nothing to remember" in lines
+    assert "    no state" in lines
     assert max(map(len, lines)) < 200
 
 
@@ -49,7 +49,7 @@ def test_only_what_is_asked_for_is_shown(run: NotedRun, capsys: pytest.CaptureFi
     ("arguments", "told"),
     [
         (["--at", "0009/consensus/1"], "There is no record 0009/consensus/1 in "),
-        (["--at", "soon"], "'soon' is no point of a run: "),
+        (["--at", "soon"], "Invalid point 'soon': "),
         (["--at", "end", "--node", "0009"], "There is no trail of '0009' in "),
         (["--at", "end", "--actor", "brain"], "There is no actor 'brain'; there are "),
     ],
@@ -81,7 +81,7 @@ def test_a_replica_whose_state_cannot_be_known_hides_no_others(
     assert main(["state", str(tmp_path), "--at", "end"]) == 1
     out = capsys.readouterr().out.splitlines()
     (at,) = [place for place, line in enumerate(out) if line.startswith("0001 (")]
-    assert out[at + 1] == "  NOT as far as asked for: the beginning of its trail is missing"
+    assert out[at + 1] == "  replay STOPPED EARLY: the beginning of its trail is missing"
     assert out[at + 2].startswith("0002 (")
 
 
@@ -91,7 +91,9 @@ def test_a_trail_without_messages_has_no_states_to_show(tmp_path: Path, capsys: 
     assert main(["state", str(tmp_path), "--at", "end"]) == 2
     captured = capsys.readouterr()
     assert captured.out == "Members: 0001 (follower, stopped), 0002 (unseen), 0003 (unseen)\n"
-    assert "the state of 0001 cannot be known: its trail, of level 'events', has no messages." in captured.err
+    assert (
+        "the state of 0001 cannot be reconstructed: its trail, of level 'events', records no messages." in captured.err
+    )
 
 
 @pytest.mark.parametrize(

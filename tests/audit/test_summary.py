@@ -60,7 +60,7 @@ def test_of_a_replica_that_wrote_just_now_nothing_is_said_to_have_ended(tmp_path
     small_run(tmp_path)
     os.utime(tmp_path / "0003.jsonl", (1000, 1000))
     fresh, old = (summary_of(read(tmp_path), now_s=now_s) for now_s in (1004.9, 1005.0))
-    assert "0003 is still running? The last that it wrote is of 3.400 s." in sentences(fresh)
+    assert "0003 may still be running: its last record is at 3.400 s." in sentences(fresh)
     assert not any("running?" in sentence for sentence in sentences(old))
     assert [life.ending for life in fresh.lives] == ["stopped", "stopped", "running"]
     assert "x" not in list(lanes_of(fresh, 56))[2]
@@ -231,8 +231,8 @@ def test_lanes_and_their_legend_are_no_wider_than_asked_for(summary: Summary) ->
         lines = list(lanes_of(summary, width))
         assert max(map(len, lines)) <= width
         legend = " ".join(" ".join(lines[4:]).split())
-        assert legend.startswith("· follows p asks for pre-votes")
-        assert legend.endswith("x ends before the others")
+        assert legend.startswith("· follower p pre-candidate")
+        assert legend.endswith("x trail ends early")
 
 
 def test_sentences_are_folded_for_what_does_not_fold_them_itself(summary: Summary) -> None:
@@ -285,5 +285,5 @@ def test_the_example_with_jq_finds_something(tmp_path: Path, capsys: pytest.Capt
 
 def test_a_trail_of_a_replica_that_did_nothing_is_summed_up(tmp_path: Path) -> None:
     summary = written(tmp_path, Replica(node="0001", peers=[]))
-    assert sentences(summary) == ["Nobody was elected."]
+    assert sentences(summary) == ["No leader was elected."]
     assert "0.0 s, 1 trail, 1 record\n" in text_of(summary, width=80, painter=Painter(coloured=False))

@@ -48,9 +48,9 @@ def test_without_snapshots_there_are_none(tmp_path: Path) -> None:
 def test_each_replica_has_a_line_with_where_its_log_begins(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
     lagging(*cluster[:2])
     assert section(written(tmp_path, *cluster)) == [
-        "replica  taken  up to  log from  held back  sent  parts again  installed  parts refused",
-        "0001         2     20        16          1     1            1          0              0",
-        "0002         0     20        21          0     0            0          1              1",
+        "replica  taken  up to  log from  held back  sent  chunks resent  installed  chunks refused",
+        "0001         2     20        16          1     1              1          0               0",
+        "0002         0     20        21          0     0              0          1               1",
     ]
 
 
@@ -60,7 +60,7 @@ def test_that_a_replica_lagged_so_far_is_unusual(tmp_path: Path, cluster: tuple[
     first.says(5, "snapshot.sent", "replicator/0003", peer="0003", last_included=30)
     first.says(6, "snapshot.sent", "replicator/0003", peer="0003", last_included=40)
     summary = written(tmp_path, first, second, third)
-    assert "3 snapshots sent, where the log was not enough: 1 to 0002, 2 to 0003." in sentences(summary)
+    assert "3 snapshots sent to lagging followers: 1 to 0002, 2 to 0003." in sentences(summary)
     assert not any(anomaly.is_wrong for anomaly in anomalies_of(summary))
 
 

@@ -103,7 +103,7 @@ def told(located: Located, message: bytes) -> Located:
 
 def test_it_ends_where_the_replica_shed_records(trail: NodeTrail) -> None:
     there = replay_to(with_record(trail, 50, shed), whole(trail))
-    assert there.stopped == f"records are missing from {NODE}.jsonl:51 on: the replica shed them"
+    assert there.stopped == f"records are missing from {NODE}.jsonl:51 on: the replica dropped them under load"
     before = sum(isinstance(each.record, Took) for each in trail.records[:50])
     assert sum(there.taken.values()) == before
 
@@ -132,7 +132,7 @@ def test_it_ends_at_a_message_that_this_version_does_not_know(trail: NodeTrail) 
     place = delivery(trail, "consensus", 9)
     there = replay_to(with_record(trail, place, lambda located: told(located, b"{}")), whole(trail))
     assert there.stopped is not None
-    assert there.stopped.startswith(f"{NODE}.jsonl:{place + 1} cannot be understood: ")
+    assert there.stopped.startswith(f"{NODE}.jsonl:{place + 1} cannot be decoded: ")
     assert there.taken["consensus"] == 8
 
 
@@ -162,8 +162,8 @@ def reopened(trail: NodeTrail, **changes: object) -> NodeTrail:
     [
         (lambda trail: replace(trail, opened=None), "the beginning of its trail is missing"),
         (lambda trail: replace(trail, is_complete_from_start=False), "the beginning of its trail is missing"),
-        (lambda trail: reopened(trail, level="events"), "its trail, of level 'events', has no messages"),
-        (lambda trail: reopened(trail, storage="tape"), "Storage 'tape' cannot be run again by this version"),
+        (lambda trail: reopened(trail, level="events"), "its trail, of level 'events', records no messages"),
+        (lambda trail: reopened(trail, storage="tape"), "Storage 'tape' cannot be replayed by this version"),
     ],
 )
 def test_a_replica_that_cannot_be_run_again_has_no_states_and_a_reason(
@@ -182,8 +182,8 @@ def test_nothing_to_show_is_one_sentence_that_says_why() -> None:
     with pytest.raises(ReadError) as error:
         check_states(unknown, [])
     assert str(error.value) == (
-        "There is no state to show: the state of 0001 cannot be known: it has no messages; "
-        "the state of 0002 cannot be known: it has no messages."
+        "There is no state to show: the state of 0001 cannot be reconstructed: it has no messages; "
+        "the state of 0002 cannot be reconstructed: it has no messages."
     )
 
 

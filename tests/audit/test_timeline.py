@@ -144,11 +144,11 @@ def test_places_are_points_of_the_run(run: Path, capsys: pytest.CaptureFixture[s
 @pytest.mark.parametrize(
     ("arguments", "told"),
     [
-        (["--from", "9", "--to", "8"], "--from 9 is behind --to 8: nothing can be between them.\n"),
-        (["--from", "nan", "--to", "8"], "--from nan: so many seconds since the run began must be a number.\n"),
-        (["--to", "nan"], "--to nan: so many seconds since the run began must be a number.\n"),
-        (["--limit", "0"], "--limit 0: at least 1 line must be allowed.\n"),
-        (["--limit", "-1"], "--limit -1: at least 1 line must be allowed.\n"),
+        (["--from", "9", "--to", "8"], "--from 9 must not be greater than --to 8.\n"),
+        (["--from", "nan", "--to", "8"], "--from nan: must be a number of seconds since the run began.\n"),
+        (["--to", "nan"], "--to nan: must be a number of seconds since the run began.\n"),
+        (["--limit", "0"], "--limit 0: must be at least 1.\n"),
+        (["--limit", "-1"], "--limit -1: must be at least 1.\n"),
         (["--index", "0"], "--index 0: the first entry of a log has index 1.\n"),
         (["--term", "-1"], "--term -1: terms count from 0.\n"),
     ],
@@ -234,7 +234,7 @@ def test_a_message_that_cannot_be_decoded_is_shown_as_that(tmp_path: Path, capsy
 def test_nothing_found_is_said(run: Path, capsys: pytest.CaptureFixture[str], asked: list[str]) -> None:
     """There might have been some: that is an answer, and no mistake."""
     assert main(["timeline", str(run), *asked]) == 0
-    assert capsys.readouterr().err == "No record is what was asked for.\n"
+    assert capsys.readouterr().err == "No record matches the filters.\n"
 
 
 def test_a_replica_that_is_not_there_is_said(run: Path, capsys: pytest.CaptureFixture[str]) -> None:

@@ -27,7 +27,7 @@ def run(tmp_path: Path) -> Path:
             ["--kind", "role.changed", "--kind", "role.chnged"],
             "There is no kind 'role.chnged'; did you mean role.changed?\n",
         ),
-        (["--kind", "*zebra*"], "There is no kind '*zebra*'; 'timeline --help' says what a kind is.\n"),
+        (["--kind", "*zebra*"], "There is no kind '*zebra*'; 'timeline --help' explains the kinds.\n"),
         (
             ["--actor", "brain"],
             "There is no actor 'brain'; there are consensus, election_timer, log_store, node, replicator, "
@@ -53,7 +53,7 @@ def test_a_kind_that_there_might_be_can_be_asked_for(run: Path, kind: str) -> No
 def test_a_request_of_which_there_is_nothing_is_said(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["timeline", str(run), "--mid", "M99"]) == 0
     assert capsys.readouterr().err == (
-        "No request of the MID M99 is in the trail; timeline --event-only --kind 'request.*' shows which there are.\n"
+        "The trail has no request with MID M99; list the requests with: timeline --event-only --kind 'request.*'\n"
     )
 
 

@@ -117,7 +117,7 @@ def test_a_missing_replica_leaves_something_unchecked(run: Path, verify: Verify)
 def test_a_replica_that_wrote_only_events_is_not_run_again(tmp_path: Path, verify: Verify) -> None:
     code, output = verify(elected(tmp_path, quiet=(NodeId("0001"),)))
     assert code == 3
-    not_run = "0 records of 0 actors replayed; not further: its trail is of level 'events', which has no messages"
+    not_run = "0 records of 0 actors replayed; not further: its trail is of level 'events', which records no messages"
     assert f"  0001  {not_run}" in output
     assert "not all checked: Of 0001, its trail was written at level events, without messages" in output
 
@@ -138,7 +138,7 @@ def test_records_that_were_shed_leave_something_unchecked(run: Path, verify: Ver
     forge(run / "0001.jsonl", shed)
     code, output = verify(run)
     assert code == 3, output
-    assert "not further: records are missing from 0001.jsonl:201 on: the replica shed them" in output
+    assert "not further: records are missing from 0001.jsonl:201 on: the replica dropped them under load" in output
 
 
 # --- runs in which something is wrong ---------------------------------------------------------------------------
@@ -178,8 +178,8 @@ def test_a_divergence_is_shown_with_all_that_is_needed_to_understand_it(run: Pat
     shown = output[output.index("First divergence") : output.index("Rules:")].splitlines()
     assert re.fullmatch(r"First divergence: log_store of 0001, delivery 1 \(SaveHardState\)", shown[0])
     assert re.fullmatch(r'  handling  0001\.jsonl:\d+  {"term":1,"voted_for":".*"}', shown[1])
-    assert re.fullmatch(r'  expected  log_store does storage\.save_hard_state {"term":1,"voted_for":".*"}', shown[2])
-    assert re.fullmatch(r'  got       log_store does storage\.save_hard_state {"term":7,"voted_for":".*"}', shown[3])
+    assert re.fullmatch(r'  expected  log_store calls storage\.save_hard_state {"term":1,"voted_for":".*"}', shown[2])
+    assert re.fullmatch(r'  got       log_store calls storage\.save_hard_state {"term":7,"voted_for":".*"}', shown[3])
     place = re.fullmatch(r"  shown by  (0001\.jsonl:\d+); the records around it:", shown[4])
     assert place is not None
     around = shown[5:]

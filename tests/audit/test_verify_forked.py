@@ -12,10 +12,10 @@ from tests.audit import sealing, stories
 BESIDE = """
 import sys
 from audit.__main__ import main
-from audit.replaying.beside import can_work_beside
+from audit.replaying.forked_task import can_fork_task
 from audit.rules import verify
 verify.PARALLEL_RECORDS_MIN = 0
-assert can_work_beside()
+assert can_fork_task()
 sys.exit(main(["verify", sys.argv[1], "--json"]))
 """
 
@@ -39,12 +39,12 @@ def test_the_verdict_is_the_same(is_forged: bool, tmp_path, capsys) -> None:
 
 WORK = """
 import os
-from audit.replaying.beside import Beside
+from audit.replaying.forked_task import ForkedTask
 first = os.getpid()
-print(Beside(lambda: os.getpid() != first).result())
-print(Beside(lambda: os._exit(7) if os.getpid() != first else "here").result())
+print(ForkedTask(lambda: os.getpid() != first).result())
+print(ForkedTask(lambda: os._exit(7) if os.getpid() != first else "here").result())
 try:
-    Beside(lambda: 1 // 0).result()
+    ForkedTask(lambda: 1 // 0).result()
 except ZeroDivisionError as error:
     print(error)
 """

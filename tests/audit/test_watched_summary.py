@@ -28,9 +28,9 @@ def test_a_traceback_leads_and_then_comes_what_did_not_hold_with_its_explanation
 ) -> None:
     text = summary(capsys, run)
     order = [
-        "Printed when it failed",
+        "Crash output",
         "KeyError: 'k'",
-        "Checks that did not hold",
+        "Failed checks",
         "WRONG  no duplicate answers: 1, allowed 0",
         EXPLANATION,
         "Wrong answers",
@@ -65,7 +65,7 @@ def test_a_run_in_which_all_held_is_no_error(tmp_path: Path, capsys: pytest.Capt
         stage.network.requests_begin()
         stage.asks("0000", "M", "M")
         stage.answers("0000", "ok", "M")
-    assert "Checks that did not hold" not in summary(capsys, tmp_path, code=0)
+    assert "Failed checks" not in summary(capsys, tmp_path, code=0)
 
 
 def test_a_trail_that_is_too_large_for_memory_comes_to_the_same(

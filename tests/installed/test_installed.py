@@ -145,7 +145,7 @@ def test_a_checkout_computes_the_same_code_digest(installed: Environment) -> Non
 def test_an_extracted_test_passes_without_pythonpath(installed: Environment, trails: Path) -> None:
     extracted = installed.run("typed-raft", "audit", "extract", str(trails), "--node", "0000", "--actor", "consensus")
     tested = installed.run(
-        *shlex.split(extracted.stdout.partition("it runs with: ")[2]), PYTEST_DISABLE_PLUGIN_AUTOLOAD="1"
+        *shlex.split(extracted.stdout.partition("run it with: ")[2]), PYTEST_DISABLE_PLUGIN_AUTOLOAD="1"
     )
     assert "1 passed" in tested.stdout, tested.stdout + tested.stderr
 

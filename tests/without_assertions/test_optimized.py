@@ -94,7 +94,7 @@ def test_two_replicas_of_three_come_back_from_a_power_cut_and_serve(tmp_path: Pa
     ("command", "description"),
     [
         (("-m", "simulator"), "Run replicas"),
-        (("-m", "audit"), "Look into the audit trail of a run"),
+        (("-m", "audit"), "Inspect, verify and replay the audit trail of a run"),
         (("node.py",), "One replica of a key-value store replicated by Raft"),
     ],
 )

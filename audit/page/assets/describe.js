@@ -114,7 +114,7 @@ function factsOf(model, thing) {
     case "request": {
       const { came, answered } = requests[thing.id];
       const span = came !== NONE && answered !== NONE ? `, after ${durationText(records.time[answered] - records.time[came])}` : "";
-      return [came === NONE ? "arrival not recorded" : `came ${at(came)}`, answered === NONE ? "not answered" : `answered ${at(answered)}${span}`];
+      return [came === NONE ? "arrival not recorded" : `arrived ${at(came)}`, answered === NONE ? "not answered" : `answered ${at(answered)}${span}`];
     }
     case "band": {
       const { first, last } = bands[thing.id];
@@ -133,7 +133,7 @@ function messageFacts(model, m, at) {
     [FATE.unrecorded]: "the receiver's trail ends before it was sent",
     [FATE.repeated]: `received again ${receive[m] === NONE ? "" : at(receive[m])}${flight}`,
   }[fate[m]];
-  const sent = send[m] === NONE ? "no trail says who sent it" : `sent ${at(send[m])}`;
+  const sent = send[m] === NONE ? "send not recorded" : `sent ${at(send[m])}`;
   return [...snapshotFacts(model, m), sent, end ?? `received ${at(receive[m])}${flight}`];
 }
 

@@ -25,8 +25,8 @@ function showFilters(app) {
   document.getElementById("filters").replaceChildren(
     shapes(),
     filterGroup(app, "messages", "Messages", counts([...messages.kind].map((kind) => kinds[kind])), messageColour),
-    filterGroup(app, "fates", "Fate of messages", counts(messages.fate), () => null, (fate) => FATE_WORDS[fate]),
-    filterGroup(app, "answers", "Requests by answer", counts(model.requests.map((each) => model.answers[each.answer])), answerColour),
+    filterGroup(app, "fates", "Message delivery", counts(messages.fate), () => null, (fate) => FATE_WORDS[fate]),
+    filterGroup(app, "answers", "Requests by reply", counts(model.requests.map((each) => model.answers[each.answer])), answerColour),
     filterGroup(app, "events", "Events", counts(events.map(kindOf)), (kind) => eventStyle(kind).colour),
     filterGroup(app, "actors", "Actors", counts(positions.map((i) => actors[records.actor[i]])), () => palette.actor),
   );
@@ -72,14 +72,14 @@ function shapes() {
   const samples = [
     ["follower", bandSample("follower")], ["pre-candidate", bandSample("pre_candidate")],
     ["candidate", bandSample("candidate")], ["leader", bandSample("leader")],
-    ["member without a vote", bandSample("learner")], ["no member any more", bandSample("removed")],
-    ["term, a colour each", termSample()],
+    ["learner (non-voting)", bandSample("learner")], ["removed member", bandSample("removed")],
+    ["term (one colour each)", termSample()],
     ["message", arrowSample()], ["message lost", lostSample()],
     ["entries committed", markSample("diamond", "commit")], ["state from a snapshot", markSample("diamond", "snapshot")],
     ["snapshot taken or installed", markSample("square", "snapshot")], ["role or term", markSample("triangle", "notable")],
     ["vote", markSample("ring", "vote")], ["other event", markSample("dot", "plain")],
-    ["log in conflict", markSample("square", "notable")],
-    ["append rejected", markSample("square", "rejected")], ["follower behind", markSample("square", "check")], ["trouble", markSample("sign", "trouble")],
+    ["log conflict", markSample("square", "notable")],
+    ["append rejected", markSample("square", "rejected")], ["follower behind", markSample("square", "check")], ["error", markSample("sign", "trouble")],
     ["request, until answered", requestSample()], ["delivery to an actor", markSample("square", "actor")],
   ];
   for (const [words, draw] of samples) {

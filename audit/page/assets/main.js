@@ -75,8 +75,8 @@ function showStatus({ view, model, drawn }) {
 function notices(model) {
   const said = [];
   if (!model.has_messages) said.push("Messages were not recorded (the trail's level is `events`)");
-  if (model.is_wall) said.push("time is wall-clock time: the replicas' monotonic clocks are not of one machine");
-  if (model.moved) said.push(`${counted(model.moved, "record")} stand later than their clocks say, behind their causes (by ${durationText(model.moved_us_max / 1e6)} at most)`);
+  if (model.is_wall) said.push("time is wall-clock time: the replicas' monotonic clocks are from different machines");
+  if (model.moved) said.push(`${counted(model.moved, "record")} shifted later to keep causal order (by ${durationText(model.moved_us_max / 1e6)} at most)`);
   return said.join("; ");
 }
 
@@ -96,7 +96,7 @@ function showNames(app) {
 function laneName(app, { name, y, height, rows, pad }, lane) {
   const isOpen = app.view.open.has(lane);
   const button = element("button", {
-    type: "button", "data-lane": lane, "aria-expanded": isOpen, title: isOpen ? "Close" : "Show its actors",
+    type: "button", "data-lane": lane, "aria-expanded": isOpen, title: isOpen ? "Close" : "Show actors",
     onclick: () => toggleLane(app, lane),
   }, name);
   button.style.top = `${pad + LANE.band - 5}px`;

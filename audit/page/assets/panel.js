@@ -99,7 +99,7 @@ function pin(app, thing) {
   app.pinned = thing;
   const panel = document.getElementById("panel-record");
   if (thing === null) {
-    panel.replaceChildren(element("p", { class: "empty" }, "Click anything in the picture to pin its record here."));
+    panel.replaceChildren(element("p", { class: "empty" }, "Click anything in the diagram to pin its record here."));
   } else {
     panel.replaceChildren(navigationButtons(app, thing), described(app, thing, { both: true }));
     showTab("record");
@@ -116,7 +116,7 @@ function navigationButtons(app, thing) {
     ways.append(button);
   };
   const i = recordOf(app.model, thing);
-  add("‹ Before (K)", i - 1);
+  add("‹ Previous (K)", i - 1);
   add("Next (J) ›", i + 1);
   add("Cause (C)", causeOf(app.model, i));
   if (thing.type === "request") addAttempts(app, thing, ways);

@@ -123,14 +123,14 @@ function showFound(app) {
   const { found, model } = app;
   showPlace(app);
   if (!found) {
-    panel.replaceChildren(element("p", { class: "empty" }, "What a search finds is listed here."));
+    panel.replaceChildren(element("p", { class: "empty" }, "Search results appear here."));
     return;
   }
   const shown = found.list.slice(0, LISTED_MAX);
   const list = element("ol", {}, ...shown.map((i, place) => element("li", {}, foundLine(app, i, place))));
   const rest = found.list.length - shown.length;
-  panel.replaceChildren(element("p", {}, `${counted(found.list.length, "record")}, in the order of cause and effect.`), list);
-  if (rest > 0) panel.append(element("p", { class: "empty" }, `… and ${counted(rest, "more record")}: N goes through all of them.`));
+  panel.replaceChildren(element("p", {}, `${counted(found.list.length, "record")}, in causal order.`), list);
+  if (rest > 0) panel.append(element("p", { class: "empty" }, `… and ${counted(rest, "more record")}: press N to step through all of them.`));
   showTab("found");
 }
 
