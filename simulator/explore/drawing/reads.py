@@ -19,7 +19,7 @@ _SALT: Final = 432336
 """Any number would do. This one leaves lease reads to the rare seeds in `tests/mutants/seeds.json`."""
 _STOPS_CLOCK: Final = 0.8
 """The share of their pauses that stop the clock."""
-_PAUSED_LEADERS: Final = 0.4
+_PAUSED_LEADERS: Final = 0.3
 """The share of them in which leaders are also paused until they are replaced."""
 _REPLICAS_MIN: Final = 3
 """A smaller cluster cannot replace a paused leader."""
