@@ -6,7 +6,7 @@ LOCK_MAKER := uv==0.13.9
 
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
-.PHONY: help demo story test types lint unit pythons explore mutants bench-blocked bench-catching-up bench-changing-members bench-cluster bench-cluster-kills bench-cluster-machines bench-crash bench-durable bench-expiry bench-hard-clients bench-invitations bench-large-store bench-large-values bench-latency bench-members bench-restarts bench-simulator bench-trail bench-transfers bench-virtual bench-watchers \
+.PHONY: help demo story test types lint unit pythons explore mutants bench \
 	environment lock clean remake
 
 help: ## list what can be made
@@ -39,68 +39,11 @@ explore: environment ## a thousand random scenarios in virtual time, on every co
 mutants: environment ## classic Raft bugs, put into copies of the code: which are found? runs/mutants.md says (takes long)
 	@mkdir -p runs && $(IN_ENVIRONMENT) -m tests.mutants --afresh --out runs/mutants.md
 
-bench-blocked: environment ## 1,000 clients that wait for something to take: what do they cost the others?
-	@$(IN_ENVIRONMENT) -m benchmarks.blocked
+bench: environment ## list the benchmarks; `make bench-NAME` or `python -m benchmarks NAME` runs one
+	@$(IN_ENVIRONMENT) -m benchmarks
 
-bench-catching-up: environment ## a follower that missed 100,000 entries takes the snapshot: what do clients notice?
-	@$(IN_ENVIRONMENT) -m benchmarks.catching_up
-
-bench-cluster: environment ## durable writes and reads a second of a cluster, in turns with etcd where that is installed (3 minutes)
-	@$(IN_ENVIRONMENT) -m benchmarks.cluster
-
-bench-cluster-kills: environment ## a real cluster whose nodes are killed, stopped and cut off under load: is anything lost? (3 minutes)
-	@$(IN_ENVIRONMENT) -m benchmarks.cluster_kills
-
-bench-changing-members: environment ## five machines: nodes join, leave, are replaced and move under load (2 minutes)
-	@$(IN_ENVIRONMENT) -m benchmarks.changing_members
-
-bench-cluster-machines: environment ## the same on three machines with TLS: can anybody between them read along? (2 minutes)
-	@$(IN_ENVIRONMENT) -m benchmarks.cluster_machines
-
-bench-crash: environment ## 200 power cuts under load, with real processes and disks: is anything lost? (13 minutes)
-	@$(IN_ENVIRONMENT) -m benchmarks.crash
-
-bench-durable: environment ## what a disk costs: entries to a commit under saturation, latency of a single put
-	@$(IN_ENVIRONMENT) -m benchmarks.durable
-
-bench-expiry: environment ## 1,000,000 keys run out in the same second: how soon are they gone, and who waits? (4 minutes)
-	@$(IN_ENVIRONMENT) -m benchmarks.expiry
-
-bench-hard-clients: environment ## clients that are many, slow, greedy or gone half way: what do the others notice? (2 minutes)
-	@$(IN_ENVIRONMENT) -m benchmarks.hard_clients
-
-bench-invitations: environment ## three machines join by invitations, renew their certificates, and refuse one that was removed (2 minutes)
-	@$(IN_ENVIRONMENT) -m benchmarks.invitations
-
-bench-large-store: environment ## 1 GB of values: how soon is a node back, and what do clients notice? (5 minutes, 6 GB of disk)
-	@$(IN_ENVIRONMENT) -m benchmarks.large_store
-
-bench-large-values: environment ## values of 8 MB among small ones: who waits for them?
-	@$(IN_ENVIRONMENT) -m benchmarks.large_values
-
-bench-latency: environment ## median latency of steady writes, in turns with the least program that could do it
-	@$(IN_ENVIRONMENT) -m benchmarks.latency
-
-bench-members: environment ## keys with 1,000,000 members: what does one more cost, and who waits for a deletion? (5 minutes)
-	@$(IN_ENVIRONMENT) -m benchmarks.members
-
-bench-restarts: environment ## 1,000,000 entries: do directory and memory stay bounded, how soon is a replica back? (3 minutes)
-	@$(IN_ENVIRONMENT) -m benchmarks.restarts
-
-bench-simulator: environment ## all bars under the simulator: messages, latency, failover, size (26 minutes)
-	@$(IN_ENVIRONMENT) -m benchmarks.simulator
-
-bench-trail: environment ## what the audit trail costs: latency with all recorded, throughput with the events
-	@$(IN_ENVIRONMENT) -m benchmarks.trail
-
-bench-transfers: environment ## leadership is handed over under load: how long do clients wait?
-	@$(IN_ENVIRONMENT) -m benchmarks.transfers
-
-bench-virtual: environment ## how much faster than real time runs in virtual time are, on one core
-	@$(IN_ENVIRONMENT) -m benchmarks.virtual
-
-bench-watchers: environment ## 10 watchers, 10 writers, 200 kills: does each see each change once? (10 minutes; far longer on a slow machine)
-	@$(IN_ENVIRONMENT) -m benchmarks.watchers
+bench-%: environment
+	@$(IN_ENVIRONMENT) -m benchmarks $*
 
 environment: .venv/.complete ## .venv, with all that is pinned
 

@@ -22,6 +22,7 @@ from typing import Final
 
 import redis
 
+from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.nodes import ROOT, Endpoint, Node, Nodes, free_ports
 
 VALUE_BYTES: Final = 10_000
@@ -71,13 +72,13 @@ def measure_latencies(nodes: Iterable[Node], is_over: Callable[[], bool]) -> lis
 def print_latencies(what: str, found: list[float]) -> float:
     """Print the median and the 99th percentile, and return the median."""
     last = quantiles(found, n=100)[98]
-    sys.stdout.write(f"{what:24}median {median(found):.2f} ms, 99 % {last:.2f} ms, {len(found)} requests\n")
+    sys.stdout.write(f"{what:24}median {median(found):.2f} ms, p99 {last:.2f} ms, {len(found)} requests\n")
     return median(found)
 
 
 def run(*words: object) -> None:
     """Run a `typed-raft` subcommand with its output visible; raises CalledProcessError."""
-    subprocess.run([sys.executable, "-m", "typed_raft", *map(str, words)], cwd=ROOT, check=True)  # noqa: S603  # our own
+    subprocess.run([sys.executable, "-m", "typed_raft", *map(str, words)], cwd=ROOT, check=True)  # noqa: S603  # trusted command
 
 
 def digest(node: Node) -> str:
@@ -101,8 +102,8 @@ def back_up(nodes: Nodes, follower: Node, file: Path) -> tuple[float, float]:
     taking.start()
     during = measure_latencies(nodes.all, lambda: not taking.is_alive())
     took = time.monotonic() - begun
-    longer = print_latencies("while it was made", during) / before - 1
-    sys.stdout.write(f"the backup took {took:.1f} s, and clients waited {100 * longer:.0f} % longer\n")
+    longer = print_latencies("during the backup", during) / before - 1
+    sys.stdout.write(f"the backup took {took:.1f} s, median latency {100 * longer:+.0f} %\n")
     sys.stdout.flush()
     return took, longer
 
@@ -111,7 +112,7 @@ def is_restored(file: Path, directory: Path, held: str) -> bool:
     """Restore the backup into a new node, and return true if its data has the digest `held`."""
     begun = time.monotonic()
     run("restore", file, directory)
-    sys.stdout.write(f"to restore it took {time.monotonic() - begun:.1f} s\n")
+    sys.stdout.write(f"the restore took {time.monotonic() - begun:.1f} s\n")
     (port,) = free_ports(1)
     new = Node(directory, Endpoint(port=port), f"127.0.0.1:{port}")
     new.start()
@@ -124,7 +125,11 @@ def is_restored(file: Path, directory: Path, held: str) -> bool:
 
 def main(arguments: list[str]) -> int:
     """Run the benchmark and return the exit code."""
-    megabytes = int(arguments[0]) if arguments else 1000
+    parser = benchmark_parser("backup", __doc__)
+    parser.add_argument(
+        "megabytes", type=int, nargs="?", default=1000, metavar="MEGABYTES", help="size of the data (default: 1000)"
+    )
+    megabytes = parser.parse_args(arguments).megabytes
     with tempfile.TemporaryDirectory(prefix="backup-") as name:
         directory = Path(name)
         with Nodes(directory) as nodes:
@@ -136,8 +141,8 @@ def main(arguments: list[str]) -> int:
             held = digest(follower)
         is_equal = is_restored(files[-1], directory / "new", held)
     took, longer = (median(each) for each in zip(*found, strict=True))
-    sys.stdout.write(f"it is {'equal' if is_equal else 'NOT EQUAL'}\n")
-    sys.stdout.write(f"medians: {took:.1f} s, clients waited {100 * longer:.0f} % longer\n")
+    sys.stdout.write(f"the restored data is {'equal' if is_equal else 'NOT EQUAL'}\n")
+    sys.stdout.write(f"medians: {took:.1f} s, latency {100 * longer:+.0f} %\n")
     return 0 if is_equal and took <= DURATION_MAX_S and longer <= SLOWDOWN_MAX else 1
 
 

@@ -6,7 +6,6 @@ Three nodes run on loopback. One client sends sequential SETs, then GETs, in thr
 The exit code is 0 if the median latency with blocked clients is at most 10 % above that with idle ones, otherwise 1.
 """
 
-import argparse
 import signal
 import socket
 import sys
@@ -18,6 +17,7 @@ from pathlib import Path
 from statistics import median
 from typing import Final
 
+from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.nodes import Node, Nodes
 
 CLIENTS: Final = 1_000
@@ -51,10 +51,10 @@ def median_latency_us(ask: Callable[[], object]) -> float:
 
 def main() -> int:
     """Run the benchmark and return the exit code."""
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.blocked", description="What clients that wait cost others."
+    parser = benchmark_parser("blocked", __doc__)
+    parser.add_argument(
+        "--clients", type=int, default=CLIENTS, metavar="N", help=f"idle or blocked clients (default: {CLIENTS:,})"
     )
-    parser.add_argument("--clients", type=int, default=CLIENTS, metavar="N", help=f"so many (default: {CLIENTS:,})")
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     ratios = []
@@ -71,8 +71,8 @@ def main() -> int:
                             took.append(median_latency_us(ask))
                 idle, waiting = (median(took) for took in beside.values())
                 ratios.append(waiting / idle)
-                told = f"{median(alone):.0f} µs alone, {idle:.0f} beside {options.clients:,} that ask nothing"
-                print(f"{name}: {told}, {waiting:.0f} where they wait; ratio {ratios[-1]:.2f}", flush=True)
+                summary = f"{median(alone):.0f} µs alone, {idle:.0f} with {options.clients:,} idle clients"
+                print(f"{name}: {summary}, {waiting:.0f} with blocked clients; ratio {ratios[-1]:.2f}", flush=True)
     return 0 if max(ratios) <= RATIO_MAX else 1
 
 

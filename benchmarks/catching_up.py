@@ -12,6 +12,7 @@ import sys
 import tempfile
 from typing import Final, NamedTuple
 
+from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.udp_clients import SaturatingClient, SteadyClient
 from benchmarks.support.udp_cluster import NAMES, UdpCluster
 
@@ -35,14 +36,12 @@ class Round(NamedTuple):
 
 def arguments() -> argparse.Namespace:
     """Parse the command line."""
-    prog = "python -m benchmarks.catching_up"
-    parser = argparse.ArgumentParser(
-        prog=prog,
-        description="Have a follower that was away for long catch up by snapshot, while the others serve: who notices?",
+    parser = benchmark_parser("catching-up", __doc__)
+    parser.add_argument(
+        "--missed", type=int, default=100_000, metavar="N", help="entries that the follower misses (default: 100,000)"
     )
-    parser.add_argument("--missed", type=int, default=100_000, metavar="N", help="entries (default: 100,000)")
-    parser.add_argument("--rate", type=float, default=300.0, metavar="N", help="puts a second (default: 300)")
-    parser.add_argument("--rounds", type=int, default=5, metavar="N", help="default: 5")
+    parser.add_argument("--rate", type=float, default=300.0, metavar="N", help="puts per second (default: 300)")
+    parser.add_argument("--rounds", type=int, default=5, metavar="N", help="number of catch-ups (default: 5)")
     return parser.parse_args()
 
 
@@ -93,12 +92,12 @@ def main() -> int:
     for _ in range(options.rounds):
         rounds.append(one := run_round(options.missed, options.rate))
         print(
-            f"back after {one.took_s:.2f} s and {one.parts} parts; p99 {one.before_ms:.1f} ms before, "
-            f"{one.meanwhile_ms:.1f} ms meanwhile; elections {one.elections}",
+            f"caught up after {one.took_s:.2f} s and {one.parts} snapshot chunks; p99 {one.before_ms:.1f} ms before, "
+            f"{one.meanwhile_ms:.1f} ms during; elections {one.elections}",
             flush=True,
         )
     ratio = statistics.median(one.meanwhile_ms / one.before_ms for one in rounds)
-    print(f"p99 meanwhile: {ratio:.2f} times that before in the median; the bar is {P99_RATIO_MAX:g}")
+    print(f"p99 during : before = {ratio:.2f} (median); target: at most {P99_RATIO_MAX:g}")
     held = ratio <= P99_RATIO_MAX and not any(one.elections for one in rounds)
     return 0 if held else 1
 

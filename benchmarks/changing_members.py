@@ -23,6 +23,7 @@ from random import Random
 from typing import Final
 
 from benchmarks.support.checked_clients import CheckedClients
+from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.fault_test import GAP_S
 from benchmarks.support.growing_cluster import GrowingCluster
 from benchmarks.support.isolation import RandomIsolation
@@ -44,14 +45,12 @@ REPLIES: Final = 200
 
 def main(arguments: list[str]) -> int:
     """Re-execute this module inside new namespaces, run the scenario there, and return the exit code."""
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.changing_members", description="Change the members of a cluster under load."
-    )
-    parser.add_argument("--clients", type=int, default=2, metavar="N", help="so many at each node (default: 2)")
+    parser = benchmark_parser("changing-members", __doc__)
+    parser.add_argument("--clients", type=int, default=2, metavar="N", help="clients per node (default: 2)")
     parser.add_argument(
-        "--turns", type=int, default=TURNS, metavar="N", help=f"so often one comes and goes (default: {TURNS})"
+        "--turns", type=int, default=TURNS, metavar="N", help=f"times that a member joins and leaves (default: {TURNS})"
     )
-    parser.add_argument("--seed", type=int, default=1, metavar="N", help="of who is cut off, and when (default: 1)")
+    parser.add_argument("--seed", type=int, default=1, metavar="N", help="random seed for the isolations (default: 1)")
     parser.add_argument("--inside", type=Path, help=argparse.SUPPRESS)
     options = parser.parse_args(arguments)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
@@ -88,23 +87,23 @@ class _Scenario:
                     self._run_steps(asking)
                 wrong = tuple(self._violations())
         answered = sum(clients.outcomes["done"] for _, clients in self._groups)
-        print(f"{answered:,} requests answered.")
-        print("\n".join(wrong) or "Nothing acknowledged was lost, nothing was done twice, all is linearizable.")
+        print(f"{answered:,} requests succeeded.")
+        print("\n".join(wrong) or "No acknowledged write was lost or executed twice, and the history is linearizable.")
         return not wrong
 
     def _run_steps(self, asking: ExitStack) -> None:
         first = self._nodes.all[0]
         self._nodes.elections.end()
         self._add_clients(asking, first)
-        self._step("four join", self._join)
+        self._step("four nodes join", self._join)
         for node in self._nodes.all[1:]:
             self._add_clients(asking, node)
-        self._step("one is removed", lambda: self._remove(self._nodes.all[4]))
-        self._step("one is replaced, with an empty disk", lambda: self._replace(self._nodes.all[3]))
+        self._step("a node is removed", lambda: self._remove(self._nodes.all[4]))
+        self._step("a node is replaced, with an empty disk", lambda: self._replace(self._nodes.all[3]))
         left = self._nodes.all[:4]
-        self._step("one comes and goes, while machines are cut off", lambda: self._come_and_go(left))
-        self._step("all move to other addresses", lambda: self._restart_all(left, MOVED))
-        self._step("one after the other is restarted", lambda: self._restart_all(left))
+        self._step("members join and leave during partitions", lambda: self._join_and_leave(left))
+        self._step("all nodes move to new addresses", lambda: self._restart_all(left, MOVED))
+        self._step("rolling restart", lambda: self._restart_all(left))
 
     def _add_clients(self, asking: ExitStack, node: Node) -> None:
         """Start clients for this node, which run until the end of the scenario."""
@@ -120,13 +119,15 @@ class _Scenario:
         took_s = time.monotonic() - began
         self._groups[0][1].wait_for_replies(REPLIES)
         longest_s = max(clients.gaps.longest_s[name] for _, clients in self._groups)
-        print(f"{name}: {took_s:.1f} s; the longest that a client of a node that ran has waited: {longest_s:.2f} s")
+        print(f"{name}: {took_s:.1f} s; longest reply gap at a running node: {longest_s:.2f} s")
         sys.stdout.flush()
 
     def _join(self) -> None:
         first = self._nodes.all[0]
         joined = [self._nodes.start("--join", first.name) for _ in NAMES[1:]]
-        until(lambda: list(self._nodes.standing(first).values()) == ["voter"] * len(NAMES), "they have no votes")
+        until(
+            lambda: list(self._nodes.standing(first).values()) == ["voter"] * len(NAMES), "the new nodes are not voters"
+        )
         for node in joined:
             node.wait_until_serving()
 
@@ -142,7 +143,7 @@ class _Scenario:
         next(clients.gaps for each, clients in self._groups if each is node).suspend([node])
         refusal = changed("remove", self._nodes.name(node, first), Address.parse(first.name), self._access)
         if refusal is not None or node.wait() != 0:
-            raise RuntimeError(refusal or f"it has failed: {node.output}")
+            raise RuntimeError(refusal or f"The removed node exited with an error: {node.output}")
 
     def _replace(self, node: Node) -> None:
         first = self._nodes.all[0]
@@ -152,12 +153,15 @@ class _Scenario:
             node.kill()
             shutil.rmtree(node.directory)
             node.start("--join", first.name, "--replace", name)
-            until(lambda: name not in {each["node"] for each in self._nodes.members(first)}, "it is still a member")
+            until(
+                lambda: name not in {each["node"] for each in self._nodes.members(first)},
+                "the replaced node is still a member",
+            )
             node.wait_until_serving()
 
         self._away(node, lose)
 
-    def _come_and_go(self, others: list[Node]) -> None:
+    def _join_and_leave(self, others: list[Node]) -> None:
         """Add and remove members while machines are isolated. Three of the four or five members stay connected."""
         waits = {node: clients.gaps for node, clients in self._groups if node in others}
         with RandomIsolation(self._links, waits, self._random) as cutting:
@@ -166,8 +170,8 @@ class _Scenario:
                 guest = self._nodes.joined(by=known)
                 refusal = changed("remove", self._named(guest, known), Address.parse(known.name), self._access)
                 if refusal is not None or guest.wait() != 0:
-                    raise RuntimeError(refusal or f"it has failed: {guest.output}")
-        print(f"{self._turns} members have come and gone, and {cutting.count} times a machine was cut off.")
+                    raise RuntimeError(refusal or f"The removed node exited with an error: {guest.output}")
+        print(f"{self._turns} members joined and left during {cutting.count} isolations.")
 
     def _named(self, node: Node, known: Node) -> str:
         """Return the node's id, waiting until it appears in the member list of `known`."""
@@ -177,7 +181,7 @@ class _Scenario:
             found.extend(str(each["node"]) for each in self._nodes.members(known) if each["address"] == node.name)
             return bool(found)
 
-        until(is_found, "nobody knows it")
+        until(is_found, "the node is not in the member list")
         return found[0]
 
     def _restart_all(self, nodes: list[Node], port: int | None = None) -> None:
@@ -199,7 +203,7 @@ class _Scenario:
         for node, clients in self._groups:
             for step, waited_s in clients.gaps.longest_s.items():
                 if waited_s > GAP_S:
-                    yield f"Clients of {node.name}, which ran, waited {waited_s:.2f} s: {step}"
+                    yield f"Clients of {node.name} waited {waited_s:.2f} s although it was running, during: {step}"
             if node is not self._nodes.all[4]:
                 yield from clients.violations()
 

@@ -8,7 +8,6 @@ Also measured are requests through a follower, pipelines of 16 requests, and two
 persistence: a minimal Python server (`benchmarks/least.py`) and Redis. The output has the medians of all rounds.
 """
 
-import argparse
 import csv
 import shutil
 import signal
@@ -24,6 +23,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import Final
 
+from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.etcd import PROGRAMS, Etcd, is_installed
 from benchmarks.support.nodes import ROOT, Nodes, free_ports, until
 from benchmarks.support.throughput import Kind, Load, Store, Throughput
@@ -33,7 +33,7 @@ LOADS: Final = (
     *(Load(kind=kind, connections=connections) for kind in KINDS for connections in (1, 8, 64, 512)),
     *(Load(kind=kind, connections=64, pipeline=16) for kind in KINDS),
 )
-BASELINES: Final = ("least program", "Redis alone")
+BASELINES: Final = ("Python baseline", "single Redis")
 BYTES: Final = 32
 
 
@@ -67,7 +67,7 @@ class BaselineServer(RedisEndpoint):
         """Start the server on a free port. `command` returns its command line for a given port."""
         (port,) = free_ports(1)
         super().__init__(name, port)
-        self._server: Final = subprocess.Popen(command(port), stdout=subprocess.DEVNULL, cwd=ROOT)  # noqa: S603  # ours
+        self._server: Final = subprocess.Popen(command(port), stdout=subprocess.DEVNULL, cwd=ROOT)  # noqa: S603  # trusted command
 
     def __enter__(self) -> "BaselineServer":
         """Wait until the server accepts connections."""
@@ -133,17 +133,15 @@ def table(found: dict[tuple[Load, str], Throughput]) -> str:
     rows = [f"| | Connections | {' | '.join(names)} |", f"|---|---|{'---|' * len(names)}"]
     for load in LOADS:
         cells = [cell(found.get((load, name)), name) for name in names]
-        connections = f"{load.connections}, {load.pipeline} together" if load.pipeline > 1 else load.connections
+        connections = f"{load.connections}, pipeline {load.pipeline}" if load.pipeline > 1 else load.connections
         rows.append(f"| `{load.kind}` | {connections} | {' | '.join(cells)} |")
     return "\n".join(rows)
 
 
 def main() -> int:
     """Run the benchmark and print the result table."""
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.cluster", description="How many requests a cluster answers in a second."
-    )
-    parser.add_argument("--rounds", type=int, default=3, metavar="N", help="so many turns of each (default: 3)")
+    parser = benchmark_parser("cluster", __doc__)
+    parser.add_argument("--rounds", type=int, default=3, metavar="N", help="runs per load and store (default: 3)")
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     if shutil.which("redis-benchmark") is None:
@@ -160,12 +158,12 @@ def main() -> int:
         if is_installed():
             stores.append(stack.enter_context(Etcd(directory / "etcd")))
         else:
-            print(f"etcd is not measured, for that needs {', '.join(PROGRAMS)}.")
+            print(f"Skipping etcd, which requires {', '.join(PROGRAMS)}.")
         stores.append(stack.enter_context(BaselineServer(BASELINES[0], python_baseline_command)))
         if shutil.which("redis-server") is not None:
             stores.append(stack.enter_context(BaselineServer(BASELINES[1], redis_command)))
         found = measure(stores, options.rounds)
-    print("Answers a second; then what half of them took at most, and all but a hundredth.")
+    print("Requests per second; then the median and p99 latency.")
     print(f"\n{table(found)}")
     return 0
 

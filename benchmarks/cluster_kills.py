@@ -12,12 +12,12 @@ registers' history must be linearizable. No node may have crashed, and no client
 majority may have waited longer than 1.5 s. The exit code is 0 if all of that holds, otherwise 1.
 """
 
-import argparse
 import signal
 import sys
 import tempfile
 from pathlib import Path
 
+from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.fault_test import FaultTest, add_arguments
 from benchmarks.support.links import relayed
 from benchmarks.support.nodes import Nodes
@@ -25,12 +25,9 @@ from benchmarks.support.nodes import Nodes
 
 def main() -> int:
     """Run the fault test and return the exit code."""
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.cluster_kills",
-        description="Kill, stop and cut off the nodes of a real cluster under load, again and again.",
-    )
+    parser = benchmark_parser("cluster-kills", __doc__)
     add_arguments(parser, rounds=40)
-    parser.add_argument("--nodes", type=int, default=3, metavar="N", help="so large is the cluster (default: 3)")
+    parser.add_argument("--nodes", type=int, default=3, metavar="N", help="cluster size (default: 3)")
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     with (

@@ -22,6 +22,7 @@ from pathlib import Path
 from typing import Final
 
 from benchmarks.support.checked_clients import CheckedClients
+from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.fault_test import FaultTest, add_arguments
 from benchmarks.support.namespaces import BRIDGE, PORT, Machines, create_certificates, machines, run_in_namespaces
 from benchmarks.support.nodes import READY_TIMEOUT_S, Endpoint, Node, Nodes, free_ports
@@ -36,10 +37,7 @@ REFUSED: Final = "it says that this node's certificate is not from its authority
 
 def main(arguments: list[str]) -> int:
     """Re-execute this module inside new namespaces, run the test there, and return the exit code."""
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.cluster_machines",
-        description="Kill and cut off three machines with TLS under load, and listen to what they say.",
-    )
+    parser = benchmark_parser("cluster-machines", __doc__)
     add_arguments(parser, rounds=20)
     parser.add_argument("--inside", type=Path, help=argparse.SUPPRESS)
     options = parser.parse_args(arguments)
@@ -61,12 +59,15 @@ def _run(options: argparse.Namespace, directory: Path) -> bool:
         with PacketCapture(BRIDGE, (PORT,), words) as listener:
             held = trial.run()
         wrong = [
-            *(f"Between the machines, {word!r} could be read." for word in sorted(listener.found)),
+            *(f"{word!r} was readable in the traffic between the machines." for word in sorted(listener.found)),
             *_check_plaintext_is_captured(directory, links),
             *_check_foreign_certificate(directory, nodes),
         ]
-        print(f"{listener.bytes / 1e6:,.1f} MB were listened to between the machines.")
-    print("\n".join(wrong) or "Nothing of it could be read, and a node of another authority was refused.")
+        print(f"{listener.bytes / 1e6:,.1f} MB captured between the machines.")
+    print(
+        "\n".join(wrong)
+        or "The capture contains no key, value or password, and a certificate from another CA was rejected."
+    )
     return held and not wrong
 
 
@@ -85,7 +86,9 @@ def _check_plaintext_is_captured(directory: Path, links: Machines) -> Iterator[s
         words = (*clients.words, links.password)
         with PacketCapture("lo", (endpoint.port for endpoint in endpoints), words) as listener, clients:
             clients.wait_for_replies(REPLIES)
-    yield from (f"In clear, {word!r} was not seen." for word in words if word not in listener.found)
+    yield from (
+        f"The control capture without TLS does not contain {word!r}." for word in words if word not in listener.found
+    )
 
 
 def _check_foreign_certificate(directory: Path, nodes: Nodes) -> Iterator[str]:
@@ -101,7 +104,7 @@ def _check_foreign_certificate(directory: Path, nodes: Nodes) -> Iterator[str]:
     node.start()
     for each, sentence in ((node, FOREIGN), *((other, REFUSED) for other in others)):
         if not _logs(each, sentence):
-            yield f"{each.name} does not say {sentence!r}, but: {each.output}"
+            yield f"{each.name} did not log {sentence!r}. Its output: {each.output}"
     node.kill()
     shutil.copytree(own, files, dirs_exist_ok=True)
     node.start()

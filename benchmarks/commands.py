@@ -7,6 +7,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+from benchmarks.support.command_line import benchmark_parser
 from kvstore.executor import Batch
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.session.node_port import QuietNode
@@ -58,13 +59,14 @@ def longest_ms(act: Callable[[], object], times: int = 100) -> float:
 
 def main() -> None:
     """Run the benchmark and print the results."""
+    benchmark_parser("commands", __doc__).parse_args()
     for name, request in REQUEST.items():
         session, batch = (min(each) for each in zip(*(pipelined(request) for _ in range(7)), strict=True))
-        print(f"{name:5} {session:.1f} us in the session, {batch:.1f} us worked out")
+        print(f"{name:5} {session:.1f} us in the session, {batch:.1f} us executing")
     keyspace, before = Keyspace(), resident_bytes()
     for start in range(0, KEYS, 1000):
         keyspace.apply([(f"k/0.0/user:{number:07}", f"s{number}::{number}") for number in range(start, start + 1000)])
-    print(f"{KEYS:,} keys: {(resident_bytes() - before) / KEYS:.0f} bytes each, {keyspace.bytes / KEYS:.0f} counted")
+    print(f"{KEYS:,} keys: {(resident_bytes() - before) / KEYS:.0f} bytes each, {keyspace.bytes / KEYS:.0f} accounted")
     for words in (("GET", "user:0000001"), ("SCAN", "1"), ("SCAN", "1", "COUNT", "1000"), ("FLUSHALL",)):
         call = Call(db=0, protocol=2, arguments=words)
         longest = longest_ms(lambda call=call: Batch(keyspace, index=1, now_ms=1).execute(call))  # type: ignore[misc]

@@ -5,7 +5,6 @@ delivered to a stub gateway that only counts them. The time is the CPU time of t
 and any other load on the machine.
 """
 
-import argparse
 import multiprocessing
 import resource
 import socket
@@ -16,6 +15,7 @@ from typing import Final
 
 from actors.clock import now
 from actors.logical_clock import LogicalClock
+from benchmarks.support.command_line import benchmark_parser
 from kvstore.session.node_port import QuietNode
 from kvstore.session.session import Session
 from messages.gateway import Connected, Received, Traffic
@@ -98,10 +98,8 @@ def resident_bytes() -> int:
 
 def main() -> None:
     """Run the benchmark and print the results."""
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.connections", description="What the connections of clients cost."
-    )
-    parser.add_argument("--count", type=int, default=10_000, help="idle connections (10000)")
+    parser = benchmark_parser("connections", __doc__)
+    parser.add_argument("--count", type=int, default=10_000, help="number of idle connections (default: 10,000)")
     number = max(BUSY, parser.parse_args().count)
     _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
@@ -119,7 +117,7 @@ def main() -> None:
                 turns.send(pipelined)
                 worked_s += node.serve(BUSY * pipelined)
             rate = ROUNDS * BUSY * pipelined / worked_s
-            print(f"{pipelined} at once on each of {BUSY}: {rate:,.0f} requests for a second of the core")
+            print(f"pipeline {pipelined} on {BUSY} connections: {rate:,.0f} requests per CPU second")
         turns.send(0)
         other.join()
 

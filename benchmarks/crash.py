@@ -22,7 +22,8 @@ from typing import Final
 
 import msgspec
 
-from benchmarks.latency import read_report
+from benchmarks.support.command_line import benchmark_parser
+from benchmarks.support.simulator_runs import read_report
 from simulator.report.report import Report
 from simulator.scenarios.config import Config
 from simulator.scenarios.events import AnyEvent, Restart, RestartAll
@@ -102,7 +103,7 @@ def simulate(config: Config, seed: int, directory: Path) -> Report:
     file, out = directory / "crash.json", directory / f"crash-{seed}-report.json"
     file.write_bytes(msgspec.json.encode(config))
     command = [sys.executable, "-m", "simulator", str(file), "--seed", str(seed), "--plain", "--verify"]
-    done = subprocess.run(  # noqa: S603  # our own words
+    done = subprocess.run(  # noqa: S603  # trusted command
         [*command, "--json", str(out)], cwd=ROOT, capture_output=True, text=True, check=False, env=os.environ
     )
     if not out.exists():
@@ -112,12 +113,11 @@ def simulate(config: Config, seed: int, directory: Path) -> Report:
 
 def arguments() -> argparse.Namespace:
     """Parse the command line."""
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.crash",
-        description="Cut the power by the hundred: durable replicas, ended by SIGKILL under load, again and again.",
+    parser = benchmark_parser("crash", __doc__)
+    parser.add_argument(
+        "--rounds", type=int, default=200, metavar="N", help="total number of crash rounds (default: 200)"
     )
-    parser.add_argument("--rounds", type=int, default=200, metavar="N", help="power cuts in all (default: 200)")
-    parser.add_argument("--seed", type=int, default=1, metavar="N", help="of the first run (default: 1)")
+    parser.add_argument("--seed", type=int, default=1, metavar="N", help="random seed of the first run (default: 1)")
     parser.add_argument("--json", type=Path, metavar="OUT", help="write all counts to this file")
     return parser.parse_args()
 

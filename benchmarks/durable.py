@@ -21,7 +21,8 @@ from contextlib import closing
 from pathlib import Path
 from typing import Final
 
-from benchmarks.latency import PROGRAMS, REQUESTS_PER_S, measure, steady_writes
+from benchmarks.support.command_line import benchmark_parser
+from benchmarks.support.simulator_runs import PROGRAMS, REQUESTS_PER_S, measure, steady_writes
 from benchmarks.support.udp_clients import IN_FLIGHT
 from benchmarks.support.udp_cluster import NAMES
 from benchmarks.support.udp_saturation import puts_per_second
@@ -39,12 +40,9 @@ COMMITS_AT_REST: Final = 150
 
 def arguments() -> argparse.Namespace:
     """Parse the command line."""
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.durable",
-        description="Measure what a disk costs: entries to a commit under saturation, and the latency of a single put.",
-    )
-    parser.add_argument("--rounds", type=int, default=3, help="turns of each kind (default: 3)")
-    parser.add_argument("--seconds", type=int, default=30, help="length of a turn under the simulator (default: 30)")
+    parser = benchmark_parser("durable", __doc__)
+    parser.add_argument("--rounds", type=int, default=3, help="runs per measurement (default: 3)")
+    parser.add_argument("--seconds", type=int, default=30, help="duration of a simulator run (default: 30)")
     return parser.parse_args()
 
 
@@ -56,7 +54,7 @@ def entries_per_commit() -> float:
         counts = {name: _counts(Path(data) / name / "raft.sqlite") for name in NAMES}
     shown = ", ".join(f"{name} {entries / commits:.1f}" for name, (commits, entries) in counts.items())
     together = sum(entries for _, entries in counts.values()) / sum(commits for commits, _ in counts.values())
-    print(f"saturated {rate:,.0f} puts a second; entries to a commit: {shown}; {together:.1f} together", flush=True)
+    print(f"saturated {rate:,.0f} puts/s; entries per commit: {shown}; {together:.1f} overall", flush=True)
     return together
 
 
@@ -94,13 +92,13 @@ def latencies(rounds: int, seconds: int) -> tuple[float, float, float, bool]:
             for kind, configuration in (("volatile", volatile), ("durable", durable)):
                 run = measure(PROGRAMS["replica"], configuration, seed, Path(directory) / f"{kind}-{seed}.json")
                 runs[kind].append(run)
-                held = "" if run.passed else ", DID NOT HOLD"
+                held = "" if run.passed else ", FAILED"
                 answers = run.answers
                 print(f"{kind:9} median {answers.median_ms:.2f} ms, p99 {answers.p99_ms:.2f} ms{held}", flush=True)
             in_a_row = bare_commit_ms(Path(directory) / f"row-{seed}", COMMITS_IN_A_ROW)
             rest_s = 1 / REQUESTS_PER_S
             commits.append(bare_commit_ms(Path(directory) / f"rest-{seed}", COMMITS_AT_REST, rest_s=rest_s))
-            print(f"{'commit':9} median {commits[-1]:.2f} ms at rest, {in_a_row:.2f} ms in a row", flush=True)
+            print(f"{'commit':9} median {commits[-1]:.2f} ms paced, {in_a_row:.2f} ms back to back", flush=True)
     medians = {kind: statistics.median(run.answers.median_ms for run in of_one) for kind, of_one in runs.items()}
     held_all = all(run.passed for of_one in runs.values() for run in of_one)
     return medians["volatile"], medians["durable"], statistics.median(commits), held_all
@@ -111,10 +109,10 @@ def main() -> int:
     options = arguments()
     entries = statistics.median(entries_per_commit() for _ in range(options.rounds))
     volatile, durable, commit, held = latencies(options.rounds, options.seconds)
-    print(f"{entries:.1f} entries to a commit with {IN_FLIGHT} puts under way; the bar is {ENTRIES_MIN:g}")
+    print(f"{entries:.1f} entries per commit with {IN_FLIGHT} puts in flight; target: at least {ENTRIES_MIN:g}")
     print(
         f"durable {durable:.2f} ms, volatile {volatile:.2f} ms, a commit {commit:.2f} ms: "
-        f"{(durable - volatile) / commit:.2f} commits more; the bar is {COMMITS_MAX:g}"
+        f"{(durable - volatile) / commit:.2f} commits more; target: at most {COMMITS_MAX:g}"
     )
     return 0 if held and entries >= ENTRIES_MIN and durable <= volatile + COMMITS_MAX * commit else 1
 

@@ -7,7 +7,6 @@ Targets: 1,000,000 keys are gone within 30 s, and no request takes longer than 5
 both are met, otherwise 1.
 """
 
-import argparse
 import signal
 import socket
 import sys
@@ -21,6 +20,7 @@ from pathlib import Path
 from typing import Final
 
 from benchmarks.support.background import Background
+from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.nodes import Node, Nodes
 
 GONE_S: Final = 30.0
@@ -69,7 +69,7 @@ def load_range(node: Node, keys: range, deadline_ms: int) -> None:
             while len(answer) < wanted:
                 answer += stream.recv(wanted)
             if answer != OK * len(numbers):
-                raise RuntimeError(f"The cluster has answered {answer.replace(OK, b'')[:100]!r}.")
+                raise RuntimeError(f"Unexpected reply: {answer.replace(OK, b'')[:100]!r}.")
 
 
 def key_count(node: Node) -> int:
@@ -111,8 +111,8 @@ def format_latencies(name: str, waits: list[float], cpu_waited_s: float) -> str:
     """Format one line with the statistics of sorted latencies and the time that the nodes waited for a CPU."""
     median, p99 = (waits[int(share * (len(waits) - 1))] * 1000 for share in (0.5, 0.99))
     longest = f"longest {waits[-1] * 1000:.1f} ms"
-    found = f"{len(waits):>7,} answers: median {median:.1f} ms, p99 {p99:.1f} ms, {longest}"
-    return f"{name:<20} {found}; threads waited {cpu_waited_s:.1f} s for a processor"
+    found = f"{len(waits):>7,} replies: median {median:.1f} ms, p99 {p99:.1f} ms, {longest}"
+    return f"{name:<20} {found}; threads waited {cpu_waited_s:.1f} s for a CPU"
 
 
 def measure(nodes: Nodes, keys: int) -> bool:
@@ -120,9 +120,9 @@ def measure(nodes: Nodes, keys: int) -> bool:
     began = time.monotonic()
     due_s = time.time() + keys / KEYS_A_SECOND + BEFORE_S
     load_keys(nodes.leader(), keys, int(due_s) * 1000)
-    print(f"{keys:,} keys made in {time.monotonic() - began:.1f} s", flush=True)
+    print(f"{keys:,} keys loaded in {time.monotonic() - began:.1f} s", flush=True)
     if time.time() > int(due_s) - BEFORE_S:
-        raise TimeoutError("The keys were made too slowly.")
+        raise TimeoutError("Loading the keys took too long to finish before their expiry time.")
     time.sleep(int(due_s) - time.time() - BEFORE_S)
     with LatencyClients(nodes) as clients:
         cpu_waited_s = [cpu_wait_s(nodes)]
@@ -131,29 +131,27 @@ def measure(nodes: Nodes, keys: int) -> bool:
         cpu_waited_s.append(cpu_wait_s(nodes))
         while any(key_count(node) > len(nodes.all) for node in nodes.all):
             if time.monotonic() > due + 10 * GONE_S:
-                raise TimeoutError("The keys do not go.")
+                raise TimeoutError("The expired keys were not removed.")
             time.sleep(0.25)
         gone = time.monotonic()
         cpu_waited_s.append(cpu_wait_s(nodes))
     before, meanwhile = clients.between(due - BEFORE_S, due), clients.between(due, gone)
-    print(format_latencies("before the deadline", before, cpu_waited_s[1] - cpu_waited_s[0]))
-    print(format_latencies("until all were gone", meanwhile, cpu_waited_s[2] - cpu_waited_s[1]))
-    print(f"gone on all nodes after {gone - due:.1f} s")
+    print(format_latencies("before expiry", before, cpu_waited_s[1] - cpu_waited_s[0]))
+    print(format_latencies("during removal", meanwhile, cpu_waited_s[2] - cpu_waited_s[1]))
+    print(f"removed on all nodes after {gone - due:.1f} s")
     return gone - due <= GONE_S and meanwhile[-1] <= WAIT_S
 
 
 def main() -> int:
     """Run the benchmark and return the exit code."""
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.expiry", description="Many keys that run out in the same second."
-    )
-    parser.add_argument("--keys", type=int, default=KEYS, metavar="N", help=f"so many (default: {KEYS:,})")
+    parser = benchmark_parser("expiry", __doc__)
+    parser.add_argument("--keys", type=int, default=KEYS, metavar="N", help=f"number of keys (default: {KEYS:,})")
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     with ExitStack() as stack:
         directory = stack.enter_context(tempfile.TemporaryDirectory())
         held = measure(stack.enter_context(Nodes(Path(directory))), options.keys)
-    print("Both held." if held else f"Too slow: {GONE_S:.0f} s and {WAIT_S * 1000:.0f} ms are allowed.")
+    print("Both targets met." if held else f"Target missed: {GONE_S:.0f} s, {WAIT_S * 1000:.0f} ms.")
     return 0 if held else 1
 
 

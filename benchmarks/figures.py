@@ -19,6 +19,7 @@ from pathlib import Path
 from random import Random
 from typing import Final, NamedTuple
 
+from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.nodes import Endpoint, Node, Nodes, free_ports
 from benchmarks.support.prometheus import Prometheus, is_installed
 from server.net.address import Address
@@ -116,10 +117,10 @@ def compare_metrics(minutes: float, directory: Path) -> Iterator[Comparison]:
                 f"requests {name}", load.answered[name], counter_increase(answered[target]), lost, 100 * kills
             )
             up = prometheus.samples(f"up{span}")[target]
-            yield Comparison(f"seconds away {name}", away[name], up.count(0.0), 2 * kills, 2 * kills)
+            yield Comparison(f"seconds down {name}", away[name], up.count(0.0), 2 * kills, 2 * kills)
         led = prometheus.samples(f"(typed_raft_server_term * (typed_raft_server_is_leader == 1)){span[:-1]}:1s]")
         terms = {term for values in led.values() for term in values}
-        yield Comparison("terms that were led", len(_elections(directory / "nodes")), len(terms), less=kills / 4 + 1)
+        yield Comparison("terms with a leader", len(_elections(directory / "nodes")), len(terms), less=kills / 4 + 1)
         yield from _compare_gauges(nodes, prometheus, targets)
         syncs = prometheus.samples(f"typed_raft_disk_sync_duration_seconds_count{span}")
     for node, target in zip(nodes.all, targets, strict=True):
@@ -155,7 +156,7 @@ def _compare_gauges(nodes: Nodes, prometheus: Prometheus, targets: Mapping[str, 
     for target, value in prometheus.query("typed_raft_server_commit_index").items():
         yield Comparison(f"commit index {targets[target]}", facts["applied_index"], value)
     resident = prometheus.query("process_resident_memory_bytes")[next(iter(targets))]
-    yield Comparison("memory of a process", _resident(facts["process_id"]), resident, less=5e6, more=5e6)
+    yield Comparison("resident memory", _resident(facts["process_id"]), resident, less=5e6, more=5e6)
 
 
 def _resident(process: int) -> int:
@@ -183,13 +184,18 @@ def _transactions(path: Path) -> int:
 
 def main(arguments: list[str]) -> int:
     """Run the comparison and return the exit code."""
+    parser = benchmark_parser("figures", __doc__)
+    parser.add_argument(
+        "minutes", type=float, nargs="?", default=10.0, metavar="MINUTES", help="duration of the load (default: 10)"
+    )
+    minutes = parser.parse_args(arguments).minutes
     if not is_installed():
-        sys.stderr.write("This needs Prometheus: apt-get install prometheus\n")
+        sys.stderr.write("Prometheus is not installed: apt-get install prometheus\n")
         return 2
     directory = Path(tempfile.mkdtemp(prefix="figures-"))
     failed = False
     try:
-        for each in compare_metrics(float(arguments[0]) if arguments else 10.0, directory):
+        for each in compare_metrics(minutes, directory):
             failed |= not each.holds
             sys.stdout.write(
                 f"{'ok ' if each.holds else 'NOT'}  {each.name:40}{each.happened:>14.0f}{each.scraped:>14.0f}\n"

@@ -22,6 +22,7 @@ from typing import Final, NamedTuple
 import redis
 
 from benchmarks.large_store import LatencyProbe, resident_mb
+from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.nodes import Endpoint, Node, Nodes, free_ports
 from typed_raft.cli.start import raise_file_limit
 
@@ -56,7 +57,7 @@ def idle(port: int, streams: Streams) -> None:
         streams.append(stream)
         stream.sendall(b"PING\r\n")
         if stream.recv(7) != b"+PONG\r\n":
-            raise AssertionError("an idle client was not let in")
+            raise AssertionError("an idle client's connection was rejected")
     time.sleep(LASTS_S)
 
 
@@ -138,9 +139,9 @@ def measure(kind: Kind, node: Node) -> bool:
                 stream.close()
         time.sleep(1)
         gap_s, figures = watch.collect()
-    print(f"{kind.name}: {took_mb:,.0f} MB (bar {kind.memory_max_mb}); others: {figures}", flush=True)
+    print(f"{kind.name}: {took_mb:,.0f} MB (limit {kind.memory_max_mb}); other clients: {figures}", flush=True)
     for error in sorted(set(watch.errors)):
-        print(f"  they were told: {error}")
+        print(f"  error: {error}")
     return took_mb <= kind.memory_max_mb and gap_s <= LATENCY_MAX_S and not watch.errors
 
 
@@ -158,17 +159,16 @@ def fill_up(node: Node) -> bool:
         reads = client.get("full0") == bytes(1_000_000)
         client.delete(*(f"full{number}" for number in range(written // 2)))
         goes_on = client.set("full0", "again")
-    print(f"{written} MB written into {MEMORY_MB}, then {refused!r}; the node takes {resident_mb(node):,.0f} MB")
+    print(f"{written} MB written with a limit of {MEMORY_MB}, then {refused!r}; RSS {resident_mb(node):,.0f} MB")
     return bool(refused and reads and goes_on) and written <= MEMORY_MB + 10
 
 
 def arguments() -> argparse.Namespace:
     """Parse the command line."""
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.hard_clients",
-        description="Let clients come that are many, slow, greedy or gone half way: what do the others notice?",
+    parser = benchmark_parser("hard-clients", __doc__)
+    parser.add_argument(
+        "--only", default="", metavar="WORD", help="run only the kinds of client whose name contains WORD, or `memory`"
     )
-    parser.add_argument("--only", default="", metavar="WORD", help="those whose name has this word")
     return parser.parse_args()
 
 

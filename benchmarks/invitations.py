@@ -29,6 +29,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from benchmarks.support.checked_clients import PAUSE_S, CheckedClients
+from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.namespaces import BRIDGE, NAMES, PORT, address_of, machines, run_in_namespaces
 from benchmarks.support.nodes import READY_TIMEOUT_S, ROOT, Endpoint, Node, until
 from benchmarks.support.packet_capture import PacketCapture
@@ -52,11 +53,9 @@ PLAINTEXT_MARKER: Final = "can-anybody-read-this"
 
 def main(arguments: list[str]) -> int:
     """Re-execute this module inside new namespaces, run the scenario there, and return the exit code."""
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.invitations", description="Let machines join by invitations, renew and refuse."
-    )
+    parser = benchmark_parser("invitations", __doc__)
     parser.add_argument(
-        "--lifetime", type=int, default=60, metavar="SECONDS", help="that of certificates (default: 60)"
+        "--lifetime", type=int, default=60, metavar="SECONDS", help="certificate lifetime (default: 60)"
     )
     parser.add_argument("--inside", type=Path, help=argparse.SUPPRESS)
     asked = parser.parse_args(arguments)
@@ -76,7 +75,7 @@ class _Scenario:
     def __init__(self, directory: Path, lifetime_s: int) -> None:
         self._directory: Final = directory
         self._lifetime_s: Final = lifetime_s
-        self._lasts: Final = ("--certificate-lifetime", f"{lifetime_s}s")
+        self._lifetime_option: Final = ("--certificate-lifetime", f"{lifetime_s}s")
         self._access: Final[dict[str, Any]] = {"ssl": True}
         self._secrets: Final[list[str]] = []
         self._nodes: tuple[Node, ...] = ()
@@ -101,7 +100,7 @@ class _Scenario:
                 print(error, *(f"{node.name}: {node.output}" for node in self._nodes), sep="\n")
                 return False
             wrong = [complaint for each in clients for complaint in each.violations()]
-            print("\n".join(wrong) or "Nothing acknowledged was lost, and no secret could be read.")
+            print("\n".join(wrong) or "No acknowledged write was lost, and no secret was captured.")
             return not wrong
 
     def _run_steps(self, asking: ExitStack) -> tuple[CheckedClients, ...]:
@@ -109,29 +108,29 @@ class _Scenario:
         advance.
         """
         one, two, three = self._nodes
-        self._step("the first node makes the authority", self._begin)
-        self._secrets.extend(self._shared())
+        self._step("the first node creates the CA", self._begin)
+        self._secrets.extend(self._shared_secrets())
         clients = asking.enter_context(CheckedClients([one], each=2))
         self._secrets.extend(clients.words)
         self._step("the second joins", lambda: self._join(one, two))
         self._step("the third joins, invited by the second", lambda: self._join(two, three))
         others = asking.enter_context(CheckedClients([two], each=2, seed=2))
         self._step("certificates are renewed, and the old ones expire", lambda: self._renew(clients, others))
-        self._step("the third is removed, and refused", self._remove)
-        self._step("who has its copy of the authority's key is refused", self._forge)
+        self._step("the third is removed, and rejected", self._remove)
+        self._step("a certificate issued with its copy of the CA key is rejected", self._forge)
         clients.wait_for_replies(REPLIES)
         others.wait_for_replies(REPLIES)
         return clients, others
 
     def _step(self, name: str, do: Callable[[], object]) -> None:
         began = time.monotonic()
-        with self._listened(*self._secrets):
+        with self._capturing(*self._secrets):
             do()
         print(f"{name}: {time.monotonic() - began:.1f} s")
         sys.stdout.flush()
 
     @contextmanager
-    def _listened(self, *secrets: str) -> Iterator[None]:
+    def _capturing(self, *secrets: str) -> Iterator[None]:
         """Capture the bridge during the block, and raise RuntimeError if a secret appears.
 
         A plaintext marker is sent at the end: once it has been captured, so have all earlier packets.
@@ -141,11 +140,11 @@ class _Scenario:
             with socket.create_connection((self._nodes[0].endpoint.host, PORT)) as stream:
                 stream.sendall(f"{PLAINTEXT_MARKER}\r\n".encode())
                 stream.recv(100)
-            until(lambda: PLAINTEXT_MARKER in listener.found, "tcpdump has not seen what was said in clear")
+            until(lambda: PLAINTEXT_MARKER in listener.found, "tcpdump has not captured the plaintext marker")
         if seen := listener.found - {PLAINTEXT_MARKER}:
-            raise RuntimeError(f"Between the machines, this could be read: {seen}.")
+            raise RuntimeError(f"Secrets were readable in the traffic between the machines: {seen}.")
 
-    def _shared(self) -> tuple[str, ...]:
+    def _shared_secrets(self) -> tuple[str, ...]:
         """Return the cluster's shared secrets: the password and the lines of the CA key."""
         files = self._nodes[0].directory / CREDENTIALS
         key = (files / "authority.key").read_text("ascii").splitlines()[1:-1]
@@ -154,14 +153,14 @@ class _Scenario:
     def _begin(self) -> None:
         one = self._nodes[0]
         address = ("--address", f"{NAMES[0]}:{PORT}", "--names", one.endpoint.host)
-        one.run(*address, "--secure", *self._lasts)
+        one.run(*address, "--secure", *self._lifetime_option)
         files = one.directory / CREDENTIALS
         until((files / "node.pem").exists, "there is no certificate")
         self._access.update(password=(files / "password").read_text("ascii").strip())
         self._access.update(ssl_ca_certs=str(files / "authority.pem"))
         one.wait_until_serving()
 
-    def _invited(self, by: Node) -> str:
+    def _invite(self, by: Node) -> str:
         """Run `typed-raft invite` and return the join command that it prints."""
         files = str(self._nodes[0].directory / CREDENTIALS)
         command = (sys.executable, "-m", "typed_raft", "invite", by.name, "--tls", files)
@@ -171,17 +170,17 @@ class _Scenario:
         """Run the printed join command, changing only the directory, and check that its secret is neither visible nor
         reusable.
         """
-        line = self._invited(by)
+        line = self._invite(by)
         program, verb, _, *options = shlex.split(line)
         if (program, verb) != ("typed-raft", "start"):
-            raise RuntimeError(f"This starts no node: {line}")
+            raise RuntimeError(f"Not a `typed-raft start` command: {line}")
         secret = line.strip().rpartition("/")[2]
-        with self._listened(secret):
-            node.run(*options, *self._lasts)
+        with self._capturing(secret):
+            node.run(*options, *self._lifetime_option)
             node.wait_until_serving()
-        self._refused(("--invitation", options[-1]), "the invitation was used already, by another node")
+        self._expect_rejection(("--invitation", options[-1]), "the invitation was used already, by another node")
 
-    def _refused(self, options: tuple[str, ...], sentence: str) -> None:
+    def _expect_rejection(self, options: tuple[str, ...], sentence: str) -> None:
         """Start a fresh node on the last machine, and check that it exits with code 2 and logs `sentence`."""
         endpoint = Endpoint(host=address_of(2), port=PORT + 1, inside=self._nodes[2].endpoint.inside)
         stranger = Node(self._directory / "stranger", endpoint, None)
@@ -189,11 +188,11 @@ class _Scenario:
         try:
             stranger.start(*options)
             if stranger.wait(EXIT_TIMEOUT_S) != 2 or sentence not in stranger.output:
-                raise RuntimeError(f"It should say {sentence!r}, and says: {stranger.output}")
+                raise RuntimeError(f"Expected exit code 2 and {sentence!r}. Output: {stranger.output}")
         finally:
             stranger.kill()
 
-    def _shown(self) -> frozenset[bytes]:
+    def _presented_certificates(self) -> frozenset[bytes]:
         """Return the certificates that the nodes present now, omitting those that a client does not trust."""
         context, found = ssl.create_default_context(cafile=self._access["ssl_ca_certs"]), set()
         for node in self._nodes:
@@ -209,7 +208,7 @@ class _Scenario:
         """Wait until the original certificates have expired; then check that a restarted node reconnects to the
         others.
         """
-        before, until_s = self._shown(), time.monotonic() + self._lifetime_s
+        before, until_s = self._presented_certificates(), time.monotonic() + self._lifetime_s
         for each in clients:
             each.pause_s = SLOW_PAUSE_S
         while time.monotonic() < until_s:
@@ -217,11 +216,14 @@ class _Scenario:
                 each.wait_for_replies(1)
         for each in clients:
             each.pause_s = PAUSE_S
-        until(lambda: len(self._shown() - before) == len(self._nodes), "not all certificates were renewed")
+        until(
+            lambda: len(self._presented_certificates() - before) == len(self._nodes),
+            "not all certificates were renewed",
+        )
         three = self._nodes[2]
         three.signal(signal.SIGTERM)
         three.wait()
-        three.run(*self._lasts)
+        three.run(*self._lifetime_option)
         three.wait_until_serving()
 
     def _remove(self) -> None:
@@ -230,13 +232,13 @@ class _Scenario:
         access = Access(password=self._access["password"], authority=Path(self._access["ssl_ca_certs"]))
         refusal = changed("remove", "0003", Address.parse(one.name), access)
         if refusal is not None or three.wait(EXIT_TIMEOUT_S) != 0:
-            raise RuntimeError(refusal or f"it has failed: {three.output}")
+            raise RuntimeError(refusal or f"The removed node exited with an error: {three.output}")
         three.run()
         if (
             three.wait(EXIT_TIMEOUT_S) != 0
             or three.output.count("Node 0003 was removed from its cluster, and ends.") != 2
         ):
-            raise RuntimeError(f"It was not refused: {three.output}")
+            raise RuntimeError(f"The removed node was not rejected: {three.output}")
 
     def _forge(self) -> None:
         """Issue a certificate with the removed node's copy of the CA key. `--tls` loads it, but the cluster must reject
@@ -249,7 +251,7 @@ class _Scenario:
         forged.begin()
         forged.renew(Address(host=address_of(2), port=PORT + 1))
         options = ("--join", self._nodes[0].name, "--tls", str(stolen), "--password-file", str(stolen / "password"))
-        self._refused(options, "shows the key of no member")
+        self._expect_rejection(options, "shows the key of no member")
 
 
 if __name__ == "__main__":

@@ -28,6 +28,7 @@ from typing import Final
 import redis
 
 from benchmarks.support.background import Background
+from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.nodes import Endpoint, Node, Nodes, free_ports
 
 RESTART_MAX_S: Final = 15.0
@@ -68,21 +69,20 @@ class LatencyProbe(Background):
         """Return the maximum latency since the last call in seconds and a summary text, and reset the samples."""
         took, self._took[:] = sorted(self._took), []
         p99 = took[len(took) * 99 // 100]
-        return took[-1], f"{len(took):,} answers, p99 {p99 * 1000:.0f} ms, longest {took[-1] * 1000:.0f} ms"
+        return took[-1], f"{len(took):,} replies, p99 {p99 * 1000:.0f} ms, longest {took[-1] * 1000:.0f} ms"
 
 
 def arguments() -> argparse.Namespace:
     """Parse the command line."""
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.large_store",
-        description="Hold a gigabyte: how soon is a node back, and what do clients of the others notice?",
+    parser = benchmark_parser("large-store", __doc__)
+    parser.add_argument("--keys", type=int, default=100_000, metavar="N", help="number of keys (default: 100,000)")
+    parser.add_argument("--bytes", type=int, default=10_000, metavar="N", help="size of each value (default: 10,000)")
+    parser.add_argument("--binary", action="store_true", help="use binary values instead of text")
+    parser.add_argument(
+        "--missed", type=int, default=40_000, metavar="N", help="writes during the pause (default: 40,000)"
     )
-    parser.add_argument("--keys", type=int, default=100_000, metavar="N", help="default: 100,000")
-    parser.add_argument("--bytes", type=int, default=10_000, metavar="N", help="of each value (default: 10,000)")
-    parser.add_argument("--binary", action="store_true", help="values of any bytes, rather than text")
-    parser.add_argument("--missed", type=int, default=40_000, metavar="N", help="values written meanwhile (40,000)")
-    parser.add_argument("--cold", action="store_true", help="read what was killed from the disk, not from memory")
-    parser.add_argument("--only", choices=PARTS, help="one part of it (default: all)")
+    parser.add_argument("--cold", action="store_true", help="drop the killed node's files from the page cache")
+    parser.add_argument("--only", choices=PARTS, help="run only this part (default: all)")
     return parser.parse_args()
 
 
@@ -128,7 +128,7 @@ def wait_for_catch_up(node: Node, leader: Node) -> float:
         if applied(node) >= goal:
             return time.monotonic() - began
         time.sleep(0.1)
-    raise TimeoutError(f"Node {node.name} was not back within {GIVE_UP_S:.0f} s.")
+    raise TimeoutError(f"Node {node.name} did not catch up within {GIVE_UP_S:.0f} s.")
 
 
 def drop_page_cache(directory: Path) -> None:
@@ -181,25 +181,25 @@ class Trial:
         """Return, for each part, its label, its target in seconds, and the function that measures it."""
         cold = self._options.cold
         return {
-            "kill": ("Back from a kill", RESTART_MAX_S, lambda: restart(self._first, self._leader, cold=cold)),
+            "kill": ("Serving after a kill", RESTART_MAX_S, lambda: restart(self._first, self._leader, cold=cold)),
             "stop": (
-                "Back from a stop",
+                "Caught up after a pause",
                 CATCH_UP_MAX_S,
                 lambda: lose_contact(self._first, self._leader, self._options),
             ),
-            "join": ("A newcomer has all", CATCH_UP_MAX_S, lambda: join(self._newcomer, self._leader)),
+            "join": ("New node caught up", CATCH_UP_MAX_S, lambda: join(self._newcomer, self._leader)),
         }
 
     def run(self) -> None:
         """Run the selected parts and print a line for each."""
         with LatencyProbe([self._leader, self._second]) as watch:
             time.sleep(5)
-            print(f"At rest: {watch.collect()[1]}", flush=True)
+            print(f"Baseline: {watch.collect()[1]}", flush=True)
             for part, (name, max_s, do) in self._parts().items():
                 if self._options.only in {None, part}:
                     took_s = do()
                     gap_s, figures = watch.collect()
-                    print(f"{name} after {took_s:.1f} s (bar {max_s:.0f}); {figures}", flush=True)
+                    print(f"{name}: {took_s:.1f} s (target {max_s:.0f}); {figures}", flush=True)
                     self.held = self.held and took_s < max_s and gap_s < LATENCY_MAX_S
         print("\n".join(sorted(set(watch.errors))[:10]))
         self.held = self.held and not watch.errors

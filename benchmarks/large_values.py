@@ -21,6 +21,7 @@ from typing import Final
 import redis
 
 from benchmarks.support.background import Background
+from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.nodes import Node, Nodes
 
 DELAY_MAX_S: Final = 0.05
@@ -68,18 +69,17 @@ class SmallValueClients(Background):
 def _figures(took: list[float]) -> str:
     ordered = [each * 1000 for each in sorted(took)]
     median, p99 = ordered[len(ordered) // 2], ordered[len(ordered) * 99 // 100]
-    return f"{len(ordered):,} times, median {median:.1f} ms, p99 {p99:.0f} ms, longest {ordered[-1]:.0f} ms"
+    return f"{len(ordered):,} requests, median {median:.1f} ms, p99 {p99:.0f} ms, longest {ordered[-1]:.0f} ms"
 
 
 def arguments() -> argparse.Namespace:
     """Parse the command line."""
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.large_values",
-        description="Write values of 8 MB among small ones: who waits for them?",
+    parser = benchmark_parser("large-values", __doc__)
+    parser.add_argument(
+        "--bytes", type=int, default=8_000_000, metavar="N", help="size of a value (default: 8,000,000)"
     )
-    parser.add_argument("--bytes", type=int, default=8_000_000, metavar="N", help="of a value (default: 8,000,000)")
-    parser.add_argument("--seconds", type=int, default=20, metavar="S", help="without them, and with (default: 20)")
-    parser.add_argument("--text", action="store_true", help="values of text, rather than any bytes")
+    parser.add_argument("--seconds", type=int, default=20, metavar="S", help="duration of each phase (default: 20)")
+    parser.add_argument("--text", action="store_true", help="use text values instead of binary")
     return parser.parse_args()
 
 
@@ -94,11 +94,11 @@ def write_large(node: Node, size: int, seconds: int, *, text: bool) -> list[floa
             try:
                 client.set(f"large{number % KEYS}", value)
             except redis.ResponseError as error:
-                print(f"a large value was refused: {error}")
+                print(f"a large value was rejected: {error}")
                 continue
             took.append(time.monotonic() - asked)
             if client.get(f"large{number % KEYS}") != value:
-                raise AssertionError("what was written is read")
+                raise AssertionError("a large value was read back differently")
             time.sleep(max(began + EVERY_S - time.monotonic(), 0))
     return took
 
@@ -127,7 +127,9 @@ def main() -> int:
             delay_s, elections = small.longest_read_s() - before_s, current_term(nodes) - before
             print(f"with:    {small}")
     print(f"{len(took)} large values, written in {_figures(took)}")
-    print(f"reads waited {delay_s * 1000:.0f} ms longer (bar {DELAY_MAX_S * 1000:.0f}), elections {elections} (bar 0)")
+    print(
+        f"reads waited {delay_s * 1000:.0f} ms longer (limit {DELAY_MAX_S * 1000:.0f}), elections {elections} (limit 0)"
+    )
     return 0 if delay_s <= DELAY_MAX_S and not elections else 1
 
 

@@ -7,7 +7,6 @@ With `--stay` the nodes keep running until Ctrl-C, for trying other clients.
 The exit code is 0 if all clients work, otherwise 1.
 """
 
-import argparse
 import signal
 import subprocess
 import sys
@@ -19,6 +18,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
+from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.etcd import free_ports
 
 ROOT: Final = Path(__file__).resolve().parent.parent
@@ -53,7 +53,7 @@ def follower(program: Path, ports: Sequence[int], directory: Path) -> int:
     """Wait until the cluster serves, and return the port of a follower; raises TimeoutError."""
     until = time.monotonic() + SERVES_S
     while time.monotonic() < until:
-        said = subprocess.run(  # noqa: S603  # our own
+        said = subprocess.run(  # noqa: S603  # trusted command
             [program, "status", f"127.0.0.1:{ports[0]}"], capture_output=True, text=True, check=False, cwd=directory
         )
         lines = [line.split() for line in said.stdout.splitlines()]
@@ -78,7 +78,7 @@ def check_all(directory: Path, versions: Sequence[str], *, stay: bool) -> bool:
     program = environment(directory / "installed", str(ROOT)) / "typed-raft"
     with nodes(program, directory) as ports:
         port = follower(program, ports, directory)
-        print(f"Nodes at {', '.join(map(str, ports))}; clients ask {port}, which follows.", flush=True)
+        print(f"Nodes at {', '.join(map(str, ports))}; clients connect to the follower at {port}.", flush=True)
         cli = ("redis-cli", "-p", str(port))
         results = [
             check_client("redis-cli set", (*cli, "set", "greeting", "hello"), directory, expected="OK"),
@@ -97,11 +97,9 @@ def check_all(directory: Path, versions: Sequence[str], *, stay: bool) -> bool:
 
 def main() -> int:
     """Run the check and return the exit code."""
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.libraries", description="Try Redis clients on a cluster of the installed package."
-    )
-    parser.add_argument("--versions", default="6,7,8", help="of redis-py, from PyPI (default: 6,7,8)")
-    parser.add_argument("--stay", action="store_true", help="let the nodes run until Ctrl-C")
+    parser = benchmark_parser("libraries", __doc__)
+    parser.add_argument("--versions", default="6,7,8", help="major versions of redis-py from PyPI (default: 6,7,8)")
+    parser.add_argument("--stay", action="store_true", help="keep the nodes running until Ctrl-C")
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as directory:

@@ -8,7 +8,6 @@ Targets: adding to the large key costs at most 3 times as much, and a deletion d
 exit code is 0 if both are met, otherwise 1.
 """
 
-import argparse
 import signal
 import sys
 import tempfile
@@ -19,6 +18,7 @@ from statistics import median
 from typing import Final
 
 from benchmarks.expiry import LatencyClients, cpu_wait_s, format_latencies
+from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.nodes import Node, Nodes
 
 MEMBERS: Final = 1_000_000
@@ -135,20 +135,22 @@ def delete(nodes: Nodes, members: int) -> float:
             print(format_latencies(f"  {name}", waits, cpu_wait_s(nodes) - cpu_waited_s), flush=True)
             return waits[-1]
 
-        longest = [(watched("before", "GET", "nothing"), watched("behind it", *words)) for words in removals]
-    return max(max(behind for _, behind in longest) - max(before for before, _ in longest), 0.0)
+        longest = [(watched("before", "GET", "nothing"), watched("after", *words)) for words in removals]
+    return max(max(after for _, after in longest) - max(before for before, _ in longest), 0.0)
 
 
 def main() -> int:
     """Run the benchmark and return the exit code."""
-    parser = argparse.ArgumentParser(prog="python -m benchmarks.members", description="Keys with very many members.")
-    parser.add_argument("--members", type=int, default=MEMBERS, metavar="N", help=f"so many (default: {MEMBERS:,})")
+    parser = benchmark_parser("members", __doc__)
+    parser.add_argument(
+        "--members", type=int, default=MEMBERS, metavar="N", help=f"size of the large keys (default: {MEMBERS:,})"
+    )
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     with tempfile.TemporaryDirectory() as directory, Nodes(Path(directory)) as nodes:
         ratio = compare(nodes.leader(), options.members)
         longer_s = delete(nodes, options.members)
-    print(f"One more costs {ratio:.2f} times as much at most; a deletion held somebody up {longer_s * 1000:.1f} ms.")
+    print(f"Adding to a large key costs up to {ratio:.2f} times as much; deletion added {longer_s * 1000:.1f} ms.")
     return 0 if ratio <= RATIO_MAX and longer_s <= WAIT_S else 1
 
 

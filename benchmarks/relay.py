@@ -22,13 +22,13 @@ import sys
 from collections import defaultdict
 from functools import partial
 from random import Random
-from typing import Final, Literal, TypeAlias, get_args
+from typing import Final, get_args
 
+from benchmarks.support.links import LinkState
 from server.net.address import Address
 from server.net.errors import ClusterError
 from server.net.hello import Backup, FirstFrame, Link, greeting_from
 
-LinkState: TypeAlias = Literal["open", "closed", "stalled"]
 LINK_STATES: Final[tuple[LinkState, ...]] = get_args(LinkState)
 
 CLOSE_DELAY_S: Final = 0.15

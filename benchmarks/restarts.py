@@ -14,6 +14,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.udp_clients import SaturatingClient
 from benchmarks.support.udp_cluster import NAMES, UdpCluster
 
@@ -26,12 +27,11 @@ WATCHED: Final = NAMES[0]
 
 def arguments() -> argparse.Namespace:
     """Parse the command line."""
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.restarts",
-        description="Write a long history: do directory and memory stay bounded, and how soon is a replica back?",
+    parser = benchmark_parser("restarts", __doc__)
+    parser.add_argument(
+        "--entries", type=int, default=1_000_000, metavar="N", help="number of writes (default: 1,000,000)"
     )
-    parser.add_argument("--entries", type=int, default=1_000_000, metavar="N", help="default: 1,000,000")
-    parser.add_argument("--keys", type=int, default=1000, metavar="N", help="default: 1,000")
+    parser.add_argument("--keys", type=int, default=1000, metavar="N", help="number of distinct keys (default: 1,000)")
     return parser.parse_args()
 
 
@@ -51,7 +51,7 @@ def write(cluster: UdpCluster, data: Path, entries: int, keys: int) -> tuple[lis
         memories.append(cluster.resident_mb(WATCHED))
         print(
             f"{client.count:>9,} entries: directory {directories[-1]:.1f} MB, memory {memories[-1]:.0f} MB, "
-            f"{rate:,.0f} puts a second",
+            f"{rate:,.0f} puts/s",
             flush=True,
         )
     return directories, memories
@@ -84,8 +84,8 @@ def main() -> int:
             cluster.wait_for_leader()
             directories, memories = write(cluster, Path(data), options.entries, options.keys)
             took = restart(cluster)
-    print(f"directory {growth(directories):.2f} times, memory {growth(memories):.2f} times; the bar is {GROWTH_MAX:g}")
-    print(f"ready after {', '.join(f'{each:.2f}' for each in took)} s; the bar is {READY_MAX_S:g} s")
+    print(f"directory {growth(directories):.2f} times, memory {growth(memories):.2f} times; limit {GROWTH_MAX:g}")
+    print(f"ready after {', '.join(f'{each:.2f}' for each in took)} s; target: below {READY_MAX_S:g} s")
     held = max(growth(directories), growth(memories)) <= GROWTH_MAX and max(took) < READY_MAX_S
     return 0 if held else 1
 

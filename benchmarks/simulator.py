@@ -66,7 +66,7 @@ def evaluate(families: Sequence[Family], turns: Sequence[FamilyRun], options: Op
 
 def main() -> int:
     """Run the benchmark and return the exit code."""
-    options = parse(None, "Measure every bar that the replica is held against under the simulator.")
+    options = parse(None, __doc__)
     families = families_for(options)
     turns = run_all(families, options)
     results = evaluate(families, turns, options)

@@ -14,7 +14,8 @@ import tempfile
 from pathlib import Path
 from typing import Final
 
-from benchmarks.latency import PROGRAMS, measure, steady_writes
+from benchmarks.support.command_line import benchmark_parser
+from benchmarks.support.simulator_runs import PROGRAMS, measure, steady_writes
 from benchmarks.support.udp_saturation import puts_per_second
 from simulator.report.report import Report
 
@@ -27,12 +28,9 @@ RUN_S: Final = 2.0
 
 def arguments() -> argparse.Namespace:
     """Parse the command line."""
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.trail",
-        description="Measure what the audit trail costs: latency with all recorded, throughput with the named events.",
-    )
-    parser.add_argument("--rounds", type=int, default=3, help="turns of each level (default: 3)")
-    parser.add_argument("--seconds", type=int, default=30, help="length of a turn under the simulator (default: 30)")
+    parser = benchmark_parser("trail", __doc__)
+    parser.add_argument("--rounds", type=int, default=3, help="runs per trail level (default: 3)")
+    parser.add_argument("--seconds", type=int, default=30, help="duration of a simulator run (default: 30)")
     return parser.parse_args()
 
 
@@ -46,7 +44,7 @@ def latencies(rounds: int, seconds: int) -> tuple[float, bool]:
                 out = Path(directory) / f"{level}-{seed}.json"
                 run = measure(PROGRAMS["replica"], configuration, seed, out, **{LEVEL: level})
                 of_one.append(run)
-                held = "" if run.passed else ", DID NOT HOLD"
+                held = "" if run.passed else ", FAILED"
                 print(
                     f"{level:8} median {run.answers.median_ms:.2f} ms, p99 {run.answers.p99_ms:.2f} ms{held}",
                     flush=True,
@@ -71,8 +69,8 @@ def main() -> int:
     chosen = arguments()
     latency, held = latencies(chosen.rounds, chosen.seconds)
     throughput = throughputs(chosen.rounds)
-    print(f"latency, full : off = {latency:.2f}; the bar is {LATENCY_RATIO_MAX}")
-    print(f"throughput, events : off = {throughput:.2f}; the bar is {THROUGHPUT_RATIO_MIN}")
+    print(f"latency, full : off = {latency:.2f}; target: at most {LATENCY_RATIO_MAX}")
+    print(f"throughput, events : off = {throughput:.2f}; target: at least {THROUGHPUT_RATIO_MIN}")
     return 0 if held and latency <= LATENCY_RATIO_MAX and throughput >= THROUGHPUT_RATIO_MIN else 1
 
 

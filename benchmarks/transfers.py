@@ -7,7 +7,6 @@ leader gets SIGTERM and transfers leadership by itself.
 The exit code is 0 if every gap during a transfer is below 100 ms and no write is rejected, otherwise 1.
 """
 
-import argparse
 import signal
 import statistics
 import sys
@@ -25,6 +24,7 @@ import redis
 
 from benchmarks.support.background import Background
 from benchmarks.support.checked_clients import outcome_of
+from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.growing_cluster import GrowingCluster
 from benchmarks.support.nodes import Node
 from server.net.address import Address
@@ -139,21 +139,21 @@ def print_gaps(name: str, measured: Sequence[Gaps]) -> float:
 
 def main() -> int:
     """Run the benchmark and return the exit code."""
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.transfers", description="Hand leadership over under load: how long do clients wait?"
+    parser = benchmark_parser("transfers", __doc__)
+    parser.add_argument(
+        "--times", type=int, default=TIMES, metavar="N", help=f"transfers of each kind (default: {TIMES})"
     )
-    parser.add_argument("--times", type=int, default=TIMES, metavar="N", help=f"each way (default: {TIMES})")
     times = max(1, parser.parse_args().times)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     with tempfile.TemporaryDirectory() as directory, GrowingCluster(Path(directory)) as nodes:
         nodes.joined()
         nodes.joined()
         handovers = Transfers(nodes)
-        print_gaps("Nothing happens", [handovers.rest() for _ in range(times)])
+        print_gaps("No transfer", [handovers.rest() for _ in range(times)])
         nodes.elections.end()
         transfer_ms = print_gaps("`typed-raft transfer`", [handovers.transfer() for _ in range(times)])
         end_ms = print_gaps("SIGTERM", [handovers.end() for _ in range(times)])
-    print("\n".join(sorted(set(handovers.refusals))) or "No write was refused.")
+    print("\n".join(sorted(set(handovers.refusals))) or "No write was rejected.")
     return 0 if max(transfer_ms, end_ms) < GAP_MAX_MS and not handovers.refusals else 1
 
 

@@ -6,11 +6,11 @@ interleaved, with all checks at every step. Times are CPU times, so other load o
 
 from __future__ import annotations
 
-import sys
 import time
 from statistics import median
 from typing import Final
 
+from benchmarks.support.command_line import benchmark_parser
 from simulator.scenarios.built_in import SCENARIOS
 from simulator.virtual import play
 
@@ -28,17 +28,24 @@ def speed(name: str, seed: int) -> float:
     return played.virtual_s / took_s
 
 
-def main(turns: int) -> None:
+def main() -> None:
     """Run each scenario repeatedly after one warm-up run, and print the median speeds."""
+    parser = benchmark_parser("virtual", __doc__)
+    parser.add_argument(
+        "rounds", type=int, nargs="?", default=ROUNDS, metavar="ROUNDS", help=f"runs per scenario (default: {ROUNDS})"
+    )
+    rounds = parser.parse_args().rounds
     speeds = {name: [speed(name, 0)] for name in NAMES}
-    for seed in range(1, turns + 1):
+    for seed in range(1, rounds + 1):
         for name in NAMES:
             speeds[name].append(speed(name, seed))
     for name, measured in speeds.items():
         warm = measured[1:]
-        line = f"{median(warm):.0f} times faster than real time (median of {turns}; {min(warm):.0f} to {max(warm):.0f})"
+        line = (
+            f"{median(warm):.0f} times faster than real time (median of {rounds}; {min(warm):.0f} to {max(warm):.0f})"
+        )
         print(f"{name:<14} {line}")
 
 
 if __name__ == "__main__":
-    main(int(sys.argv[1]) if len(sys.argv) > 1 else ROUNDS)
+    main()

@@ -7,7 +7,6 @@ and with the acknowledged writes.
 The exit code is 0 if all watchers saw the same sequence, with each acknowledged write exactly once, otherwise 1.
 """
 
-import argparse
 import itertools
 import signal
 import sys
@@ -21,6 +20,7 @@ from typing import Final
 
 import redis
 
+from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.nodes import Nodes
 from server.net.address import Address
 from server.net.errors import ClusterError
@@ -94,7 +94,7 @@ def _noted(change: Change) -> tuple[int, str | None]:
 
 def violations(viewers: list[WatcherThread], writers: list[Writer]) -> list[str]:
     """Return a message for each missing, duplicated, unexpected or reordered change, and for each failed watcher."""
-    found = [f"A watcher has given up: {viewer.error}" for viewer in viewers if viewer.error]
+    found = [f"A watcher failed: {viewer.error}" for viewer in viewers if viewer.error]
     found += ["A watcher has not seen the last change." for viewer in viewers if viewer.is_alive()]
     first = viewers[0].seen
     found += ["Two watchers have seen different changes." for viewer in viewers if viewer.seen != first]
@@ -105,26 +105,28 @@ def violations(viewers: list[WatcherThread], writers: list[Writer]) -> list[str]
     if missing := done - set(keys):
         found.append(f"{len(missing)} of {len(done)} acknowledged changes were not seen.")
     if odd := set(keys) - done - {LAST, *(key for writer in writers for key in writer.unknown)}:
-        found.append(f"{len(odd)} changes were seen that nobody has asked for.")
+        found.append(f"{len(odd)} changes were seen that no writer sent.")
     if [index for index, _ in first] != sorted(index for index, _ in first):
-        found.append("Changes were seen in another order than that of the log.")
+        found.append("Changes were seen out of log order.")
     return found
 
 
 def main() -> int:
     """Run the fault test and return the exit code."""
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.watchers", description="Watchers, while nodes are killed."
-    )
-    parser.add_argument("--kills", type=int, default=KILLS, metavar="N", help=f"so many (default: {KILLS})")
-    parser.add_argument("--watchers", type=int, default=CLIENTS, metavar="N", help=f"so many (default: {CLIENTS})")
-    parser.add_argument("--writers", type=int, default=CLIENTS, metavar="N", help=f"so many (default: {CLIENTS})")
+    parser = benchmark_parser("watchers", __doc__)
+    parser.add_argument("--kills", type=int, default=KILLS, metavar="N", help=f"number of kills (default: {KILLS})")
     parser.add_argument(
-        "--pause-ms", type=float, default=PAUSE_MS, metavar="MS", help=f"between two writes (default: {PAUSE_MS:g})"
+        "--watchers", type=int, default=CLIENTS, metavar="N", help=f"number of watchers (default: {CLIENTS})"
+    )
+    parser.add_argument(
+        "--writers", type=int, default=CLIENTS, metavar="N", help=f"number of writers (default: {CLIENTS})"
+    )
+    parser.add_argument(
+        "--pause-ms", type=float, default=PAUSE_MS, metavar="MS", help=f"pause between writes (default: {PAUSE_MS:g})"
     )
     options = parser.parse_args()
     if not 0 <= options.pause_ms <= PAUSE_MS_MAX:
-        parser.error(f"--pause-ms is from 0 to {PAUSE_MS_MAX}.")
+        parser.error(f"--pause-ms must be between 0 and {PAUSE_MS_MAX}")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     with tempfile.TemporaryDirectory() as directory, Nodes(Path(directory)) as nodes:
         endpoints = [Address.parse(node.endpoint.advertised) for node in nodes.all]
@@ -150,8 +152,8 @@ def main() -> int:
         found = violations(viewers, writers)
     done, unknown = (sum(len(getattr(writer, what)) for writer in writers) for what in ("done", "unknown"))
     seen = len(viewers[0].seen)
-    print(f"{options.kills} kills; {done:,} changes were acknowledged, {unknown} may be, {seen:,} were seen.")
-    print("\n".join(found) or f"All {len(viewers)} watchers have seen the same, each change once, and all of them.")
+    print(f"{options.kills} kills; {done:,} writes acknowledged, {unknown} unknown, {seen:,} changes seen.")
+    print("\n".join(found) or f"All {len(viewers)} watchers saw the same sequence, with each acknowledged write once.")
     return 1 if found else 0
 
 

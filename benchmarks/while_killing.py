@@ -17,6 +17,7 @@ from itertools import cycle
 from pathlib import Path
 from typing import Final
 
+from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.nodes import Node, Nodes
 
 EVERY_S: Final = 10.0
@@ -36,11 +37,9 @@ def kill_in_turns(nodes: list[Node], every_s: float, over: threading.Event) -> i
 
 def main() -> int:
     """Start the cluster, run the command, and return the exit code."""
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.while_killing", description="Run a client of a cluster whose nodes are killed."
-    )
+    parser = benchmark_parser("while-killing", __doc__)
     parser.add_argument("--every", type=float, default=EVERY_S, metavar="S", help="seconds between kills (default: 10)")
-    parser.add_argument("command", nargs=argparse.REMAINDER, help="{port} stands for the node to ask")
+    parser.add_argument("command", nargs=argparse.REMAINDER, help="client command; {port} is replaced by a node's port")
     options = parser.parse_args()
     if not options.command:
         parser.error("a command is missing")
@@ -62,7 +61,7 @@ def main() -> int:
         failed = nodes.failed
     print(f"{sum(killed)} kills; exit code {code}.")
     for node in failed:
-        print(f"Node {node.name} has ended by itself, and has said:\n{node.output[-4000:]}")
+        print(f"Node {node.name} crashed. Its output:\n{node.output[-4000:]}")
     return 1 if failed else code
 
 

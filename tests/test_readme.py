@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from actors.settings import known_variables
+from benchmarks.__main__ import NAMES as BENCHMARKS
 from tests.layout import sources
 
 ROOT = Path(__file__).resolve().parent.parent
@@ -20,6 +21,9 @@ WRITERS = ("actors", "kvstore", "server", "trail")
 
 @pytest.mark.parametrize("target", sorted(set(re.findall(r"(?:`|^)make ([a-z-]+)", PAGES, re.MULTILINE))))
 def test_every_target_that_a_page_names_can_be_made(target: str) -> None:
+    if target.startswith("bench-"):
+        assert target.removeprefix("bench-") in BENCHMARKS
+        target = "bench-%"
     assert re.search(rf"^{target}:", (ROOT / "Makefile").read_text(encoding="utf-8"), re.MULTILINE)
 
 

@@ -87,26 +87,26 @@ class CheckedClients:
         """Error counts, keyed by the first six words of the error."""
         self._nodes: Final = tuple(nodes)
         self._is_over: Final = threading.Event()
-        self._news: Final = threading.Condition()
+        self._progress: Final = threading.Condition()
         self._each: Final = each
         self._seed: Final = seed
         self._retries: Final = retries
         self._threads: Final = ThreadPoolExecutor(each * len(self._nodes))
-        self._asking: Final[list[Future[None]]] = []
+        self._futures: Final[list[Future[None]]] = []
 
     def __enter__(self) -> "CheckedClients":
         """Start the client threads."""
         for node in self._nodes:
             for number in range(self._each):
                 name, counts = f"{node.name}.{number}", number % 2 == 0
-                self._asking.append(self._threads.submit(self._ask, node, name, counts, self._seed))
+                self._futures.append(self._threads.submit(self._run_client, node, name, counts, self._seed))
         return self
 
     def __exit__(self, *_: object) -> None:
         """Stop the clients, wait for their last replies, and re-raise any exception from their threads."""
         self._is_over.set()
         self._threads.shutdown()
-        for each in self._asking:
+        for each in self._futures:
             each.result()
 
     @property
@@ -116,12 +116,12 @@ class CheckedClients:
 
     def wait_for_replies(self, count: int) -> None:
         """Wait until `count` more requests have succeeded; raises TimeoutError."""
-        with self._news:
+        with self._progress:
             wanted = self.outcomes["done"] + count
-            if not self._news.wait_for(lambda: self.outcomes["done"] >= wanted, READY_TIMEOUT_S):
-                raise TimeoutError(f"Fewer than {count} requests were answered within {READY_TIMEOUT_S:.0f} s.")
+            if not self._progress.wait_for(lambda: self.outcomes["done"] >= wanted, READY_TIMEOUT_S):
+                raise TimeoutError(f"Fewer than {count} requests succeeded within {READY_TIMEOUT_S:.0f} s.")
 
-    def _ask(self, node: Node, name: str, counts: bool, seed: int | str) -> None:
+    def _run_client(self, node: Node, name: str, counts: bool, seed: int | str) -> None:
         """Send requests one at a time until stopped, and reconnect whenever the connection is lost."""
         random, numbers = Random(f"{seed}/{name}"), count(1)
         while not self._is_over.wait(random.uniform(0, self.pause_s)):
@@ -129,12 +129,14 @@ class CheckedClients:
                 outcome: Outcome = "done"
                 while outcome != "lost" and not self._is_over.wait(random.uniform(0, self.pause_s)):
                     if counts:
-                        outcome = self._count(client, node, f"count{seed}.{random.randrange(COUNTERS)}")
+                        outcome = self._increment(client, node, f"count{seed}.{random.randrange(COUNTERS)}")
                     else:
                         key, writes = f"register{seed}.{random.randrange(REGISTERS)}", random.random() < 0.5
-                        outcome = self._use(client, node, key, name, f"{name}.{next(numbers)}", writes=writes)
+                        outcome = self._access_register(
+                            client, node, key, name, f"{name}.{next(numbers)}", writes=writes
+                        )
 
-    def _do(self, client: Client, node: Node, ask: Callable[[], object]) -> "_Attempt":
+    def _send(self, client: Client, node: Node, ask: Callable[[], object]) -> "_Attempt":
         """Send one request, and record its outcome in the statistics."""
         asked_at, sent = time.monotonic(), client.sends
         answer = ""
@@ -143,19 +145,19 @@ class CheckedClients:
             answer = str(ask() or "")
         except redis.RedisError as error:
             outcome = outcome_of(error) if client.sends > sent else "not done"
-            with self._news:
+            with self._progress:
                 self.errors[" ".join(str(error).split()[:6])] += 1
         at, sends = time.monotonic(), client.sends - sent
         if outcome == "done":
             self.gaps.answered(node, at)
-        with self._news:
+        with self._progress:
             self.outcomes[outcome] += 1
             self.repeated += max(0, sends - 1)
-            self._news.notify_all()
+            self._progress.notify_all()
         return _Attempt(outcome=outcome, answer=answer, asked_at=asked_at, at=at, sends=sends)
 
-    def _count(self, client: Client, node: Node, counter: str) -> Outcome:
-        asked = self._do(client, node, lambda: client.incr(counter))
+    def _increment(self, client: Client, node: Node, counter: str) -> Outcome:
+        asked = self._send(client, node, lambda: client.incr(counter))
         if asked.outcome != "not done":
             value = int(asked.answer) if asked.outcome == "done" else None
             self.increments.append(
@@ -169,9 +171,9 @@ class CheckedClients:
             )
         return asked.outcome
 
-    def _use(self, client: Client, node: Node, key: str, name: str, mid: str, *, writes: bool) -> Outcome:
+    def _access_register(self, client: Client, node: Node, key: str, name: str, mid: str, *, writes: bool) -> Outcome:
         value = mid + LARGE_SUFFIX if int(mid.rpartition(".")[2]) % LARGE_EVERY == 0 else mid
-        asked = self._do(client, node, lambda: client.set(key, value) if writes else client.get(key))
+        asked = self._send(client, node, lambda: client.set(key, value) if writes else client.get(key))
         if asked.outcome == "done" or (writes and asked.outcome != "not done"):
             operation = Operation(
                 client=name,
@@ -194,7 +196,7 @@ class CheckedClients:
         for node in self._nodes:
             with node.endpoint.connect() as client:
                 for number in range(REGISTERS):
-                    self._use(
+                    self._access_register(
                         client,
                         node,
                         f"register{self._seed}.{number}",
@@ -223,10 +225,10 @@ def counter_violations(increments: Iterable[Increment], final: dict[str, int]) -
         if not len(known) <= final[counter] <= sends:
             unknown = sends - len(known)
             yield f"{counter} is {final[counter]}, with {len(known)} increments acknowledged and {unknown} unknown"
-        later, behind = float("inf"), final[counter] + 1
+        later, higher = float("inf"), final[counter] + 1
         for value, asked_at, returned_at in sorted(known, reverse=True):
-            if value >= behind:
-                yield f"{counter} was {value} twice, or above its last value"
+            if value >= higher:
+                yield f"{counter} returned {value} twice, or more than its final value"
             elif asked_at > later:
-                yield f"{counter} was {value} after it had been more"
-            later, behind = min(later, returned_at or later), value
+                yield f"{counter} returned {value} after a higher value"
+            later, higher = min(later, returned_at or later), value

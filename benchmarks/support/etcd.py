@@ -74,7 +74,7 @@ class Etcd:
                 if leads == "true":
                     return address
             time.sleep(0.2)
-        raise TimeoutError(f"No member of etcd led within {SERVES_S:.0f} s.")
+        raise TimeoutError(f"etcd elected no leader within {SERVES_S:.0f} s.")
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
@@ -109,7 +109,7 @@ class Etcd:
         ).stdout
         finished = _FINISHED.search(said)
         if finished is None or f"{requests} succeeded" not in said:
-            raise RuntimeError(f"h2load has said: {said[-1000:]}")
+            raise RuntimeError(f"h2load failed: {said[-1000:]}")
         took_ms = sorted(int(line.split()[2]) / 1000 for line in log.read_text().splitlines())
         p50, p99 = (took_ms[int(share * (len(took_ms) - 1))] for share in (0.5, 0.99))
         return Throughput(per_s=float(finished[1]), p50_ms=p50, p99_ms=p99)

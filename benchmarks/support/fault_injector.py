@@ -6,9 +6,8 @@ from collections.abc import Iterator, Sequence
 from random import Random
 from typing import Final
 
-from benchmarks.relay import LinkState
 from benchmarks.support.checked_clients import CheckedClients
-from benchmarks.support.links import Link, Links
+from benchmarks.support.links import Link, Links, LinkState
 from benchmarks.support.nodes import Node, Nodes
 
 NODE_FAULTS: Final = (

@@ -23,12 +23,18 @@ OUTPUT_MAX: Final = 4000
 
 def add_arguments(parser: argparse.ArgumentParser, rounds: int) -> None:
     """Add the fault test's options to a parser; `rounds` is the default of `--rounds`."""
-    parser.add_argument("--rounds", type=int, default=rounds, metavar="N", help=f"so many at most (default: {rounds})")
-    parser.add_argument("--seed", type=int, default=1, metavar="N", help="of what happens, and when (default: 1)")
-    parser.add_argument("--minutes", type=float, default=10, metavar="M", help="no round begins later (default: 10)")
-    parser.add_argument("--only", default="", metavar="WORDS", help="only rounds whose names have these words in them")
-    parser.add_argument("--clients", type=int, default=4, metavar="N", help="so many at each node (default: 4)")
-    parser.add_argument("--retries", action="store_true", help="clients repeat requests, as redis-py does by default")
+    parser.add_argument(
+        "--rounds", type=int, default=rounds, metavar="N", help=f"maximum number of faults (default: {rounds})"
+    )
+    parser.add_argument("--seed", type=int, default=1, metavar="N", help="random seed for the faults (default: 1)")
+    parser.add_argument(
+        "--minutes", type=float, default=10, metavar="M", help="time limit for new faults (default: 10)"
+    )
+    parser.add_argument(
+        "--only", default="", metavar="WORDS", help="inject only faults whose name contains WORDS, such as 'kill'"
+    )
+    parser.add_argument("--clients", type=int, default=4, metavar="N", help="clients per node (default: 4)")
+    parser.add_argument("--retries", action="store_true", help="let clients retry, as redis-py does by default")
 
 
 class FaultTest:
@@ -57,29 +63,29 @@ class FaultTest:
                 rounds.run(kind)
         broken = tuple(self._violations())
         print(self._report())
-        print("\n".join(broken) or "Nothing acknowledged was lost, nothing was done twice, all is linearizable.")
+        print("\n".join(broken) or "No acknowledged write was lost or executed twice, and the history is linearizable.")
         return not broken
 
     def _violations(self) -> Iterator[str]:
         """Yield a message for each crashed node, excessive reply gap and consistency violation."""
         for node in self._nodes.failed:
-            yield f"Node {node.name} has ended by itself, and has said:\n{node.output[-OUTPUT_MAX:]}"
+            yield f"Node {node.name} crashed. Its output:\n{node.output[-OUTPUT_MAX:]}"
             node.start()
             node.wait_until_serving()
         for kind, waited_s in self.clients.gaps.longest_s.items():
             if waited_s > GAP_S:
-                yield f"Clients of a node that ran, in touch with a majority, waited {waited_s:.2f} s: {kind}"
+                yield f"Clients of a running node that reached a majority waited {waited_s:.2f} s, during: {kind}"
         yield from self.clients.violations()
 
     def _report(self) -> str:
         kinds, outcomes = self._kinds, self.clients.outcomes
         listed = ", ".join(f"{kind} {count}" for kind, count in sorted(kinds.items()))
-        repeated = f", {self.clients.repeated:,} sent once more" if self._options.retries else ""
-        told = "".join(f"\n  {count:,} times: {words}" for words, count in self.clients.errors.most_common())
+        repeated = f", {self.clients.repeated:,} resent" if self._options.retries else ""
+        errors = "".join(f"\n  {count:,} times: {words}" for words, count in self.clients.errors.most_common())
         return (
             f"{kinds.total()} rounds ({listed}).\n"
-            f"{outcomes['done']:,} requests answered, {outcomes['not done']:,} refused, of "
-            f"{outcomes['unknown'] + outcomes['lost']:,} nobody knows{repeated}.{told}\n"
-            f"Clients of a node that ran, in touch with a majority, waited "
-            f"{max(self.clients.gaps.longest_s.values()):.2f} s at most."
+            f"{outcomes['done']:,} requests succeeded, {outcomes['not done']:,} were not executed, "
+            f"{outcomes['unknown'] + outcomes['lost']:,} have an unknown outcome{repeated}.{errors}\n"
+            f"Longest reply gap at a running node that reached a majority: "
+            f"{max(self.clients.gaps.longest_s.values()):.2f} s."
         )

@@ -37,7 +37,7 @@ class GrowingCluster(NodeGroup):
         """Start another node that joins through `by` (default: the first node), and wait until it is a voter."""
         known = by or self.all[0]
         node = self.start("--join", known.endpoint.advertised, *options)
-        until(lambda: self.standing(known).get(node.endpoint.advertised) == "voter", "it has no vote")
+        until(lambda: self.standing(known).get(node.endpoint.advertised) == "voter", "the new node is not a voter")
         return node
 
     def members(self, asked: Node) -> list[dict[str, Any]]:

@@ -6,10 +6,12 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from itertools import permutations
-from typing import Final, TypeAlias
+from typing import Final, Literal, TypeAlias
 
-from benchmarks.relay import LinkState
 from benchmarks.support.nodes import ROOT, Endpoint, free_ports
+
+LinkState: TypeAlias = Literal["open", "closed", "stalled"]
+"""The state of a link: connections on a `closed` one are closed, and those on a `stalled` one pass no data."""
 
 Link: TypeAlias = tuple[int, int]
 """A directed link, as the indexes of the sending and the receiving node."""
@@ -65,7 +67,7 @@ class RelayedLinks(Links):
         """Wait for the relay's next confirmation line; raises RuntimeError if the relay has exited."""
         assert self._relay.stdout is not None
         if self._relay.stdout.readline() != "\n":
-            raise RuntimeError("The relay has ended.")
+            raise RuntimeError("The relay has exited.")
 
 
 @contextmanager
@@ -75,7 +77,7 @@ def relayed(count: int = 3) -> Iterator[RelayedLinks]:
     advertised, listening = ports[:count], ports[count:]
     pairs = (f"{outside}={inside}" for outside, inside in zip(advertised, listening, strict=True))
     command = (sys.executable, "-m", "benchmarks.relay", *pairs)
-    with subprocess.Popen(  # noqa: S603  # our own
+    with subprocess.Popen(  # noqa: S603  # trusted command
         command, cwd=ROOT, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
     ) as relay:
         try:

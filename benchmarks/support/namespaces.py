@@ -14,8 +14,7 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Final
 
-from benchmarks.relay import LinkState
-from benchmarks.support.links import Link, Links
+from benchmarks.support.links import Link, Links, LinkState
 from benchmarks.support.nodes import ROOT, Endpoint
 
 NAMES: Final = ("db1", "db2", "db3")
@@ -48,7 +47,7 @@ def namespaces_available() -> bool:
 def run_in_namespaces(module: str, arguments: Sequence[str]) -> int:
     """Run a module in private namespaces, and return its exit code once all its processes are gone."""
     command = (*_unshare(), sys.executable, "-m", module, *arguments)
-    with subprocess.Popen(command, cwd=ROOT, start_new_session=True) as process:  # noqa: S603  # our own
+    with subprocess.Popen(command, cwd=ROOT, start_new_session=True) as process:  # noqa: S603  # trusted command
         try:
             return process.wait()
         finally:
@@ -67,19 +66,19 @@ def _end(process: "subprocess.Popen[bytes]") -> None:
 
 
 def _run(*command: str) -> None:
-    subprocess.run(command, check=True)  # noqa: S603  # our own
+    subprocess.run(command, check=True)  # noqa: S603  # trusted command
 
 
 def create_certificates(directory: Path, names: Sequence[str] = NAMES) -> Path:
     """Create a CA and each node's certificate by running the commands given in `docs/cluster.md`."""
     text = (ROOT / "docs" / "cluster.md").read_text("utf-8")
     found = re.search(r"^```sh\n(openssl req -x509.*?)^```", text, re.DOTALL | re.MULTILINE)
-    assert found is not None, "the document says how"
+    assert found is not None, "docs/cluster.md has no openssl commands"
     directory.mkdir()
     listed = " ".join(f"{name}:{address_of(number)}" for number, name in enumerate(names))
     commands = re.sub(r"db1:\S+ db2:\S+ db3:[^\s;]+", listed, found[1])
     if listed not in commands:
-        raise AssertionError("the document names them")
+        raise AssertionError("the openssl commands in docs/cluster.md do not list the hosts")
     subprocess.run(("sh", "-e"), input=commands, text=True, cwd=directory, check=True, stderr=subprocess.DEVNULL)  # noqa: S607
     return directory
 
@@ -111,7 +110,7 @@ class Machines(Links):
         sender, receiver = link
         neighbour = (address_of(receiver), "dev", "eth0")
         if state == "open":
-            subprocess.run(  # noqa: S603  # our own; it fails when the way was open
+            subprocess.run(  # noqa: S603  # trusted command; it fails when the way was open
                 (*self._inside[sender], "ip", "neigh", "delete", *neighbour), check=False, stderr=subprocess.DEVNULL
             )
         else:

@@ -39,11 +39,11 @@ class Client(redis.Redis):
 
     sends = 0
 
-    def _send_command_parse_response(self, conn, command_name, *args, **options):  # type: ignore[no-untyped-def]  # noqa: ANN001, ANN002, ANN003, ANN202  # as it is there
+    def _send_command_parse_response(self, conn, command_name, *args, **options):  # type: ignore[no-untyped-def]  # noqa: ANN001, ANN002, ANN003, ANN202  # untyped in redis-py
         if not conn.is_connected:
             conn.connect()  # a command that fails to connect does not count as sent
         self.sends += 1
-        return super()._send_command_parse_response(conn, command_name, *args, **options)  # type: ignore[no-untyped-call]  # its
+        return super()._send_command_parse_response(conn, command_name, *args, **options)  # type: ignore[no-untyped-call]  # untyped in redis-py
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -102,7 +102,7 @@ class Node:
         """Start the node with exactly these options, without waiting for it."""
         command = (*self.endpoint.inside, *self.program, "start", str(self.directory), *options)
         with self._log.open("ab") as log:
-            self._process = subprocess.Popen(command, cwd=ROOT, stdout=log, stderr=log)  # noqa: S603  # our own
+            self._process = subprocess.Popen(command, cwd=ROOT, stdout=log, stderr=log)  # noqa: S603  # trusted command
 
     @property
     def name(self) -> str:
@@ -168,9 +168,9 @@ class Node:
                 time.sleep(0.02)
             else:
                 return
-        ended = f", for it has ended with {self.wait()}" if self.has_failed else ""
+        ended = f" (exit code {self.wait()})" if self.has_failed else ""
         raise TimeoutError(
-            f"Node {self.name} did not answer within {READY_TIMEOUT_S:.0f} s{ended}; it said: {self.output[-2000:]}"
+            f"Node {self.name} did not reply within {READY_TIMEOUT_S:.0f} s{ended}. Its output: {self.output[-2000:]}"
         )
 
 
@@ -261,7 +261,7 @@ class Nodes(NodeGroup):
                 if facts["leader"] == facts["node"]:
                     return node
             time.sleep(0.02)
-        raise TimeoutError(f"Nobody led within {READY_TIMEOUT_S:.0f} s.")
+        raise TimeoutError(f"No leader was elected within {READY_TIMEOUT_S:.0f} s.")
 
 
 def until(holds: Callable[[], object], otherwise: str) -> None:

@@ -33,14 +33,14 @@ class PacketCapture:
 
     def __enter__(self) -> "PacketCapture":
         """Start tcpdump and wait until it is capturing."""
-        self._process = subprocess.Popen(  # noqa: S603  # our own
+        self._process = subprocess.Popen(  # noqa: S603  # trusted command
             self._command, stdout=subprocess.PIPE, stderr=subprocess.PIPE
         )
         for line in _lines(self._process.stderr):
             if b"listening on" in line:
                 self._reading.start()
                 return self
-        raise RuntimeError("tcpdump cannot listen.")
+        raise RuntimeError("Cannot start the packet capture: tcpdump exited.")
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None

@@ -40,7 +40,7 @@ class Prometheus:
     def __enter__(self) -> "Prometheus":
         """Start the server and wait until it accepts queries."""
         with (self._directory / "log").open("wb") as log:
-            self._process = subprocess.Popen(  # noqa: S603  # our own
+            self._process = subprocess.Popen(  # noqa: S603  # trusted command
                 (
                     *("prometheus", f"--config.file={self._directory / 'prometheus.yml'}"),
                     *(
@@ -67,7 +67,7 @@ class Prometheus:
                 time.sleep(0.05)
             else:
                 return
-        raise TimeoutError(f"Prometheus does not answer: {(self._directory / 'log').read_text()[-1000:]}")
+        raise TimeoutError(f"Prometheus is not responding: {(self._directory / 'log').read_text()[-1000:]}")
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
@@ -97,7 +97,7 @@ class Prometheus:
         except urllib.error.HTTPError as error:
             with error:
                 if error.code >= HTTPStatus.INTERNAL_SERVER_ERROR:
-                    raise ConnectionError("it has only begun") from None
+                    raise ConnectionError("Prometheus is still starting") from None
                 raise ValueError(f"{expression}: {error.read().decode()}") from None
         found: list[dict[str, Any]] = said["data"]["result"]
         return found

@@ -5,6 +5,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
 
+from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.simulator_families import PARTS, Part
 
 SECONDS_MIN: Final = 5
@@ -21,30 +22,36 @@ class Options(argparse.Namespace):
     json: Path | None
 
 
-def parse(words: Sequence[str] | None, description: str) -> Options:
+def parse(words: Sequence[str] | None, description: str | None) -> Options:
     """Parse the command line; on an error, print a message and exit with code 2."""
-    parser = argparse.ArgumentParser(prog="python -m benchmarks.simulator", description=description)
-    parser.add_argument("--rounds", type=_at_least(1), default=3, metavar="N", help="turns of each family (default: 3)")
+    parser = benchmark_parser("simulator", description)
     parser.add_argument(
-        "--failovers", type=_at_least(1), default=10, metavar="N", help="leaders killed in each profile (default: 10)"
+        "--rounds", type=_at_least(1), default=3, metavar="N", help="runs per scenario family (default: 3)"
     )
     parser.add_argument(
-        "--only", type=_parts, default=PARTS, metavar="PART[,PART]", help=f"some of {', '.join(PARTS)} (default: all)"
+        "--failovers", type=_at_least(1), default=10, metavar="N", help="leader kills per profile (default: 10)"
+    )
+    parser.add_argument(
+        "--only",
+        type=_parts,
+        default=PARTS,
+        metavar="PART[,PART]",
+        help=f"parts to run, of {', '.join(PARTS)} (default: all)",
     )
     parser.add_argument(
         "--seconds",
         type=_at_least(SECONDS_MIN),
         metavar="S",
-        help=f"a trial: no turn longer than this, {SECONDS_MIN} at least; bars on messages are not judged",
+        help=f"shorten each run to S seconds (at least {SECONDS_MIN}); skips the targets for messages",
     )
-    parser.add_argument("--json", type=_new_file, metavar="OUT", help="write all that was measured to this file")
+    parser.add_argument("--json", type=_new_file, metavar="OUT", help="write all measurements to this file")
     return parser.parse_args(words, namespace=Options())
 
 
 def _at_least(least: int) -> Callable[[str], int]:
     def number(text: str) -> int:
         if not (text.isascii() and text.isdigit() and int(text) >= least):
-            raise argparse.ArgumentTypeError(f"{text!r} must be a whole number, {least} at least")
+            raise argparse.ArgumentTypeError(f"{text!r} must be an integer of at least {least}")
         return int(text)
 
     return number
@@ -53,7 +60,7 @@ def _at_least(least: int) -> Callable[[str], int]:
 def _parts(text: str) -> tuple[Part, ...]:
     unknown = [word for word in text.split(",") if word not in PARTS]
     if unknown:
-        raise argparse.ArgumentTypeError(f"{unknown[0]!r} is none of {', '.join(PARTS)}")
+        raise argparse.ArgumentTypeError(f"{unknown[0]!r} is not one of {', '.join(PARTS)}")
     return tuple(part for part in PARTS if part in text.split(","))
 
 

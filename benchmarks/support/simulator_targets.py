@@ -41,7 +41,7 @@ def verdicts(family: Family, turns: Sequence[FamilyRun], parts: Collection[Part]
 
 
 def _messages(family: Family, runs: Runs) -> list[Verdict]:
-    assert family.messages_below is not None, f"{family.name} has no bar on messages"
+    assert family.messages_below is not None, f"{family.name} has no target for messages"
     totals = [run.traffic.total for run in runs["replica"]]
     verdict = Verdict(
         family=family.name,
@@ -66,7 +66,7 @@ def _compared(family: Family, what: str, measured: Mapping[str, Sequence[float]]
     ratio = replica / floor if floor else math.inf
     return Verdict(
         family=family.name,
-        bar=f"{what} at most {ratio_max:g} times the floor program's",
+        bar=f"{what} at most {ratio_max:g} times the baseline's",
         measured=f"{replica:.2f} ms : {floor:.2f} ms = {ratio:.2f}",
         held=ratio <= ratio_max,
     )
@@ -76,7 +76,7 @@ def _loss(family: Family, runs: Runs) -> list[Verdict]:
     medians = [run.answers.median_ms for run in runs["replica"]]
     verdict = Verdict(
         family=family.name,
-        bar=f"median below {milliseconds(MEDIAN_UNDER_LOSS_MS)} all the same",
+        bar=f"median below {milliseconds(MEDIAN_UNDER_LOSS_MS)} despite packet loss",
         measured=", ".join(f"{median:.2f} ms" for median in medians),
         held=max(medians) < MEDIAN_UNDER_LOSS_MS,
     )
@@ -84,7 +84,7 @@ def _loss(family: Family, runs: Runs) -> list[Verdict]:
 
 
 def _failover(family: Family, runs: Runs) -> list[Verdict]:
-    assert family.gap_max_ms is not None, f"{family.name} has no bar on gaps"
+    assert family.gap_max_ms is not None, f"{family.name} has no target for gaps"
     gaps = [math.inf if kill.took_ms is None else kill.took_ms for run in runs["replica"] for kill in kills(run)]
     without_kill = [run for run in runs["replica"] if not kills(run)]
     verdict = Verdict(
@@ -106,7 +106,7 @@ def _follower(family: Family, runs: Runs) -> list[Verdict]:
     slowest = [run.answers.max_ms for run in runs["replica"]]
     verdict = Verdict(
         family=family.name,
-        bar=f"no answer later than {milliseconds(LATENCY_MAX_MS)}",
+        bar=f"no reply later than {milliseconds(LATENCY_MAX_MS)}",
         measured=", ".join(milliseconds(each) for each in slowest),
         held=max(slowest) <= LATENCY_MAX_MS,
     )
@@ -117,7 +117,7 @@ def _size(family: Family, runs: Runs) -> list[Verdict]:
     reigns = [len(run.leaders) for run in runs["replica"]]
     verdict = Verdict(
         family=family.name,
-        bar="one leader, and no other after it",
+        bar="exactly one leader in the whole run",
         measured=", ".join(f"{count}" for count in reigns),
         held=all(count == 1 for count in reigns),
     )
@@ -136,7 +136,7 @@ _TARGETS: Final[Mapping[Part, Callable[[Family, Runs], list[Verdict]]]] = {
 
 def _common_targets(family: Family, runs: Runs) -> list[Verdict]:
     """Evaluate the targets common to all families. The baseline's runs must pass too, but their counts are ignored."""
-    excused = " but what died with the leader" if family.loses_its_leader else ""
+    excused = " except requests lost with the leader" if family.loses_its_leader else ""
     failures = [_failures(family, run) for run in runs["replica"]]
     duplicates = [run.requests.duplicates for run in runs["replica"]]
     passed = [run.passed for of_one in runs.values() for run in of_one]
@@ -145,7 +145,7 @@ def _common_targets(family: Family, runs: Runs) -> list[Verdict]:
         _none_of(family, "no duplicates", duplicates),
         Verdict(
             family=family.name,
-            bar="every run holds all checks",
+            bar="every run passes all checks",
             measured=f"{sum(passed)} of {len(passed)}",
             held=all(passed),
         ),
@@ -167,8 +167,8 @@ def table(results: Sequence[Verdict]) -> str:
 
 
 def _rows(results: Sequence[Verdict]) -> Iterator[str]:
-    words = {True: "yes", False: "**no**", None: "not judged"}
-    yield "| Family | Bar | Measured | Held |"
+    words = {True: "yes", False: "**no**", None: "not evaluated"}
+    yield "| Family | Target | Measured | Met |"
     yield "|---|---|---|---|"
     for verdict in results:
         yield f"| {verdict.family} | {verdict.bar} | {verdict.measured} | {words[verdict.held]} |"
@@ -178,5 +178,5 @@ def summary(results: Sequence[Verdict]) -> str:
     """Return the summary line: the number of targets met, and the number not evaluated."""
     held = [verdict.held for verdict in results if verdict.held is not None]
     skipped = len(results) - len(held)
-    note = f" Bars on messages are for whole turns: {skipped} were not judged." if skipped else ""
-    return f"{sum(held)} of {len(held)} bars held.{note}"
+    note = f" Targets for messages need full-length runs: {skipped} not evaluated." if skipped else ""
+    return f"{sum(held)} of {len(held)} targets met.{note}"

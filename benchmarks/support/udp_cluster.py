@@ -99,7 +99,7 @@ class UdpCluster:
         port = str(self._sockets[name].getsockname()[1])
         others = [other for other in NAMES if other != name]
         command = [sys.executable, str(ROOT / "node.py"), port, name, *others]
-        self._processes[name] = subprocess.Popen(  # noqa: S603  # our own
+        self._processes[name] = subprocess.Popen(  # noqa: S603  # trusted command
             command, cwd=self._scratch.name, env=os.environ | self._environment
         )
 
@@ -147,7 +147,7 @@ class UdpCluster:
 
     def wait_for_leader(self) -> None:
         """Route datagrams until there is a leader."""
-        self.wait_for("nobody leads", lambda: bool(self.leader))
+        self.wait_for("there is no leader", lambda: bool(self.leader))
         if len(self.terms) == 1:
             self.elections.begin()
 

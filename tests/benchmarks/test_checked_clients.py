@@ -32,8 +32,8 @@ def test_what_can_have_happened_is_no_complaint(asked, final) -> None:
     [
         ([(0, 1), (2, 2)], 1, "c is 1, with 2 increments acknowledged and 0 unknown"),
         ([(0, 1), (2, None)], 3, "c is 3, with 1 increments acknowledged and 1 unknown"),
-        ([(0, 1), (2, 1)], 2, "c was 1 twice, or above its last value"),
-        ([(0, 2), (2, 1)], 2, "c was 1 after it had been more"),
+        ([(0, 1), (2, 1)], 2, "c returned 1 twice, or more than its final value"),
+        ([(0, 2), (2, 1)], 2, "c returned 1 after a higher value"),
     ],
 )
 def test_what_cannot_have_happened_is_told(asked, final, complaint) -> None:

@@ -26,10 +26,10 @@ def test_some_parts_a_trial_and_a_file_can_be_asked_for(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("words", "complaint"),
     [
-        (["--only", "messages,speed"], "'speed' is none of messages, latency, loss, failover, follower, size"),
-        (["--rounds", "0"], "'0' must be a whole number, 1 at least"),
-        (["--failovers", "many"], "'many' must be a whole number, 1 at least"),
-        (["--seconds", "4"], "'4' must be a whole number, 5 at least"),
+        (["--only", "messages,speed"], "'speed' is not one of messages, latency, loss, failover, follower, size"),
+        (["--rounds", "0"], "'0' must be an integer of at least 1"),
+        (["--failovers", "many"], "'many' must be an integer of at least 1"),
+        (["--seconds", "4"], "'4' must be an integer of at least 5"),
         (["--json", "/nowhere/out.json"], "'/nowhere/out.json' must be a file in a directory that exists"),
     ],
 )

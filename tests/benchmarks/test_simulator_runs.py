@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from benchmarks.latency import read_report
+from benchmarks.support.simulator_runs import read_report
 from simulator.report.report import encode_reports
 from tests.benchmarks.runs import run, turns
 
@@ -15,12 +15,12 @@ def test_a_line_says_what_was_run_and_measured() -> None:
 
 def test_a_line_tells_gaps_when_a_leader_was_killed() -> None:
     [turn] = turns(run(gaps=(1_234.5, None)))
-    assert turn.line().endswith("0 failures, gap 1,234 ms, gap without end")
+    assert turn.line().endswith("0 failures, gap 1,234 ms, gap unbounded")
 
 
 def test_a_line_says_what_did_not_hold_and_where_its_trail_is() -> None:
     [turn] = turns(run(broken=("gets answered", "puts answered"), trail="runs/1"))
-    assert turn.line().endswith(", DID NOT HOLD: gets answered; puts answered (trail: runs/1)")
+    assert turn.line().endswith(", FAILED: gets answered; puts answered (trail: runs/1)")
 
 
 def test_a_report_is_read_as_it_was_written(tmp_path) -> None:

@@ -54,7 +54,7 @@ def test_the_median_of_medians_is_compared_with_the_floor_programs(median_ms: fl
 @pytest.mark.parametrize(("p99_ms", "held"), [(4.0, True), (4.1, False)])
 def test_the_slowest_hundredth_may_take_twice_the_floor_programs(p99_ms: float, held: bool) -> None:
     both = turns(run(p99_ms=2.0), program="floor") + turns(run(p99_ms=p99_ms))
-    assert by_bar(family("latency"), both)["p99 at most 2 times the floor program's"].held is held
+    assert by_bar(family("latency"), both)["p99 at most 2 times the baseline's"].held is held
 
 
 def test_a_floor_program_that_answered_nothing_proves_nothing() -> None:
@@ -70,7 +70,7 @@ def test_every_gap_counts() -> None:
 
 def test_a_gap_that_never_ended_is_the_worst() -> None:
     verdict = first(family("failover", KILL, gap_ms=4_800), turns(run(gaps=(1_000,)), run(gaps=(None,))))
-    assert (verdict.measured, verdict.held) == ("worst without end, median without end", False)
+    assert (verdict.measured, verdict.held) == ("worst unbounded, median unbounded", False)
 
 
 def test_a_run_without_a_kill_says_nothing_of_gaps() -> None:
@@ -99,7 +99,7 @@ def test_failures_and_duplicates_are_none_in_every_family() -> None:
 
 
 def test_what_died_with_a_killed_leader_is_excused() -> None:
-    excused = "no failures but what died with the leader"
+    excused = "no failures except requests lost with the leader"
     killed = family("failover", KILL, gap_ms=4_800)
     assert by_bar(killed, turns(run(gaps=(1,), failures=2, died_with_leader=2)))[excused].held is True
     assert by_bar(killed, turns(run(gaps=(1,), failures=3, died_with_leader=2)))[excused].held is False
@@ -114,13 +114,16 @@ def test_runs_of_both_programs_must_hold_but_only_the_replicas_figures_count() -
     floor = turns(run(failures=1), run(broken=("history linearizable",)), program="floor")
     found = by_bar(family("latency"), floor + turns(run(), run()))
     assert found["no failures"].held is True
-    assert (found["every run holds all checks"].measured, found["every run holds all checks"].held) == ("3 of 4", False)
+    assert (found["every run passes all checks"].measured, found["every run passes all checks"].held) == (
+        "3 of 4",
+        False,
+    )
 
 
 def test_bars_of_parts_that_were_not_asked_for_are_left_out() -> None:
     both = Family(name="some", parts=("messages", "latency"), config=STEADY, messages_below=2_000)
     bars = [verdict.bar for verdict in verdicts(both, turns(run()), MESSAGES)]
-    assert bars == ["messages below 2,000", "no failures", "no duplicates", "every run holds all checks"]
+    assert bars == ["messages below 2,000", "no failures", "no duplicates", "every run passes all checks"]
 
 
 def test_the_table_has_a_row_for_each_bar() -> None:
@@ -130,11 +133,11 @@ def test_the_table_has_a_row_for_each_bar() -> None:
         Verdict(family="writes", bar="messages below 2,000", measured="400", held=None),
     ]
     assert table(results).splitlines() == [
-        "| Family | Bar | Measured | Held |",
+        "| Family | Target | Measured | Met |",
         "|---|---|---|---|",
         "| reads | messages below 900 | 850 | yes |",
         "| reads | no failures | 1 | **no** |",
-        "| writes | messages below 2,000 | 400 | not judged |",
+        "| writes | messages below 2,000 | 400 | not evaluated |",
     ]
-    assert summary(results) == "1 of 2 bars held. Bars on messages are for whole turns: 1 were not judged."
-    assert summary(results[:2]) == "1 of 2 bars held."
+    assert summary(results) == "1 of 2 targets met. Targets for messages need full-length runs: 1 not evaluated."
+    assert summary(results[:2]) == "1 of 2 targets met."

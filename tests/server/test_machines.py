@@ -42,9 +42,9 @@ def test_machines_serve_lose_nothing_and_nobody_between_them_reads_along(tmp_pat
     said = played(
         tmp_path, 120, "benchmarks.cluster_machines", "--rounds", "1", "--clients", "2", "--only", "kill the leader"
     )
-    assert "Nothing of it could be read, and a node of another authority was refused." in said
+    assert "The capture contains no key, value or password, and a certificate from another CA was rejected." in said
 
 
 def test_machines_join_by_invitations_and_renew_and_refuse_and_nobody_reads_a_secret(tmp_path) -> None:
     said = played(tmp_path, 300, "benchmarks.invitations", "--lifetime", "20")
-    assert "Nothing acknowledged was lost, and no secret could be read." in said
+    assert "No acknowledged write was lost, and no secret was captured." in said

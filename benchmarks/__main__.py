@@ -1,0 +1,89 @@
+"""`python -m benchmarks NAME [OPTION ...]`: run one benchmark, or list all of them."""
+
+import difflib
+import runpy
+import sys
+from collections.abc import Mapping, Sequence
+from typing import Final, NamedTuple
+
+
+class Benchmark(NamedTuple):
+    """A line of the listing. `duration` is approximate, and for the default options."""
+
+    duration: str
+    summary: str
+
+
+SERVER: Final = {
+    "backup": Benchmark("3 min", "duration of a 1 GB backup, and its effect on latency"),
+    "blocked": Benchmark("1 min", "effect of 1,000 clients blocked in BLPOP on other clients"),
+    "cluster": Benchmark("3 min", "throughput and latency of SET and GET, compared with etcd if installed"),
+    "commands": Benchmark("1 min", "CPU time per command, and memory per key"),
+    "connections": Benchmark("1 min", "memory per idle connection, and network CPU time per request"),
+    "expiry": Benchmark("4 min", "latency while 1,000,000 keys expire in the same second"),
+    "hard-clients": Benchmark("2 min", "memory and latency with numerous, slow or misbehaving clients"),
+    "large-store": Benchmark("5 min", "restart, catch-up and join times with 1 GB of data (needs 6 GB of disk)"),
+    "large-values": Benchmark("1 min", "effect of 8 MB values on small requests"),
+    "members": Benchmark("5 min", "cost of adding to and deleting collections of 1,000,000 members"),
+    "transfers": Benchmark("1 min", "write interruption during leadership transfers"),
+}
+FAULT_TESTS: Final = {
+    "changing-members": Benchmark("2 min", "nodes join, leave, are replaced and move, in network namespaces"),
+    "cluster-kills": Benchmark("3 min", "consistency while nodes are killed, paused and partitioned"),
+    "cluster-machines": Benchmark(
+        "2 min", "the faults of cluster-kills with TLS, and a check that traffic is encrypted"
+    ),
+    "figures": Benchmark("10 min", "accuracy of the metrics that Prometheus scrapes, under kills"),
+    "invitations": Benchmark("2 min", "joining by invitation, certificate renewal, rejection of a removed node"),
+    "libraries": Benchmark("2 min", "redis-cli, redis-benchmark and redis-py versions against the installed package"),
+    "watchers": Benchmark("10 min", "exactly-once change feed during 200 kills (far longer on a slow machine)"),
+    "while-killing": Benchmark("varies", "any client command that you give, while nodes are killed"),
+}
+REPLICA: Final = {
+    "catching-up": Benchmark("3 min", "latency while a follower that missed 100,000 entries installs a snapshot"),
+    "crash": Benchmark("13 min", "durability of acknowledged writes through 200 rounds of SIGKILL"),
+    "durable": Benchmark("5 min", "entries per disk commit, and the latency that durability adds"),
+    "latency": Benchmark("4 min", "median write latency relative to a minimal baseline"),
+    "restarts": Benchmark("3 min", "disk usage, memory and restart time after 1,000,000 entries"),
+    "simulator": Benchmark("26 min", "all simulator targets: messages, latency, failover, cluster size"),
+    "trail": Benchmark("6 min", "overhead of the audit trail"),
+    "virtual": Benchmark("1 min", "speed of the virtual-time simulator relative to real time"),
+}
+GROUPS: Final[Mapping[str, Mapping[str, Benchmark]]] = {
+    "Server performance": SERVER,
+    "Server fault and compatibility tests": FAULT_TESTS,
+    "Raft replica (node.py) and simulator": REPLICA,
+}
+NAMES: Final = tuple(name for group in GROUPS.values() for name in group)
+
+
+def listing() -> str:
+    """Return the help text, with one line per benchmark."""
+    lines = ["usage: python -m benchmarks NAME [OPTION ...]"]
+    for title, group in GROUPS.items():
+        lines += ["", f"{title}:"]
+        lines += [f"  {name:<17}{each.duration:>7}  {each.summary}" for name, each in group.items()]
+    lines += [
+        "",
+        "Durations are approximate. `python -m benchmarks NAME --help` describes a benchmark and its options.",
+    ]
+    return "\n".join(lines)
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Run the named benchmark as the main module; one that fails exits with its own code."""
+    if not arguments or arguments[0] in {"-h", "--help"}:
+        print(listing())
+        return 0
+    name = arguments[0].replace("_", "-")
+    if name not in NAMES:
+        hint = "".join(f" Did you mean {close!r}?" for close in difflib.get_close_matches(name, NAMES, n=1))
+        print(f"Unknown benchmark {arguments[0]!r}.{hint} `python -m benchmarks` lists all names.", file=sys.stderr)
+        return 2
+    sys.argv[1:] = arguments[1:]
+    runpy.run_module(f"benchmarks.{name.replace('-', '_')}", run_name="__main__", alter_sys=True)
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

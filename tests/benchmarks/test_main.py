@@ -1,0 +1,44 @@
+"""`python -m benchmarks`: the listing, the dispatch by name, and the `make bench-NAME` pattern rule."""
+
+import subprocess
+import sys
+
+import pytest
+
+from benchmarks.__main__ import NAMES, main
+from benchmarks.support.nodes import ROOT
+
+HELPER_PROGRAMS = {"floor", "least", "relay"}
+
+
+@pytest.fixture(autouse=True)
+def own_argv(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sys, "argv", ["benchmarks"])
+
+
+@pytest.mark.parametrize("arguments", [[], ["--help"], ["-h"]])
+def test_the_listing_has_every_benchmark_module(arguments: list[str], capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(arguments) == 0
+    listed = [line.split()[0] for line in capsys.readouterr().out.splitlines() if line.startswith("  ")]
+    modules = {path.stem for path in (ROOT / "benchmarks").glob("[a-z]*.py")} - HELPER_PROGRAMS
+    assert sorted(name.replace("-", "_") for name in listed) == sorted(modules)
+
+
+@pytest.mark.filterwarnings("ignore:.*found in sys.modules:RuntimeWarning")  # other tests import these modules
+@pytest.mark.parametrize("name", [*NAMES, "cluster_kills"])
+def test_options_reach_the_named_benchmark(name: str, capsys: pytest.CaptureFixture[str]) -> None:
+    with pytest.raises(SystemExit) as ended:
+        main([name, "--help"])
+    assert ended.value.code == 0
+    assert capsys.readouterr().out.startswith(f"usage: python -m benchmarks {name.replace('_', '-')} ")
+
+
+def test_an_unknown_name_is_an_error_with_a_suggestion(capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["latancy"]) == 2
+    assert "Unknown benchmark 'latancy'. Did you mean 'latency'?" in capsys.readouterr().err
+
+
+def test_make_passes_the_name_of_a_bench_target_on() -> None:
+    command = ["make", "--dry-run", "-o", "environment", "bench-cluster-kills"]
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True)
+    assert " -m benchmarks cluster-kills\n" in done.stdout
