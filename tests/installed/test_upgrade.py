@@ -23,7 +23,7 @@ from messages.members import Configuration, Member
 from messages.versions import NEWEST
 from tests.installed.environment import ROOT, Environment, made_in
 from tests.messages.test_attachments import append
-from tests.storage.endpoints import IN_MEMORY
+from tests.storage.places import IN_MEMORY
 
 OLDEST = "ddb52b6a650afa3991dfac05bf08eed342b5dd8b"
 """The first release that can run beside this one, as docs/operations.md says."""
