@@ -4,12 +4,14 @@ from collections import deque
 from dataclasses import dataclass
 from typing import Final
 
+from msgspec import Struct
+
 from actors.patience import beyond_datagram, more_time_s
 from actors.round_trip import RoundTrip
 from actors.settings import Settings
 from messages.entry import Entry, characters_in
 from messages.ids import Instant, LogIndex, Term
-from messages.message import Message
+from messages.message import with_dataclass_fields
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -26,7 +28,8 @@ ORIGIN: Final = Position(LogIndex(0), Term(0))
 _URGENT_MIN_S: Final = 0.005
 
 
-class _Sent(Message, frozen=True, kw_only=True):
+@with_dataclass_fields
+class _Sent(Struct, frozen=True, kw_only=True):
     """An AppendEntries under way: the position behind which it appends, the last index that it carries, its time.
 
     It has so many characters `more` than what is in a datagram: its answer may take longer than others.

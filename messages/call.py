@@ -1,16 +1,18 @@
 """What a client of the Redis protocol asks for, once its bytes are read."""
 
+from dataclasses import dataclass
 from typing import Final, Literal
 
-from msgspec import UNSET, UnsetType
+from msgspec import UNSET, Struct, UnsetType
 
-from messages.message import Message
+from messages.message import Message, with_dataclass_fields
 
 OLD_MAX_S: Final = 5.0
 """So old an answer may be at most where that was asked for."""
 
 
-class Watched(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Watched(Message):
     """A key of a database, and the number of its last change when it was looked at; `0` when there was no such key."""
 
     db: int
@@ -18,7 +20,8 @@ class Watched(Message, frozen=True, kw_only=True):
     number: str
 
 
-class Call(Message, frozen=True, kw_only=True):
+@with_dataclass_fields
+class Call(Struct, frozen=True, kw_only=True):
     """One command: the database that its connection has selected, the version of RESP for the answer, name, arguments.
 
     Text has a character for each byte (Latin-1).
@@ -50,7 +53,8 @@ class Call(Message, frozen=True, kw_only=True):
         return characters
 
 
-class Transaction(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Transaction(Message):
     """Calls that take effect together, if none of the watched keys has changed.
 
     Where the node has an answer already, because no data is concerned, that stands in the place of the call.

@@ -3,6 +3,7 @@
 import re
 import zlib
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Final, Literal, TypeAlias
 
 import msgspec
@@ -70,7 +71,8 @@ Reason: TypeAlias = Literal[
 ]
 
 
-class Rejection(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Rejection(Message):
     """Why a datagram is no message: `where` is a JSON path into it, `$` the whole; `detail` is for people."""
 
     reason: Reason

@@ -1,5 +1,6 @@
 """What Consensus is told: the one place where all facts come together."""
 
+from dataclasses import dataclass
 from typing import TypeAlias
 
 from msgspec import UNSET, UnsetType
@@ -13,13 +14,15 @@ from messages.snapshot import Chunk
 from messages.wire import ClientRequest, PeerMessage
 
 
-class Start(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Start(Message):
     """All actors are wired and run: say hello, and wait for siblings."""
 
     at: Instant
 
 
-class RestoredChunk(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RestoredChunk(Message):
     """A part of the snapshot that was durable when an earlier process of this replica ended (Raft §7).
 
     Told before all else, where there is a snapshot.
@@ -28,7 +31,8 @@ class RestoredChunk(Message, frozen=True, kw_only=True):
     chunk: Chunk
 
 
-class Restored(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Restored(Message):
     """What was durable when an earlier process of this replica ended (Raft Figure 2, 'Persistent state').
 
     Told before `Start`, and in several messages when there is much: each has the term and the vote, and the `entries`
@@ -45,7 +49,8 @@ class Restored(Message, frozen=True, kw_only=True):
     disks: tuple[tuple[NodeId, DiskId], ...] = ()
 
 
-class Inbound(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Inbound(Message):
     """What came from the network, decoded; `at` is after the last of it came."""
 
     peers: tuple[PeerMessage, ...]
@@ -53,14 +58,16 @@ class Inbound(Message, frozen=True, kw_only=True):
     at: Instant
 
 
-class ElectionTimeout(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ElectionTimeout(Message):
     """The election timer rang for the `Reset` or `ResetShort` of `epoch`."""
 
     epoch: int
     at: Instant
 
 
-class HeartbeatDue(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class HeartbeatDue(Message):
     """The replicator of `peer` has had nothing to send for a heartbeat interval in `term`."""
 
     peer: NodeId
@@ -68,7 +75,8 @@ class HeartbeatDue(Message, frozen=True, kw_only=True):
     at: Instant
 
 
-class AnswerOverdue(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AnswerOverdue(Message):
     """`peer` has not answered an AppendEntries of `term` within its usual time; it is being sent again."""
 
     peer: NodeId
@@ -76,7 +84,8 @@ class AnswerOverdue(Message, frozen=True, kw_only=True):
     at: Instant
 
 
-class HardStateSaved(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class HardStateSaved(Message):
     """Term and vote are durable, and so is the log up to the entry at `last_log_index` of `last_log_term`."""
 
     term: Term
@@ -85,7 +94,8 @@ class HardStateSaved(Message, frozen=True, kw_only=True):
     last_log_term: Term
 
 
-class Appended(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Appended(Message):
     """This leader's log is durable up to the entry at `last_log_index` of `last_log_term`, as told in `term`.
 
     Two terms, for two reasons: an acknowledgement of an older `term` serves nobody any more, and an entry that was
@@ -97,7 +107,8 @@ class Appended(Message, frozen=True, kw_only=True):
     last_log_term: Term
 
 
-class HandOver(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class HandOver(Message):
     """This replica is about to stop: if it leads, somebody else is to lead at once (thesis §3.10).
 
     It may be said who; otherwise it is whoever is ready first.

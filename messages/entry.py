@@ -1,14 +1,15 @@
 """What the replicated log is made of."""
 
-from msgspec import UNSET, UnsetType
+from msgspec import UNSET, Struct, UnsetType
 
 from messages.batch import Batch
 from messages.ids import RequestId, Term, WireClientId, WireTerm
 from messages.members import Configuration, version_of
-from messages.message import Message
+from messages.message import with_dataclass_fields
 
 
-class Write(Message, frozen=True, kw_only=True):
+@with_dataclass_fields
+class Write(Struct, frozen=True, kw_only=True):
     """A client's put, as the state machine will apply it."""
 
     client: WireClientId
@@ -17,7 +18,8 @@ class Write(Message, frozen=True, kw_only=True):
     value: str
 
 
-class Entry(Message, frozen=True, kw_only=True):
+@with_dataclass_fields
+class Entry(Struct, frozen=True, kw_only=True):
     """One entry of the log: the term in which a leader created it, and its command (Raft §5.3).
 
     `write` is None in the no-op with which a leader opens its term (Raft §8). For clients of the

@@ -2,14 +2,15 @@
 
 from typing import Final
 
-from msgspec import UNSET, UnsetType
+from msgspec import UNSET, Struct, UnsetType
 
 from messages.call import Call
 from messages.ids import WireIndex
-from messages.message import Message
+from messages.message import with_dataclass_fields
 
 
-class Asked(Message, frozen=True, kw_only=True):
+@with_dataclass_fields
+class Asked(Struct, frozen=True, kw_only=True):
     """A request of the client behind `connection`; what one connection asks takes effect in order."""
 
     connection: int

@@ -1,5 +1,6 @@
 """What a transport carries at once: whoever sends or stores entries is told, and knows nothing else of it."""
 
+from dataclasses import dataclass
 from typing import Final
 
 from messages.message import Message
@@ -8,7 +9,8 @@ ENVELOPE_BYTES: Final = 512
 """More than everything in an AppendEntries or an answer, except entries and values, can take."""
 
 
-class Framing(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Framing(Message):
     """A frame is one message as `codec` writes it: a datagram, or what a stream has between two lengths."""
 
     frame_bytes_max: int

@@ -1,5 +1,6 @@
 """What Consensus and the store say to each other: who leads, what the log is to hold, which reads may be served."""
 
+from dataclasses import dataclass
 from typing import TypeAlias
 
 from messages.batch import Batch
@@ -9,14 +10,16 @@ from messages.message import Message
 from messages.versions import FIRST
 
 
-class Leadership(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Leadership(Message):
     """From now on `leader` leads `term`, or nobody is known to; told behind all that was committed before."""
 
     term: Term
     leader: NodeId | None
 
 
-class Propose(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Propose(Message):
     """Append `batch`, if this replica still leads `term` and its log still ends at `after`: it was worked out on that.
 
     Otherwise nothing happens, and the store hears of it by `Leadership`. Where the cluster is not at the version of the
@@ -28,10 +31,11 @@ class Propose(Message, frozen=True, kw_only=True):
     after: LogIndex
     batch: Batch
     needs: int = FIRST
-    at: Instant = Instant(0.0)
+    at: Instant = Instant(0.0)  # noqa: RUF009
 
 
-class Usable(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Usable(Message):
     """What is new up to this `version` of the data may be used: all members know it.
 
     Why it is no newer one is in the middle of a sentence; nothing where this replica knows none.
@@ -41,7 +45,8 @@ class Usable(Message, frozen=True, kw_only=True):
     obstacle: str = ""
 
 
-class Confirm(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Confirm(Message):
     """Say `Confirmed` when this replica is known to lead `term` at `at` or later (Raft §8)."""
 
     term: Term
@@ -49,14 +54,16 @@ class Confirm(Message, frozen=True, kw_only=True):
     at: Instant
 
 
-class Confirmed(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Confirmed(Message):
     """It was so when the store asked for the confirmation `number`."""
 
     term: Term
     number: int
 
 
-class HandedOver(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class HandedOver(Message):
     """What a `HandOver` has come to, told once: `leader` leads now, as far as is known.
 
     It is this replica itself when nobody has taken over, and None when nobody was heard of in time.

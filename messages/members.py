@@ -1,6 +1,6 @@
 """Who belongs to the cluster: what an entry of the log says of it, and what is asked and told about changes of it."""
 
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Annotated, Literal, TypeAlias
 
 from msgspec import UNSET, Meta, UnsetType
@@ -15,7 +15,8 @@ Standing: TypeAlias = Literal["voter", "newcomer", "learner"]
 """A newcomer has no vote before it has kept up with the leader for a while, a learner not before it is promoted."""
 
 
-class Member(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Member(Message):
     """One of those that the leader sends its log to. `disk` tells its directory from all others.
 
     Once it votes, the member that it `replaces` is removed.
@@ -28,7 +29,8 @@ class Member(Message, frozen=True, kw_only=True):
     replaces: WireNodeId | None = None
 
 
-class Configuration(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Configuration(Message):
     """All members, by their names (thesis §4.1); `next` is the number of who joins next, and is never given again.
 
     `version` is that of the data from here on (`messages.versions`): all members know it.
@@ -63,14 +65,16 @@ def at_version(configuration: Configuration, version: int) -> Configuration:
     return configuration if version <= version_of(configuration) else replace(configuration, version=version)
 
 
-class ReplaceMembers(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReplaceMembers(Message):
     """From now on `members` are all replicas of the cluster, the one that is told included."""
 
     members: tuple[NodeId, ...]
     at: Instant
 
 
-class Founded(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Founded(Message):
     """This process begins with a configuration that is committed: that of the founding, or the latest that was known.
 
     Told before all else. From then on, entries of the log say who belongs to the cluster. None is taken that needs a
@@ -81,7 +85,8 @@ class Founded(Message, frozen=True, kw_only=True):
     knows: int = FIRST
 
 
-class Join(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Join(Message):
     """Whoever has `disk`, at `address`, is to be a member, and to vote once it has kept up, if it `votes` at all.
 
     The member that it `replaces` is to go then. The version of the data that it `knows` must be that of the cluster, or
@@ -97,7 +102,8 @@ class Join(Message, frozen=True, kw_only=True):
     knows: int = FIRST
 
 
-class Promote(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Promote(Message):
     """A learner is to vote, once it has kept up; likewise."""
 
     number: int
@@ -105,7 +111,8 @@ class Promote(Message, frozen=True, kw_only=True):
     at: Instant
 
 
-class Remove(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Remove(Message):
     """A member is to go, and never to come back under its name; likewise."""
 
     number: int
@@ -113,7 +120,8 @@ class Remove(Message, frozen=True, kw_only=True):
     at: Instant
 
 
-class Move(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Move(Message):
     """A member is found at another address now; likewise."""
 
     number: int
@@ -122,7 +130,8 @@ class Move(Message, frozen=True, kw_only=True):
     at: Instant
 
 
-class Upgrade(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Upgrade(Message):
     """The cluster is to be at the newest version of the data that this replica knows; likewise."""
 
     number: int
@@ -132,20 +141,23 @@ class Upgrade(Message, frozen=True, kw_only=True):
 ChangeMembers: TypeAlias = Join | Promote | Remove | Move
 
 
-class Known(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Known(Message):
     """Which version of the data each other node knows that can be reached now, as it has said itself."""
 
     versions: tuple[tuple[NodeId, int], ...]
     at: Instant
 
 
-class Survey(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Survey(Message):
     """Say how far the other members are, as `Surveyed`; only a leader knows."""
 
     at: Instant
 
 
-class Seen(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Seen(Message):
     """How far a member has the leader's log, and for how long nothing was heard of it."""
 
     node: NodeId
@@ -153,7 +165,8 @@ class Seen(Message, frozen=True, kw_only=True):
     silent_ms: int
 
 
-class Surveyed(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Surveyed(Message):
     """The leader's log ends at `last_index`."""
 
     last_index: LogIndex
@@ -164,7 +177,8 @@ Ruling: TypeAlias = Literal["done", "waits", "refused", "elsewhere"]
 """`elsewhere`: only the leader changes members."""
 
 
-class Ruled(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Ruled(Message):
     """What has come of the change `number` so far: committed, or waiting, or refused, with the reason."""
 
     number: int
@@ -172,7 +186,8 @@ class Ruled(Message, frozen=True, kw_only=True):
     reason: str = ""
 
 
-class Configured(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Configured(Message):
     """`configuration` counts for this replica from now on; `is_committed`: it will never be taken back."""
 
     configuration: Configuration

@@ -1,38 +1,39 @@
-"""What all messages are: plain data that cannot be changed, and that is made, compared and encoded in C."""
+"""The base class of messages.
 
-import dataclasses
-from typing import Any, ClassVar, Final
+Messages are frozen, slotted, keyword-only dataclasses. The exception is a record of which a batch holds one per client
+request, such as `Call` or `Entry`: it derives from `msgspec.Struct` instead of `Message`, because a struct is about ten
+times cheaper to create.
+"""
 
-import msgspec
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, TypeVar, dataclass_transform
 
+from msgspec import Struct
 
-class _Fields:
-    """The fields of a message, as the module `dataclasses` wants to know them; worked out when it first does."""
-
-    def __init__(self) -> None:
-        self._known: Final[dict[type[msgspec.Struct], dict[str, dataclasses.Field[Any]]]] = {}
-
-    def __get__(self, message: object, kind: type[msgspec.Struct]) -> dict[str, dataclasses.Field[Any]]:
-        if kind not in self._known:
-            named = [(each.name, each.type, _default(each)) for each in msgspec.structs.fields(kind)]
-            twin = dataclasses.make_dataclass(kind.__name__, named, kw_only=True)
-            self._known[kind] = {field.name: field for field in dataclasses.fields(twin)}
-        return self._known[kind]
+_S = TypeVar("_S", bound=Struct)
 
 
-def _default(field: msgspec.structs.FieldInfo) -> Any:  # noqa: ANN401 - what mypy takes `dataclasses.field` for
-    return dataclasses.field() if field.default is msgspec.NODEFAULT else dataclasses.field(default=field.default)
+@dataclass_transform(frozen_default=True, kw_only_default=True)
+@dataclass(frozen=True, slots=True, init=False)
+class Message:
+    """The base class of messages, which are declared with `@dataclass(frozen=True, slots=True, kw_only=True)`.
 
-
-_FROZEN: Final = vars(dataclasses.make_dataclass("Frozen", (), frozen=True))["__dataclass_params__"]
-"""What kind of dataclass a message is taken for: `pprint` asks that."""
-
-
-class Message(msgspec.Struct, frozen=True, kw_only=True):
-    """The base of every message: like a frozen dataclass, which takes eight times as long to be made.
-
-    `fields`, `replace`, `asdict` and `is_dataclass` of the module `dataclasses` do with it what they do with these.
+    The form of earlier releases, `class Note(Message, frozen=True, kw_only=True)` without a decorator, also gives a
+    frozen dataclass, but one without slots.
     """
 
-    __dataclass_fields__: ClassVar[dict[str, dataclasses.Field[Any]]] = _Fields()  # type: ignore[assignment]
-    __dataclass_params__: ClassVar[object] = _FROZEN
+    def __init_subclass__(cls, **options: bool) -> None:
+        """Apply `dataclass` to a subclass that has its options in the class statement."""
+        if options:
+            dataclass(**{"frozen": True, **options})(cls)
+
+    if not TYPE_CHECKING:
+
+        def __init__(self, *values: object, **fields: object) -> None:
+            """Turn a subclass with neither decorator nor options into a dataclass when it is first instantiated."""
+            dataclass(frozen=True)(type(self)).__init__(self, *values, **fields)
+
+
+def with_dataclass_fields(struct: type[_S]) -> type[_S]:
+    """Register the fields of a frozen struct with `dataclasses`, so that `replace`, `fields` and `asdict` accept it."""
+    return dataclass(frozen=True, kw_only=True, init=False, repr=False, eq=False, match_args=False)(struct)

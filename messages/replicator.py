@@ -1,5 +1,6 @@
 """What the replicator of one peer is told. It is asleep unless its node leads."""
 
+from dataclasses import dataclass
 from typing import TypeAlias
 
 from msgspec import UNSET, UnsetType
@@ -11,7 +12,8 @@ from messages.snapshot import Chunk
 from messages.timer import Rang
 
 
-class Lead(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Lead(Message):
     """This node leads `term` from now on; its log ends at `last_log_index`, in `last_log_term`."""
 
     term: Term
@@ -21,11 +23,13 @@ class Lead(Message, frozen=True, kw_only=True):
     at: Instant
 
 
-class StepDown(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class StepDown(Message):
     """This node leads no more."""
 
 
-class Replicate(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Replicate(Message):
     """The log has grown by `entries`, from index `first` on; `sent` when Consensus has sent them to the peer itself.
 
     `is_urgent` where the network loses much: what is not answered as soon as usual is to be sent again at once. It is
@@ -40,7 +44,8 @@ class Replicate(Message, frozen=True, kw_only=True):
     is_urgent: bool | UnsetType = UNSET
 
 
-class Heartbeat(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Heartbeat(Message):
     """Send an AppendEntries now: to be heard of, or to confirm leadership (Raft §5.2, §8).
 
     It carries what the peer lacks of the log up to `last_log_index`, or nothing. `quiet`: it need not be answered.
@@ -52,7 +57,8 @@ class Heartbeat(Message, frozen=True, kw_only=True):
     quiet: bool
 
 
-class Acknowledged(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Acknowledged(Message):
     """The peer's log agrees up to `match_index`, which has `match_term`; `sent_at` is what the peer echoed."""
 
     match_index: LogIndex
@@ -62,7 +68,8 @@ class Acknowledged(Message, frozen=True, kw_only=True):
     at: Instant
 
 
-class Rejected(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Rejected(Message):
     """The peer lacks the entry at `prev_log_index`; the best next try is behind `next_prev_index`."""
 
     prev_log_index: LogIndex
@@ -72,13 +79,15 @@ class Rejected(Message, frozen=True, kw_only=True):
     at: Instant
 
 
-class Heard(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Heard(Message):
     """The peer said something else: it lives, and can be reached again."""
 
     at: Instant
 
 
-class EntriesRead(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class EntriesRead(Message):
     """What `ReadEntries` asked for: entries from `first` on."""
 
     term: Term
@@ -86,14 +95,16 @@ class EntriesRead(Message, frozen=True, kw_only=True):
     entries: tuple[Entry, ...]
 
 
-class ChunkRead(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ChunkRead(Message):
     """What `ReadChunk` asked for, or what is sent instead of entries that are there no more (Raft §7)."""
 
     term: Term
     chunk: Chunk
 
 
-class ChunkTaken(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ChunkTaken(Message):
     """The peer has the first `offset` records of the snapshot up to `last_included_index`."""
 
     last_included_index: LogIndex

@@ -1,5 +1,6 @@
 """What a snapshot is made of (Raft §7): records, each of another name; and the parts in which it travels."""
 
+from dataclasses import dataclass
 from typing import TypeAlias
 
 from messages.ids import LogIndex, Term
@@ -12,7 +13,8 @@ Change: TypeAlias = tuple[str, str | None]
 """What a record says now; None when there is none of that name any more."""
 
 
-class Chunk(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Chunk(Message):
     """A part of the snapshot that includes all entries up to `last_included_index`, of `last_included_term`.
 
     `records` follow the first `offset` ones of the snapshot, by name; `done` in the last part.

@@ -1,5 +1,6 @@
 """What the store is told: it applies what is committed, and works out what clients ask while its node leads."""
 
+from dataclasses import dataclass
 from typing import Literal, TypeAlias
 
 from messages.call import Call
@@ -11,7 +12,8 @@ from messages.timer import Rang
 from messages.wire import Forward
 
 
-class TimeOfDay(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class TimeOfDay(Message):
     """Cluster time at the monotonic time `at`, in milliseconds since 1970 (`kvstore.cluster_clock`)."""
 
     at: Instant
@@ -22,14 +24,16 @@ class TimeOfDay(Message, frozen=True, kw_only=True):
     """False until the clocks of a majority were compared: the time may be that of one wrong clock."""
 
 
-class Forwarded(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Forwarded(Message):
     """Requests from a node, which may be this one, as they came at `at`."""
 
     forwards: tuple[Forward, ...]
     at: Instant
 
 
-class Look(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Look(Message):
     """Work out the calls of one connection on what is applied here, if that is the log up to `applied` at least.
 
     What is over by `unix_ms`, or by this node's clock at `at`, is for the leader to decide about.
@@ -42,17 +46,19 @@ class Look(Message, frozen=True, kw_only=True):
     at: Instant
 
 
-class Identified(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Identified(Message):
     """The ID of this node's cluster; sent once, before any client is served."""
 
     cluster: str
 
 
-class Cursor(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Cursor(Message):
     """The part of a position in the change feed that the index does not say. An empty field is not checked."""
 
     cluster: str = ""
-    term: Term = Term(0)
+    term: Term = Term(0)  # noqa: RUF009
     """The term of the entry at the index."""
     pending: tuple[tuple[int, int], ...] = ()
     """Half-open ranges of the `SCAN` order whose keys the client still lacks, in the order in which they are read."""
@@ -60,7 +66,8 @@ class Cursor(Message, frozen=True, kw_only=True):
     """The place of the first unread member of the key at the start of the first range."""
 
 
-class Follow(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Follow(Message):
     """Report the changes after the entry `since` to keys that begin with `prefix`; None: from now on.
 
     If there are none and the client `waits`, the request is held. The gateway sends it again with `is_update` when the

@@ -3,6 +3,7 @@
 Field names are those of the JSON objects. `leader` is the replica that the sender believes to lead, or `FFFF`.
 """
 
+from dataclasses import dataclass
 from typing import Literal, TypeAlias
 
 from msgspec import UNSET, UnsetType
@@ -24,7 +25,8 @@ from messages.message import Message
 from messages.snapshot import Record
 
 
-class FromClient(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FromClient(Message):
     """The envelope of what clients send."""
 
     src: WireClientId
@@ -32,7 +34,8 @@ class FromClient(Message, frozen=True, kw_only=True):
     leader: WireNodeId
 
 
-class Get(FromClient, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Get(FromClient):
     """A client reads `key`. With `since`, which may be 0, the answer says the index up to which it saw the log."""
 
     type: Literal["get"] = "get"
@@ -41,7 +44,8 @@ class Get(FromClient, frozen=True, kw_only=True):
     since: WireIndex | None = None
 
 
-class Put(FromClient, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Put(FromClient):
     """A client writes `value` to `key`.
 
     With `since`, an index that it had heard of before it sent the write for the first time, it may send it again under
@@ -55,7 +59,8 @@ class Put(FromClient, frozen=True, kw_only=True):
     since: WireIndex | None = None
 
 
-class Answer(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Answer(Message):
     """The envelope of what a client is answered; `MID` is its request's."""
 
     src: WireNodeId
@@ -64,7 +69,8 @@ class Answer(Message, frozen=True, kw_only=True):
     MID: RequestId
 
 
-class GetOk(Answer, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class GetOk(Answer):
     """The latest value; the empty string when the key was never written. `index`: who asks with `since` wants it."""
 
     type: Literal["ok"] = "ok"
@@ -72,26 +78,30 @@ class GetOk(Answer, frozen=True, kw_only=True):
     index: WireIndex | UnsetType = UNSET
 
 
-class PutOk(Answer, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PutOk(Answer):
     """The write is committed, in the entry at `index`, or before; `index`: who asks with `since` wants it."""
 
     type: Literal["ok"] = "ok"
     index: WireIndex | UnsetType = UNSET
 
 
-class Redirect(Answer, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Redirect(Answer):
     """Not served here and never will be: ask `leader`."""
 
     type: Literal["redirect"] = "redirect"
 
 
-class Fail(Answer, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Fail(Answer):
     """Refused, without effect: a bound was reached. A write that was sent again may have had one before."""
 
     type: Literal["fail"] = "fail"
 
 
-class FromReplica(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FromReplica(Message):
     """The envelope of what replicas send to one another."""
 
     src: WireNodeId
@@ -99,13 +109,15 @@ class FromReplica(Message, frozen=True, kw_only=True):
     leader: WireNodeId
 
 
-class Hello(FromReplica, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Hello(FromReplica):
     """The first thing that a replica says; it teaches a simulator the replica's port."""
 
     type: Literal["hello"] = "hello"
 
 
-class PreVote(FromReplica, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PreVote(FromReplica):
     """'Would you vote for me in the term after `term`?', which is the asker's own; it begins none (thesis §9.6)."""
 
     type: Literal["pre_vote"] = "pre_vote"
@@ -114,7 +126,8 @@ class PreVote(FromReplica, frozen=True, kw_only=True):
     last_log_term: WireTerm
 
 
-class PreVoteReply(FromReplica, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PreVoteReply(FromReplica):
     """The answer to the PreVote for the term `proposed`; `term` is the voter's own, unchanged by having been asked."""
 
     type: Literal["pre_vote_reply"] = "pre_vote_reply"
@@ -123,7 +136,8 @@ class PreVoteReply(FromReplica, frozen=True, kw_only=True):
     granted: bool
 
 
-class RequestVote(FromReplica, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RequestVote(FromReplica):
     """A candidate asks for a vote in `term` (Raft §5.2, Figure 2).
 
     `transfer`, where it is said, means that the leader itself wants this election, and holds no lease (thesis §3.10).
@@ -136,7 +150,8 @@ class RequestVote(FromReplica, frozen=True, kw_only=True):
     transfer: bool | UnsetType = UNSET
 
 
-class VoteReply(FromReplica, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class VoteReply(FromReplica):
     """The answer to a RequestVote; a vote that was granted is durable."""
 
     type: Literal["vote_reply"] = "vote_reply"
@@ -144,7 +159,8 @@ class VoteReply(FromReplica, frozen=True, kw_only=True):
     granted: bool
 
 
-class AppendEntries(FromReplica, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AppendEntries(FromReplica):
     """The leader of `term` replicates the entries after `prev_log_index`, or just shows that it lives (Raft §5.3).
 
     `at` is an instant on the leader's clock at or before the sending; the follower echoes it, which proves to
@@ -162,7 +178,8 @@ class AppendEntries(FromReplica, frozen=True, kw_only=True):
     quiet: bool
 
 
-class AppendAccepted(FromReplica, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AppendAccepted(FromReplica):
     """The follower's log agrees with the leader's up to `match_index`, durably.
 
     `commit_index` is the follower's own, for whoever watches; `at` echoes the latest AppendEntries. `disk` is where the
@@ -178,7 +195,8 @@ class AppendAccepted(FromReplica, frozen=True, kw_only=True):
     introduced: bool = True
 
 
-class AppendRejected(FromReplica, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AppendRejected(FromReplica):
     """The follower's log does not have the entry `prev_log_index` of the leader's, or the leader's term is over.
 
     `conflict_index` is the first index of the follower's term `conflict_term` at `prev_log_index`, or, with
@@ -195,7 +213,8 @@ class AppendRejected(FromReplica, frozen=True, kw_only=True):
     introduced: bool = True
 
 
-class InstallSnapshot(FromReplica, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class InstallSnapshot(FromReplica):
     """The leader of `term` sends its snapshot, part by part, to a follower that lags too far behind (Raft §7).
 
     The fields are the paper's (Figure 13), but that `offset` counts records; `checksum` is over all records up to the
@@ -213,7 +232,8 @@ class InstallSnapshot(FromReplica, frozen=True, kw_only=True):
     at: WireInstant
 
 
-class SnapshotReply(FromReplica, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SnapshotReply(FromReplica):
     """The follower has the first `offset` records of that snapshot, and wants those behind; it is not installed yet.
 
     One that has it all, and durably, sends AppendAccepted. `disk` and `introduced` as there.
@@ -228,28 +248,32 @@ class SnapshotReply(FromReplica, frozen=True, kw_only=True):
     introduced: bool = True
 
 
-class LeaderCheck(FromReplica, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LeaderCheck(FromReplica):
     """A follower asks the leader of `term` for a sign of life, before it redirects clients to it."""
 
     type: Literal["leader_check"] = "leader_check"
     term: WireTerm
 
 
-class TimeoutNow(FromReplica, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class TimeoutNow(FromReplica):
     """The leader of `term` wants the receiver, which has its whole log, to campaign at once (thesis §3.10)."""
 
     type: Literal["timeout_now"] = "timeout_now"
     term: WireTerm
 
 
-class Introduce(FromReplica, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Introduce(FromReplica):
     """'This is the disk on which I keep what I promise: take note of it, unless you know of another one.'"""
 
     type: Literal["introduce"] = "introduce"
     disk: WireDiskId
 
 
-class Introduced(FromReplica, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Introduced(FromReplica):
     """The answer: whether `disk` is the one that is known now, and durably; if not, there was another before."""
 
     type: Literal["introduced"] = "introduced"
@@ -257,7 +281,8 @@ class Introduced(FromReplica, frozen=True, kw_only=True):
     known: bool
 
 
-class Forward(FromReplica, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Forward(FromReplica):
     """Requests for the leader of `term`, numbered from `first` on, without gaps within the term.
 
     `asker` is the process that sends them: one that comes back under the same name is another. It needs no answer to
@@ -274,7 +299,8 @@ class Forward(FromReplica, frozen=True, kw_only=True):
     waiting: tuple[WireIndex, ...] | UnsetType = UNSET
 
 
-class Answers(FromReplica, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Answers(FromReplica):
     """The leader of `term` has taken requests up to `taken`, and answers some of them, by number.
 
     What it answers is so in the log up to `applied`, or before; older versions do not say it.

@@ -57,7 +57,8 @@ class Identity:
         return *says, checksum_of(*says)
 
 
-class State(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class State(Message):
     """Term and vote; where the log begins and ends; the snapshot; and which disks replicas are known to have.
 
     The snapshot includes the entries up to `snapshot_index`, of `snapshot_term`, and has so many `records`, which

@@ -160,20 +160,30 @@ def _impure_uses(source: Source) -> Iterator[tuple[str, str]]:
                 pass
 
 
+PER_REQUEST_RECORDS = frozenset({"Answered", "Asked", "Call", "Entry", "Received", "Write"})
+"""The classes of `messages` that may be structs, because a batch holds one of them per client request."""
+
+
 def messages_that_are_not_plain_data(source: Source) -> list[str]:
-    """Every class that is derived from `Message` is frozen and keyword-only; a dataclass would be slow to make."""
-    wanted = {"frozen", "kw_only"}
+    """Check that messages are frozen, slotted, keyword-only dataclasses; per-request records may be structs."""
     messages = {"Message"}
     found = []
     for node in ast.walk(source.tree):
-        if not isinstance(node, ast.ClassDef):
+        if not isinstance(node, ast.ClassDef) or node.name == "Message":
             continue
-        if any("dataclass" in ast.unparse(decorator) for decorator in node.decorator_list):
-            found.append(source.complaint(node, f"{node.name} is a dataclass, not a Message"))
-        elif any(ast.unparse(base) in messages for base in node.bases):
+        bases = {ast.unparse(base).removeprefix("msgspec.") for base in node.bases}
+        decorators = [each for each in node.decorator_list if "dataclass" in ast.unparse(each)]
+        missing: set[str] = set()
+        if bases & messages:
             messages.add(node.name)
-            if missing := wanted - _true_keywords(node.keywords):
-                found.append(source.complaint(node, f"{node.name} lacks {', '.join(sorted(missing))}"))
+            keywords = [keyword for each in decorators if isinstance(each, ast.Call) for keyword in each.keywords]
+            missing = {"frozen", "slots", "kw_only"} - _true_keywords(keywords)
+        elif "Struct" in bases and node.name in PER_REQUEST_RECORDS:
+            missing = {"frozen", "kw_only"} - _true_keywords(node.keywords)
+        elif decorators or ("Struct" in bases and not node.name.startswith("_")):
+            found.append(source.complaint(node, f"{node.name} is not derived from Message"))
+        if missing:
+            found.append(source.complaint(node, f"{node.name} lacks {', '.join(sorted(missing))}"))
     return found
 
 

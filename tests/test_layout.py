@@ -158,19 +158,22 @@ def test_a_seeded_generator_and_a_lookup_touch_nothing() -> None:
 
 def test_messages_are_frozen_slotted_and_keyword_only() -> None:
     assert complaints(layout.messages_that_are_not_plain_data, MESSAGES) == []
-    assert any("(Message, " in source.text for source in MESSAGES)
+    assert any("(Message):" in source.text for source in MESSAGES)
 
 
 @pytest.mark.parametrize(
     ("text", "complaint"),
     [
-        ("class Note(Message):\n    text: str\n", "1: Note lacks frozen, kw_only"),
-        ("class Note(Message, frozen=True, kw_only=False):\n    text: str\n", "1: Note lacks kw_only"),
+        ("class Note(Message):\n    text: str\n", "1: Note lacks frozen, kw_only, slots"),
+        ("class Note(Message, frozen=True, kw_only=True):\n    text: str\n", "1: Note lacks frozen, kw_only, slots"),
+        ("@dataclass(frozen=True, slots=False, kw_only=True)\nclass Note(Message): ...\n", "2: Note lacks slots"),
         (
-            "class A(Message, frozen=True, kw_only=True):\n    a: int\nclass B(A):\n    b: int\n",
-            "3: B lacks frozen, kw_only",
+            "@dataclass(frozen=True, slots=True, kw_only=True)\nclass A(Message): ...\nclass B(A): ...\n",
+            "3: B lacks frozen, kw_only, slots",
         ),
-        ("@dataclass(frozen=True)\nclass Note:\n    text: str\n", "2: Note is a dataclass, not a Message"),
+        ("@dataclass(frozen=True)\nclass Note:\n    text: str\n", "2: Note is not derived from Message"),
+        ("class Note(Struct, frozen=True, kw_only=True): ...\n", "1: Note is not derived from Message"),
+        ("class Call(msgspec.Struct, kw_only=True): ...\n", "1: Call lacks frozen"),
     ],
 )
 def test_a_message_that_is_not_plain_data_is_noticed(text: str, complaint: str) -> None:

@@ -3,7 +3,7 @@
 from collections import deque
 from typing import Final
 
-from msgspec import UNSET
+from msgspec import UNSET, Struct
 
 from actors.consensus.core import Core
 from actors.snapshot import REMEMBERED
@@ -12,12 +12,13 @@ from messages.codec import entry_bytes, entry_bytes_bound
 from messages.entry import Entry, Write
 from messages.ids import ClientId, Instant, LogIndex, NodeId, RequestId, Term
 from messages.leadership import Confirm, Confirmed
-from messages.message import Message
+from messages.message import with_dataclass_fields
 from messages.state_machine import Apply, Read
 from messages.wire import ClientRequest, Fail, Get, Put, PutOk, Redirect
 
 
-class _Write(Message, frozen=True, kw_only=True):
+@with_dataclass_fields
+class _Write(Struct, frozen=True, kw_only=True):
     """A put that this replica, leading `term`, has put into its log."""
 
     term: Term
@@ -29,14 +30,16 @@ class _Write(Message, frozen=True, kw_only=True):
         return entry.term == self.term and write is not None and (write.client, write.MID) == (request.src, request.MID)
 
 
-class _Held(Message, frozen=True, kw_only=True):
+@with_dataclass_fields
+class _Held(Struct, frozen=True, kw_only=True):
     """A request that waits for a leader, or for its sign of life, since it came."""
 
     came_at: Instant
     request: ClientRequest
 
 
-class _Read(Message, frozen=True, kw_only=True):
+@with_dataclass_fields
+class _Read(Struct, frozen=True, kw_only=True):
     """What waits until it is known that this replica led at or after `asked_at`: a get, or the store of a node."""
 
     asked_at: Instant

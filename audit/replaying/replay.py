@@ -1,6 +1,7 @@
 """Reconstruction of one replica's actors from its trail, with the production classes and wiring but no I/O."""
 
 from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass
 from typing import Final, Generic, ParamSpec, TypeVar
 
 import msgspec
@@ -31,7 +32,8 @@ M = TypeVar("M")
 _encoder: Final = msgspec.json.Encoder()
 
 
-class SentMessage(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SentMessage(Message):
     """A message that a replayed actor sent to the actor `to`; `type` is its class name and `message` its JSON."""
 
     to: str
@@ -39,7 +41,8 @@ class SentMessage(Message, frozen=True, kw_only=True):
     message: bytes
 
 
-class PortCall(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PortCall(Message):
     """A call of the method `call` on a port by a replayed actor; `value` is the JSON of the arguments."""
 
     port: str
@@ -47,7 +50,8 @@ class PortCall(Message, frozen=True, kw_only=True):
     value: bytes
 
 
-class StorageExtent(Message, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class StorageExtent(Message):
     """Extent of a storage: log entries `first_index` to `last_index`, and the number of records in its snapshot.
 
     The snapshot includes the entries up to `snapshot_index`, whose term is `snapshot_term`; both are 0 without one.

@@ -1,6 +1,8 @@
 """Every message is plain data: it cannot be changed, has no room for more, and survives the way to a file and back."""
 
-from dataclasses import MISSING, fields, is_dataclass, replace
+import pickle
+from dataclasses import FrozenInstanceError, asdict, fields, is_dataclass, replace
+from inspect import signature
 from pprint import pformat
 
 import msgspec
@@ -12,6 +14,8 @@ from messages import consensus, log_store
 from messages.codec import decode
 from messages.entry import Entry, Write, no_op
 from messages.ids import Term
+from messages.message import Message
+from messages.timer import Rang
 from tests.messages.strategies import MESSAGE_TYPES, entries, inbounds
 
 ALL_TYPES = (*MESSAGE_TYPES, Entry, Write)
@@ -45,7 +49,9 @@ def test_a_message_is_a_dataclass_without_room_for_more(kind: type) -> None:
 def test_what_dataclasses_have_is_there_for_messages(kind: type, data: st.DataObject) -> None:
     message = data.draw(entries if kind is Entry else st.from_type(kind))
     assert replace(message) == message
-    assert [field.name for field in fields(message)] == list(msgspec.to_builtins(kind.__struct_fields__))
+    assert [field.name for field in fields(message)] == list(signature(kind).parameters)
+    assert list(asdict(message)) == list(signature(kind).parameters)
+    assert pickle.loads(pickle.dumps(message)) == message
 
 
 @pytest.mark.parametrize("kind", ALL_TYPES)
@@ -89,11 +95,16 @@ def test_what_the_log_store_shall_send_is_read_back_by_its_type(message: log_sto
 
 
 def test_only_a_type_tag_a_write_what_is_of_disks_and_what_old_requests_need_have_defaults() -> None:
-    defaulted = {field.name for kind in ALL_TYPES for field in fields(kind) if field.default is not MISSING}
+    defaulted = {
+        each.name
+        for kind in ALL_TYPES
+        for each in signature(kind).parameters.values()
+        if each.default is not each.empty
+    }
     assert defaulted == {
         *("type", "write", "disk", "disks", "introduced", "since", "index", "transfer"),
         *("batch", "stamps", "applied", "is_urgent", "configuration", "to", "waiting"),
-        *("knows", "needs"),
+        *("knows", "needs", "at"),
     }
 
 
@@ -103,3 +114,40 @@ def test_a_no_op_is_an_entry_of_its_term_without_a_write() -> None:
 
 def test_a_message_that_is_longer_than_a_line_can_be_printed_by_pprint():
     assert "v" * 80 in pformat(Write(client="0010", MID="m", key="k", value="v" * 80))
+
+
+class Note(Message, frozen=True, kw_only=True):
+    """A message in the form of earlier releases: options in the class statement, and no decorator."""
+
+    text: str = ""
+    number: int
+
+
+def test_a_message_declared_without_a_decorator_is_a_frozen_dataclass():
+    note = Note(number=1)
+    assert replace(note, text="a") == Note(text="a", number=1) != note
+    assert hash(note) == hash(Note(number=1))
+    assert asdict(note) == {"text": "", "number": 1}
+    assert pickle.loads(pickle.dumps(note)) == note
+    assert msgspec.json.encode(note) == b'{"text":"","number":1}'
+    assert msgspec.json.decode(b'{"number":1}', type=Note) == note
+    with pytest.raises(FrozenInstanceError):
+        note.number = 2
+    with pytest.raises(TypeError):
+        Note("a", 1)
+
+
+def test_a_message_can_be_extended_without_a_decorator():
+    class Named(Rang, kw_only=True):
+        name: str
+
+    assert asdict(Named(epoch=1, at=2.0, name="a")) == {"epoch": 1, "at": 2.0, "name": "a"}
+
+
+def test_a_message_declared_without_decorator_or_options_is_frozen_too():
+    class Bare(Message):
+        text: str
+
+    assert Bare("a") == Bare(text="a") != Bare("b")
+    with pytest.raises(FrozenInstanceError):
+        Bare("a").text = "b"
