@@ -68,7 +68,7 @@ def redis_scenario(seed: int, draw: Callable[[str], Config]) -> Config:
         ranked=one_of(Random(f"{seed}/redis ranked"), {0.0: 4, 40.0: 3, 90.0: 3}),
         waiting=one_of(Random(f"{seed}/redis waiting"), {0.0: 7, 70.0: 3}),
         rewrites=one_of(Random(f"{seed}/redis rewrites"), {0.0: 7, 80.0: 3}),
-        logins=one_of(Random(f"{seed}/redis logins"), {0.0: 8, 10.0: 2}),
+        logins=one_of(Random(f"{seed}/redis logins"), {0.0: 7, 10.0: 3}),
     )
     is_quiet = rng.random() < _QUIET
     kept = tuple(event for event in config.all_events if event.time == config.lifetime or not is_quiet)
