@@ -1,1 +1,4 @@
-"""The network and the clients that a replica is run and judged under; `typed-raft simulate --help` says how."""
+"""Cluster simulator: runs replicas under a simulated network and clients, injects faults and checks the results.
+
+See `typed-raft simulate --help`.
+"""

@@ -1,6 +1,6 @@
-"""`python -m simulator`: the command, once it is known that what it needs is there.
+"""Entry point of `python -m simulator`: checks the Python version and dependencies, then runs the command.
 
-What stands here must parse and work on any Python 3, so the rest is imported late.
+This module must parse and run on any Python 3, so everything else is imported late.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ NEEDED = ("msgspec", "rich")
 
 
 def require_environment() -> None:
-    """End with a sentence and exit code 2 when this Python cannot run the simulator."""
+    """Print an error and exit with code 2 if this Python is too old or lacks a dependency."""
     if sys.version_info >= (3, 11) and all(importlib.util.find_spec(name) for name in NEEDED):
         return
     root = Path(__file__).resolve().parent.parent

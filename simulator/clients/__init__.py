@@ -1,1 +1,1 @@
-"""Who sends to the replicas of a run: clients of the contract, and hostile strangers."""
+"""Simulated traffic to replicas: well-behaved get/put clients, and malformed datagrams."""

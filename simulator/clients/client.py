@@ -1,4 +1,4 @@
-"""One client of the contract, what it says, and what all of them were answered."""
+"""State of one simulated client, request encoding, and reply counters for all clients."""
 
 from __future__ import annotations
 
@@ -12,35 +12,35 @@ from simulator.scenarios.ids import NOBODY, NodeId
 
 @dataclass(slots=True)
 class Client:
-    """One client: whom it believes to lead, and what it wrote."""
+    """State of one simulated client: its presumed leader and the keys it has written."""
 
     name: NodeId
     leader: NodeId | None = None
     keys: list[str] = field(default_factory=list)
-    """Keys of its own that were acknowledged, each once."""
+    """This client's keys that have an acknowledged put, without duplicates."""
     writes: dict[str, list[Attempt]] = field(default_factory=dict)
-    """All its puts to each of its own keys, in the order in which they were sent."""
+    """Put attempts per key of this client, in send order."""
 
 
 @dataclass(slots=True)
 class Answers:
-    """What replicas answered; latencies are seconds from an attempt to its answer."""
+    """Reply counters for all clients; latencies are seconds from sending an attempt to its reply."""
 
     by_type: Counter[str] = field(default_factory=Counter)
     latencies_s: list[float] = field(default_factory=list)
     duplicates: int = 0
     storms: int = 0
-    """Requests that were redirected again and again."""
+    """Number of requests caught in a redirect loop."""
     ungenerated_gets: int = 0
-    """Gets that became puts, for no client had a key to read yet."""
+    """Number of gets that were sent as puts because no client had a key to read yet."""
 
 
 class AnswerError(Exception):
-    """An answer that counts as incorrect; the text says why."""
+    """A reply that counts as an incorrect response; the message gives the reason."""
 
 
 def datagram(client: Client, attempt: Attempt, replica: NodeId) -> bytes:
-    """What a client sends to a replica."""
+    """Encode an attempt as the get or put datagram that the client sends to `replica`."""
     request, leader = attempt.request, client.leader or NOBODY
     if request.kind == "get":
         return write_request(Get(src=client.name, dst=replica, leader=leader, mid=attempt.mid, key=request.key))

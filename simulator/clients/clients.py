@@ -1,4 +1,4 @@
-"""The clients of the contract: what they ask, and what they make of the answers."""
+"""Simulated get/put clients: they send requests, follow redirects and validate replies."""
 
 from __future__ import annotations
 
@@ -17,16 +17,16 @@ from simulator.network.wire import Answer
 from simulator.scenarios.ids import NOBODY, NodeId
 
 _STORM: Final = 100
-"""So many redirects of one request are told to people."""
+"""Number of redirects of one request at which a redirect loop is logged."""
 _LOGGED_MAX: Final = 5
-"""How many duplicates, and how many storms, are told one by one."""
+"""Maximum number of duplicate replies, and of redirect loops, that are logged individually."""
 
 
 class Clients:
-    """All clients of a run, and every request that they made.
+    """All simulated clients of a run, with every request they have made.
 
-    `send` hands a datagram to a replica, `note` tells people what happened at which time; `rng` decides who asks what,
-    and whom when nobody is known to lead; `repeats`, what is sent twice.
+    `send` delivers a datagram to a replica and `note` adds a timed line to the journal. `rng` picks the client, the
+    key, the value and, if no leader is known, the replica. `repeats` decides which requests are retransmitted.
     """
 
     def __init__(
@@ -54,47 +54,47 @@ class Clients:
         self._attempts: dict[str, Attempt] = {}
         self.requests: list[Request] = []
         self.unasked = 0
-        """So many of them were wanted while no replica lived to be asked: they were never sent, and never will be."""
+        """Number of requests generated while no replica was alive. They were never sent and are not retried."""
         self.waiting_at: Counter[NodeId] = Counter()
-        """What is not answered, by the replica that was asked; what was sent to a process that is gone is forgotten."""
+        """Number of unanswered requests per replica, excluding those sent to a process that has since exited."""
         self.repeated_at: Counter[NodeId] = Counter()
-        """How often a replica was sent something that had been sent before, to it or another."""
+        """Number of retransmissions sent to each replica, whichever replica got the original."""
         self._forgotten: Counter[NodeId] = Counter()
-        """Up to which process of a replica attempts are forgotten."""
+        """Per replica, the last incarnation whose unanswered requests were removed from `waiting_at`."""
         self.answers = Answers()
 
     @property
     def sent(self) -> int:
-        """How many requests were sent to anybody."""
+        """Number of requests that were sent to at least one replica."""
         return len(self.requests) - self.unasked
 
     @property
     def in_flight(self) -> int:
-        """How many requests wait for an answer that can still come."""
+        """Number of unanswered requests at replicas that are still alive."""
         return sum(count for name, count in self.waiting_at.items() if self._cluster.is_living(name))
 
     def open_max_at(self, name: NodeId) -> int:
-        """How many requests a replica may have to answer, if all that was repeated comes when it has answered."""
+        """Return an upper bound on the replies a replica owes, assuming each retransmission needs its own reply."""
         return self.waiting_at[name] + self.repeated_at[name]
 
     @property
     def has_repeats_due(self) -> bool:
-        """Whether anything is still to be sent a second time."""
+        """True if a retransmission is still scheduled."""
         return self._repeats.due > 0
 
     def knows(self, name: str) -> bool:
-        """Whether `name` is a client."""
+        """Return True if `name` is the ID of a client."""
         return name in self._clients
 
     @property
     def can_ask(self) -> bool:
-        """Whether there is a replica to send a request to."""
+        """True if at least one replica is alive to receive a request."""
         return bool(self._cluster.living())
 
     def ask(self, now: float, kind: Kind, whom: NodeId | None = None) -> None:
-        """Let a random client send a new request, to whom it believes to lead, or to `whom`.
+        """Send a new request from a random client, to `whom` if given and alive, else to the client's presumed leader.
 
-        A get becomes a put when no client has a key to read yet.
+        A get is sent as a put if no client has a key to read yet.
         """
         everybody = tuple(self._clients.values())
         able = [client for client in everybody if kind == "put" or self._shared or client.keys]
@@ -115,7 +115,10 @@ class Clients:
         )
 
     def answer(self, now: float, sender: NodeId, to: NodeId, answer: Answer) -> Attempt | None:
-        """Take an answer; return the attempt when it was answered `ok` by it, or raise `AnswerError`."""
+        """Process a replica's reply, and return the attempt if this reply completes it with `ok`.
+
+        Raises `AnswerError` if the reply is incorrect.
+        """
         attempt = self._attempts.get(answer.mid)
         if attempt is None or attempt.request.client != to:
             raise AnswerError(f"answers MID {answer.mid!r}, which client {to} never sent")
@@ -138,26 +141,26 @@ class Clients:
             self.waiting_at[transmission.replica] -= 1
 
     def attempt(self, mid: str) -> Attempt | None:
-        """The attempt with this MID, if there was one."""
+        """Return the attempt with this message ID (MID), or None."""
         return self._attempts.get(mid)
 
     def attempts(self) -> Iterable[Attempt]:
-        """All of them, in the order in which they were sent."""
+        """Return all attempts in send order."""
         return self._attempts.values()
 
     def forget_waiting(self, name: NodeId) -> None:
-        """Whoever waits for an answer of `name` waits for ever: the process that was asked is gone."""
+        """Stop counting requests pending at replica `name`: its process has exited, so they will never be answered."""
         self.waiting_at[name] = 0
         self._forgotten[name] = self._cluster.replicas[name].incarnation
 
     def forget_leader(self, name: NodeId | None = None) -> None:
-        """Make every client that believes `name` to lead, or every client, forget who leads."""
+        """Clear the presumed leader of every client that has it set to `name`, or of all clients if `name` is None."""
         for client in self._clients.values():
             if name is None or client.leader == name:
                 client.leader = None
 
     def history(self) -> Iterator[Operation]:
-        """Everything that clients did and saw, for the check of linearizability."""
+        """Yield the clients' operations, as input for the linearizability check."""
         for attempt in self._attempts.values():
             operation = attempt.operation()
             if operation is not None:
@@ -196,9 +199,10 @@ class Clients:
         return None
 
     def _handle_second_reply(self, now: float, client: Client, attempt: Attempt, answer: Answer) -> Attempt | None:
-        """Of what was sent twice, both may be answered: it is done if one says so, and read as it is at either time.
+        """Handle the second reply to a retransmitted attempt.
 
-        Whoever was turned away the first time has asked somebody else since, and goes on with that.
+        The attempt succeeded if either reply is `ok`, and a get may return the value as of either time. A client whose
+        first reply was a redirect or a failure has already retried elsewhere, so no further attempt is started.
         """
         if answer.type != "ok":
             attempt.redirects += answer.type == "redirect"
@@ -230,7 +234,7 @@ class Clients:
             raise AnswerError(f"answers the get {read.mid} with {shown}, not what its client last wrote to {key}")
 
     def _attempt(self, now: float, client: Client, request: Request, wanted: NodeId | None) -> None:
-        """Send a request to `wanted` if it lives, else to a random living replica; to nobody when none lives."""
+        """Send a new attempt to `wanted` if it is alive, else to a random live replica; do nothing if all are down."""
         living = self._cluster.living()
         if not living:
             self.unasked += not request.attempts
@@ -256,7 +260,9 @@ class Clients:
         return Transmission(replica=replica, sent_at=now, incarnation=self._cluster.replicas[replica].incarnation)
 
     def _repeat(self, now: float, attempt: Attempt) -> None:
-        """Send the same again: to the same replica, to the one that is believed to lead by now, or to any."""
+        """Retransmit an attempt under the same MID: to the original replica, the presumed leader or a random
+        replica.
+        """
         living, client = self._cluster.living(), self._clients[attempt.request.client]
         if not living:
             return

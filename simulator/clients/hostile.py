@@ -1,7 +1,7 @@
-"""Datagrams that no well-meaning sender would send: hostile input for replicas, from a seeded generator.
+"""Seeded generator of malformed datagrams, for fuzzing a replica's input handling.
 
-None of them is a valid message of the contract or, as far as can be known from outside, of the replicas' own: a replica
-drops them all. Some are real messages between replicas, overheard and then broken in one place.
+None is a valid message of the simulator protocol or, as far as can be known from outside, of the replicas' own
+protocol, so a replica must drop them all. Some are captured messages between replicas with one defect added.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ _object = msgspec.json.Decoder(dict[str, object])
 
 
 class HostileSource:
-    """Makes one hostile datagram after another."""
+    """Generator of malformed datagrams; each has one randomly chosen kind of defect."""
 
     def __init__(self, rng: random.Random, peers: tuple[NodeId, ...]) -> None:
         self._rng = rng
@@ -44,12 +44,12 @@ class HostileSource:
         )
 
     def capture(self, payload: bytes) -> None:
-        """Remember a real message between replicas, to send it again broken."""
+        """Keep a real message between replicas as a template for malformed copies."""
         if len(payload) <= _CAPTURED_BYTES_MAX:
             self._captured.append(payload)
 
     def make(self, target: NodeId) -> bytes:
-        """Make a hostile datagram for `target`, of 0 to 65,507 bytes."""
+        """Generate a malformed datagram of 0 to 65,507 bytes for `target`."""
         return self._rng.choice(self._kinds)(target)[:DATAGRAM_BYTES_MAX]
 
     def _not_utf8(self, target: NodeId) -> bytes:
@@ -87,7 +87,7 @@ class HostileSource:
         return msgspec.json.encode(self._fields(target) | {"type": self._rng.randbytes(4).hex()})
 
     def _foreign(self, target: NodeId) -> bytes:
-        """A message of a sender that does not exist: an overheard one under its name, or a request without a MID."""
+        """Build a message from an unknown sender: a captured message with a forged `src`, or a put without a MID."""
         outsider: NodeId = self._rng.choice(outsider_ids())
         if self._captured and self._rng.random() < 0.5:
             return msgspec.json.encode(self._captured_fields() | {"src": outsider, "dst": target})
@@ -98,7 +98,7 @@ class HostileSource:
         return self._message(target)[:-1] + b',"padding":"' + padding + b'"}'
 
     def _broken_message(self, target: NodeId) -> bytes:
-        """An overheard message with one field of an impossible type or size."""
+        """Build a copy of a captured message in which one field has an invalid type or magnitude."""
         if not self._captured:
             return self._wrong_type(target)
         fields = self._captured_fields()
@@ -118,6 +118,6 @@ class HostileSource:
         return msgspec.json.encode(self._fields(target))
 
     def _fields(self, target: NodeId) -> dict[str, object]:
-        """What every message has; the type is one that no replica knows."""
+        """Return the four mandatory message fields, with a `type` that no replica knows."""
         peer: NodeId = self._rng.choice([name for name in self._peers if name != target])
         return {"src": peer, "dst": target, "leader": self._rng.choice((peer, NOBODY)), "type": "hostile"}

@@ -1,4 +1,4 @@
-"""Sending hostile datagrams to every replica, so many a second."""
+"""Sending of malformed datagrams to every replica at a fixed rate."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ from simulator.network.scheduler import Scheduler
 from simulator.scenarios.ids import NodeId
 
 _CATCH_UP_S: Final = 0.05
-"""How far the stream may be behind and still catch up; what is older than that is left out."""
+"""Maximum lag in seconds that the stream makes up for; datagrams due earlier than that are skipped."""
 
 
 class HostileStream:
-    """A steady stream of hostile datagrams, while it is switched on."""
+    """A fixed-rate stream of malformed datagrams to all live replicas, switched on by a scenario event."""
 
     def __init__(
         self, source: HostileSource, cluster: Cluster, scheduler: Scheduler, deliver: Callable[[NodeId, bytes], None]
@@ -30,22 +30,24 @@ class HostileStream:
 
     @property
     def is_on(self) -> bool:
-        """Whether hostile datagrams are being sent."""
+        """True while malformed datagrams are being sent."""
         return bool(self._per_s)
 
     def set(self, now: float, per_second: float) -> None:
-        """Send `per_second` datagrams a second to each replica from now on; 0 ends it."""
+        """Set the rate in datagrams per second and replica; 0 stops the stream."""
         self._per_s = per_second
         self._epoch += 1
         self._send(now, now, self._epoch)
 
     def capture(self, payload: bytes) -> None:
-        """Let the stream contain broken copies of a message between replicas."""
+        """Keep a message between replicas as a template for malformed copies, if the stream is on."""
         if self._per_s:
             self._source.capture(payload)
 
     def _send(self, now: float, due: float, epoch: int) -> None:
-        """Send one to each replica, which was due at `due`, and go on until the rate is set anew."""
+        """Send each live replica the datagram due at `due` and schedule the next, unless the rate has been set
+        since.
+        """
         if epoch != self._epoch or not self._per_s:
             return
         for name in self._cluster.living():

@@ -1,4 +1,4 @@
-"""Which requests are sent a second time, and when: by a client that does not know what became of its request."""
+"""Random retransmission of client requests, as by a client that does not know whether its request arrived."""
 
 from __future__ import annotations
 
@@ -13,16 +13,19 @@ from simulator.network.scheduler import Scheduler
 T = TypeVar("T")
 
 Send: TypeAlias = Callable[[float, Attempt], None]
-"""Sends an attempt once more, at a time."""
+"""Callback that retransmits an attempt at the given time."""
 
 _AFTER_S: Final = (0.0002, 2.0)
-"""Each order of magnitude is as likely: before the answer can be there, and long after it was lost."""
+"""Range of the retransmission delay in seconds. It is log-uniform, to cover both before the reply and long after it."""
 _ATTEMPTS_MAX: Final = 3
-"""Of what a client has tried more often, nothing is repeated: that comes to an end, whatever the replicas do."""
+"""Maximum attempts of a request for which retransmissions are scheduled, so that they end whatever replicas reply."""
 
 
 class Repeats:
-    """Has this share of what clients send be sent once more; `sent` counts what was, `due` what is still to be."""
+    """Retransmission policy: a fraction `share` of attempts is sent twice.
+
+    `sent` counts completed retransmissions and `due` those that are still scheduled.
+    """
 
     def __init__(self, share: float, rng: random.Random, scheduler: Scheduler) -> None:
         self._share: Final = share
@@ -32,7 +35,7 @@ class Repeats:
         self.sent = 0
 
     def plan(self, now: float, attempt: Attempt, send: Send) -> None:
-        """Perhaps `attempt`, which has just been sent, is sent again."""
+        """Schedule, with probability `share`, a retransmission of an attempt that has just been sent."""
         if len(attempt.request.attempts) <= _ATTEMPTS_MAX and self._rng.random() < self._share:
             self.due += 1
             shortest, longest = _AFTER_S
@@ -40,11 +43,13 @@ class Repeats:
             self._scheduler.at(now + after_s, lambda then: self._send_if_needed(then, attempt, send))
 
     def one_of(self, choices: Sequence[T]) -> T:
-        """Whom to ask the second time."""
+        """Pick the target of a retransmission at random."""
         return self._rng.choice(choices)
 
     def _send_if_needed(self, now: float, attempt: Attempt, send: Send) -> None:
-        """Its answer may have been lost; but who was turned away knows it, and has asked elsewhere since."""
+        """Retransmit if the attempt is pending or `ok` (its reply may have been lost); a rejected one was retried
+        already.
+        """
         self.due -= 1
         if attempt.outcome in {Outcome.WAITING, Outcome.OK}:
             self.sent += 1

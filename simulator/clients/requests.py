@@ -1,4 +1,4 @@
-"""What a client wants, and its attempts to get it."""
+"""Client requests, their attempts and transmissions, and the check that a client reads its own writes."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ Kind: TypeAlias = Literal["get", "put"]
 
 
 class Outcome(enum.Enum):
-    """What became of an attempt."""
+    """Result of an attempt, as the client sees it."""
 
     WAITING = enum.auto()
     OK = enum.auto()
@@ -23,13 +23,13 @@ class Outcome(enum.Enum):
 
 @dataclass(slots=True, kw_only=True, eq=False)
 class Request:
-    """One get or put of a client, over all attempts; times are seconds since the run began."""
+    """One get or put of a client, across all its attempts. Times are seconds since the start of the run."""
 
     client: NodeId
     kind: Kind
     key: str
     value: str
-    """What a put writes; empty for a get."""
+    """The value that a put writes; empty for a get."""
     asked_at: float
     answered_at: float | None = None
     attempts: list[Attempt] = field(default_factory=list)
@@ -38,54 +38,56 @@ class Request:
 
 @dataclass(slots=True, kw_only=True, eq=False)
 class Transmission:
-    """One message with a request to one replica."""
+    """One datagram that carries an attempt to one replica."""
 
     replica: NodeId
     sent_at: float
     incarnation: int = 1
-    """Which process of that replica's it was sent to."""
+    """Process number of the replica at the time of sending; it increases with each restart."""
     is_owed: bool = True
-    """Whether it must be answered; one that came while that process had the same MID need not be."""
+    """True if a reply is required; False for a retransmission to a process that still has the same MID pending."""
     is_answered: bool = False
 
 
 @dataclass(slots=True, kw_only=True, eq=False)
 class Attempt:
-    """A request under a MID of its own, which is sent to one replica, or to two, or twice to the same."""
+    """One try of a request, with its own message ID (MID). It may be retransmitted once, to any replica."""
 
     mid: str
     request: Request
     transmissions: list[Transmission]
     outcome: Outcome = Outcome.WAITING
-    """What the client knows of it; that it is done, if any answer says so."""
+    """Result as the client sees it; `OK` if any reply was `ok`."""
     answered_at: float | None = None
     value: str = ""
-    """What a get was answered."""
+    """The value that a get returned."""
     redirects: int = 0
-    """So many of the answers were redirects."""
+    """Number of replies that were redirects."""
 
     @property
     def replica(self) -> NodeId:
-        """Who was asked first."""
+        """The replica that received the first transmission."""
         return self.transmissions[0].replica
 
     @property
     def sent_at(self) -> float:
-        """When that was."""
+        """Time of the first transmission."""
         return self.transmissions[0].sent_at
 
     @property
     def incarnation(self) -> int:
-        """Which process was asked first."""
+        """Process number of the replica that received the first transmission."""
         return self.transmissions[0].incarnation
 
     @property
     def is_ruled_out(self) -> bool:
-        """Whether it has not happened, and never will: whoever was asked has sent the client to somebody else."""
+        """True if the attempt can never take effect, because every transmission was answered with a redirect."""
         return self.outcome is Outcome.REDIRECTED and self.redirects == len(self.transmissions)
 
     def answered_by(self, sender: NodeId, incarnation: int) -> Transmission | None:
-        """What the process `incarnation` of `sender` answers with its next answer; None when there is nothing left."""
+        """Return the transmission that the next reply from this process of `sender` answers; None if all are
+        answered.
+        """
         unanswered = [each for each in self.transmissions if not each.is_answered]
         if len(self.transmissions) > 1:
             unanswered = [each for each in unanswered if each.replica == sender]
@@ -93,10 +95,10 @@ class Attempt:
         return next(of_process, unanswered[0] if unanswered else None)
 
     def operation(self) -> Operation | None:
-        """What this attempt means for the check of the whole history: None when it says nothing.
+        """Convert the attempt to an operation for the linearizability check; None if it constrains nothing.
 
-        A redirected attempt did not happen. One that failed or was not answered may have, as may one that was sent to
-        somebody else, too, who has not answered: a put then has no return.
+        A redirected attempt did not execute. One that failed, got no reply, or has an unanswered retransmission may
+        have executed: such a put has no return time.
         """
         request = self.request
         if self.is_ruled_out or (request.kind == "get" and self.outcome is not Outcome.OK):
@@ -113,10 +115,10 @@ class Attempt:
 
 
 def is_permitted(read: Attempt, value: str, now: float, writes: list[Attempt]) -> bool:
-    """Whether `value` may answer `read` at `now`, by what its own client alone wrote to that key.
+    """Return True if `read` may return `value` at `now`, given `writes`, the same client's puts to that key.
 
-    A write is overwritten for the read when a later write, begun after it was acknowledged, was itself acknowledged
-    before the read was sent. Of writes that overlap, or whose outcome is unknown, any may be the latest.
+    A write counts as overwritten if a later write began after it was acknowledged and was itself acknowledged before
+    the read was sent. Among writes that overlap or have an unknown outcome, any may be the latest.
     """
     candidates = [write for write in writes if not write.is_ruled_out and write.sent_at <= now]
     acknowledged = [write for write in candidates if _acknowledged_before(write, read.sent_at)]

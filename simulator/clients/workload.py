@@ -1,4 +1,4 @@
-"""When clients send their requests, and of which kind."""
+"""Client load of a run: the timing of requests and the mix of gets and puts."""
 
 from __future__ import annotations
 
@@ -15,22 +15,22 @@ _BURST_CHECK_S: Final = 0.05
 
 
 class RequestSource(Protocol):
-    """Clients of whatever kind, who ask when they are told to."""
+    """Interface of a group of simulated clients that sends requests on demand."""
 
     @property
     def can_ask(self) -> bool:
-        """Whether there is anybody to be asked."""
+        """True if at least one replica is alive to receive a request."""
 
     @property
     def in_flight(self) -> int:
-        """How many requests wait for an answer that can still come."""
+        """Number of unanswered requests at replicas that are still alive."""
 
     def ask(self, now: float, kind: Kind, whom: NodeId | None = None) -> None:
-        """Let somebody ask for something."""
+        """Send a new request of this kind from one of the clients, to replica `whom` if given."""
 
 
 class Workload:
-    """Lets the clients ask: spread evenly over the lifetime, or in a burst as fast as answers come."""
+    """Load generator: spreads requests evenly over the run, or in burst mode keeps a fixed number in flight."""
 
     def __init__(
         self,
@@ -53,18 +53,18 @@ class Workload:
 
     @property
     def unsent(self) -> int:
-        """How many requests have not been sent yet."""
+        """Number of configured requests that have not been sent yet."""
         return len(self._kinds)
 
     def begin(self, now: float) -> None:
-        """Send the first request, or the first of a burst."""
+        """Start the load: send the first request, or fill the burst window."""
         if self._config.burst:
             self._check_burst(now)
         else:
             self._ask(now)
 
     def answered(self, now: float) -> None:
-        """Note that a request was answered: in a burst, there is room for the next."""
+        """Refill the burst window after a reply, and schedule the end of the run once all requests are answered."""
         if not self._config.burst or self._finishing or now > self._last_time:
             return
         while self._kinds and self._clients.can_ask and self._clients.in_flight < self._config.burst:
@@ -74,7 +74,7 @@ class Workload:
             self._scheduler.at(now + self._config.end_wait, self._finish)
 
     def flood(self, now: float, count: int) -> None:
-        """Send so many requests more, all at once, as many of them gets as the configuration has it."""
+        """Send `count` extra requests at once, with the configured share of gets."""
         gets = round(count * self._config.mix)
         kinds: list[Kind] = ["get" if number < gets else "put" for number in range(count)]
         self._rng.shuffle(kinds)
@@ -82,7 +82,7 @@ class Workload:
             self._clients.ask(now, kind)
 
     def one_more(self, now: float, whom: NodeId | None) -> None:
-        """Send one more request, a get or a put by chance, to whom its client believes to lead, or to `whom`."""
+        """Send one extra request, randomly a get or a put, to `whom` or else to the client's presumed leader."""
         self._clients.ask(now, "get" if self._rng.random() < self._config.mix else "put", whom)
 
     @property
@@ -90,14 +90,16 @@ class Workload:
         return self._config.start_wait + self._config.lifetime
 
     def _ask(self, now: float) -> None:
-        """Send the next request, and enter the one after it."""
+        """Send the next request and schedule the one after it."""
         self._clients.ask(now, self._kinds.pop())
         if self._kinds:
             share_sent = 1 - len(self._kinds) / self._config.requests
             self._scheduler.at(self._config.start_wait + self._config.lifetime * share_sent, self._ask)
 
     def _check_burst(self, now: float) -> None:
-        """Go on with a burst from time to time without an answer: those that were waited for may have died."""
+        """Refill the burst window periodically even without replies, since the replicas that owed them may have
+        died.
+        """
         self.answered(now)
         if not self._finishing and now <= self._last_time:
             self._scheduler.at(now + _BURST_CHECK_S, self._check_burst)

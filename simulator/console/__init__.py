@@ -1,1 +1,1 @@
-"""The command `typed-raft simulate`: what it takes, plays and shows."""
+"""The `typed-raft simulate` command: argument parsing, running scenarios and progress display."""

@@ -1,4 +1,4 @@
-"""The command line: what may be said there, and what it means."""
+"""Argument parsing and validation for `typed-raft simulate`."""
 
 from __future__ import annotations
 
@@ -26,9 +26,9 @@ from util.program_name import command
 
 DEFAULT_PROGRAM: Final = ROOT / "node.py"
 _RANDOM: Final = ("random", "random-amnesia")
-"""Scenarios that are drawn from the seed."""
+"""Names of scenarios that are generated from the seed."""
 _COMMANDS: Final = ("explore", "shrink")
-"""What may stand in place of scenarios, first of all (`simulator.console.program`)."""
+"""Subcommands, which are only valid as the first argument (see `simulator.console.program`)."""
 _SEEDS: Final = 2**31
 _REPEAT_MAX: Final = 10_000
 _JOBS_MAX: Final = 64
@@ -45,7 +45,7 @@ Two commands look for failures themselves, in virtual time; each has a --help of
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Options:
-    """What the user asked for."""
+    """Parsed command-line options."""
 
     jobs: tuple[Job, ...]
     json: Path | None
@@ -54,11 +54,11 @@ class Options:
     list: bool
     show: str | None
     remarks: tuple[str, ...]
-    """What the user should know before the runs, a line each."""
+    """Warnings to print before the first run, one per line."""
 
 
 def parse_arguments(arguments: Sequence[str]) -> Options:
-    """Understand the command line, or end the program with exit code 2 and what is wrong; may raise `ConfigError`."""
+    """Parse the command line. Exits with code 2 on a usage error, and raises `ConfigError` for invalid input."""
     parser = _parser()
     asked = parser.parse_args(arguments)
     names: list[str] = asked.scenarios
@@ -89,7 +89,7 @@ def parse_arguments(arguments: Sequence[str]) -> Options:
 
 
 def _warnings(found: Sequence[_NamedConfig], asked: argparse.Namespace) -> Iterator[str]:
-    """What is not heeded, a line each."""
+    """Yield a warning for each configuration field, option or environment variable that is ignored."""
     for each in found:
         yield from (f"{each.place}: ignored: {field}" for field in each.loaded.ignored)
     named = sorted(name for name in os.environ if name.startswith("RAFT_"))
@@ -105,7 +105,7 @@ def _warnings(found: Sequence[_NamedConfig], asked: argparse.Namespace) -> Itera
 
 
 def _check_outputs(json: Path | None, trails: Path | None, page: Path | None) -> None:
-    """Find out before the runs, not after, that what they give cannot be written."""
+    """Check that the output paths are writable, so that an error is reported before the runs instead of after them."""
     if json is not None:
         check_file(json, "the report")
     if page is not None:
@@ -165,7 +165,7 @@ def _parser() -> argparse.ArgumentParser:
 
 
 class _bounded_int:  # noqa: N801 (used as a function: argparse shows its name in messages)
-    """Reads a whole number between two bounds."""
+    """Argparse type for an integer within inclusive bounds."""
 
     def __init__(self, low: int, high: int) -> None:
         self._low = low
@@ -179,18 +179,18 @@ class _bounded_int:  # noqa: N801 (used as a function: argparse shows its name i
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _NamedConfig:
-    """A configuration that the user named: what its runs are called, and where it is from."""
+    """A configuration named on the command line, with its scenario name and its origin for error messages."""
 
     scenario: str
     place: str
     loaded: Loaded
     drawn: Callable[[int], Config] | None = None
-    """Gives each seed a configuration of its own, instead of the one that is loaded."""
+    """Function that generates a configuration from a seed; if set, it replaces the loaded one."""
 
 
 def _jobs(found: Sequence[_NamedConfig], asked: argparse.Namespace) -> tuple[Job, ...]:
     program: str = asked.replica or str(DEFAULT_PROGRAM)
-    # Ours runs with this Python: another one on PATH may lack what it needs.
+    # Run the built-in replica with this interpreter: another Python on PATH may lack its dependencies.
     replica = command_of(program) if asked.replica else (sys.executable, program)
     return tuple(
         Job(
@@ -216,7 +216,7 @@ def _seeds(asked: int | None, config: Config, repeat: int) -> range:
 
 
 def _first_seed(asked: int | None, config: Config) -> int:
-    """The command line's seed goes before the file's; without either it is random."""
+    """Return the seed from the command line, else from the configuration file, else a random one."""
     if asked is not None:
         return asked
     return config.seed if config.seed is not None else random.SystemRandom().randrange(_SEEDS)
@@ -245,7 +245,7 @@ def _resolve(names: Sequence[str], *, virtual: bool) -> list[_NamedConfig]:
 
 
 def _files(path: Path) -> list[Path]:
-    """A file, or all configurations of a directory, in the order of their names."""
+    """Return `path` if it is a file, or the directory's `*.json` files sorted by name."""
     if not path.is_dir():
         return [path]
     files = sorted(path.glob("*.json"))
@@ -255,25 +255,25 @@ def _files(path: Path) -> list[Path]:
 
 
 def _check_real(found: Sequence[_NamedConfig]) -> None:
-    """Real machines take no orders to be slow."""
+    """Reject configurations with faults that only virtual time can inject, such as slow machines."""
     for each in found:
         if (place := virtual_only(each.loaded.config)) is not None:
             raise ConfigError(f"{each.place}: {place}, which only virtual time can make happen: run it with --virtual.")
 
 
 def _check_virtual(found: Sequence[_NamedConfig]) -> None:
-    """Settings that cannot be are refused before any run; real replicas find out by themselves."""
-    from simulator.virtual import check_environment  # noqa: PLC0415 (only this knows the replica)
+    """Reject invalid replica settings before any virtual run; real replicas validate their own."""
+    from simulator.virtual import check_environment  # noqa: PLC0415 (imports the replica's code)
 
     for each in found:
         check_environment(each.loaded.config, each.place)
 
 
 def _random(name: str, *, virtual: bool) -> _NamedConfig:
-    """A scenario that is drawn anew for each seed."""
+    """Build the entry for a scenario that is generated anew from each seed."""
     if not virtual:
         raise ConfigError(f"{name}: a random scenario is for virtual time: run it with --virtual.")
-    from simulator.explore.drawing.drawing import drawn  # noqa: PLC0415 (only who asks for it needs it)
+    from simulator.explore.drawing.drawing import drawn  # noqa: PLC0415 (rarely needed)
 
     return _NamedConfig(
         scenario=name,

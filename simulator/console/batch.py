@@ -1,4 +1,4 @@
-"""Playing several runs: one after another, or side by side in processes of their own."""
+"""Execution of several runs, sequentially or in parallel worker processes."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _CHECK_EVERY_S: Final = 0.2
 
 
 def run_sequentially(jobs: Sequence[Job], display_for: Callable[[Job], Display]) -> Iterator[Report]:
-    """Play runs in turn, and give each one's report as soon as it is there."""
+    """Run the jobs one at a time, yielding each report as soon as it is ready."""
     for job in jobs:
         with closing(display_for(job)) as display:
             report = run_job(job, display)
@@ -31,7 +31,7 @@ def run_sequentially(jobs: Sequence[Job], display_for: Callable[[Job], Display])
 
 
 def run_in_parallel(jobs: Sequence[Job], at_once: int) -> Iterator[Report]:
-    """Play up to `at_once` runs at the same time, and give reports as they come in."""
+    """Run up to `at_once` jobs in parallel, yielding reports in order of completion."""
     context = multiprocessing.get_context("spawn")
     waiting = list(reversed(jobs))
     workers: list[_Worker] = []
@@ -52,7 +52,7 @@ def run_in_parallel(jobs: Sequence[Job], at_once: int) -> Iterator[Report]:
 
 @dataclass(slots=True, kw_only=True)
 class _Worker:
-    """A process that plays one run."""
+    """A child process that executes one job and sends its report through a pipe."""
 
     job: Job
     process: SpawnProcess
@@ -67,7 +67,7 @@ class _Worker:
         return cls(job=job, process=process, results=receiving)
 
     def report(self) -> Report:
-        """Take the report, and wait for the process to end; raises what a run in this process does."""
+        """Receive the report and wait for the process to exit; re-raises the run's error, if any."""
         try:
             result: Report | ProgramError | ConfigError | WorkerError = self.results.recv()
         except EOFError:
@@ -84,14 +84,14 @@ class _Worker:
         return result
 
     def stop(self) -> None:
-        """Let the process end its replicas and itself."""
+        """Send SIGTERM to the worker and wait until it has stopped its replicas and exited."""
         self.process.terminate()
         self.process.join()
         self.results.close()
 
 
 def _work(job: Job, results: Connection) -> None:
-    """Play one run in this process; asked to end, it ends the replicas first."""
+    """Run one job in this worker process; on SIGTERM, stop the replicas before exiting."""
     work_for_parent(signal.SIGTERM)
     with suppress(InterruptedRunError, KeyboardInterrupt):
         try:

@@ -1,4 +1,4 @@
-"""The live display: a run at a glance, on a terminal."""
+"""Live terminal display of a run in progress."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from util.terminal import as_text
 _REFRESH_EVERY_S: Final = 0.15
 _REFRESH_AT_LEAST_EVERY_S: Final = 1.0
 _IDLE_NEEDED_S: Final = 0.015
-"""A refresh is put off when the next task is due sooner, so that it delays no request."""
+"""Minimum seconds until the next scheduled task for a redraw to happen, so that drawing delays no request."""
 _ENTRIES_SHOWN: Final = 8
 _STYLES: Final = {
     "leads": "bold green",
@@ -37,7 +37,7 @@ _STYLES: Final = {
 
 
 class LiveDisplay:
-    """Shows a run while it goes on; it draws when nothing is under way, and at least once a second."""
+    """Terminal dashboard of a run. It redraws when no request is in flight, and at least once a second."""
 
     def __init__(self, scenario: str, config: Config, console: Console | None = None) -> None:
         self._scenario = scenario
@@ -47,7 +47,7 @@ class LiveDisplay:
         self._last = -_REFRESH_AT_LEAST_EVERY_S
 
     def refresh(self, run: Run, now: float, *, idle: bool) -> None:
-        """Draw anew when it is time, and nobody has to wait for it."""
+        """Redraw if a refresh is due and would not delay a request, or if the last one was a second ago."""
         since_s = now - self._last
         if self._started and since_s < _REFRESH_EVERY_S:
             return
@@ -56,7 +56,7 @@ class LiveDisplay:
             self._draw(run, now)
 
     def close(self) -> None:
-        """Clear the display away."""
+        """Remove the display from the terminal."""
         if self._started:
             self._live.stop()
 
@@ -67,7 +67,7 @@ class LiveDisplay:
         self._live.update(self.render(run, now), refresh=True)
 
     def render(self, run: Run, now: float) -> RenderableType:
-        """The whole picture, as it is at `now`."""
+        """Build the dashboard for time `now`: progress bar, replica table, counters and latest events."""
         parts: list[RenderableType] = [self._progress(now)]
         if run.journal.caption:
             parts.append(Text(as_text(run.journal.caption), style="bold"))

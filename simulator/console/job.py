@@ -1,4 +1,4 @@
-"""Playing one run with real processes, from its configuration to its report."""
+"""Execution of one run, from its configuration to its report, including its trail and data directories."""
 
 from __future__ import annotations
 
@@ -28,16 +28,16 @@ from simulator.scenarios.config import Config
 from simulator.scenarios.loading import ConfigError
 
 TRAIL_VARIABLE: Final = "RAFT_TRAIL"
-"""Tells replicas, by their environment, the directory for what they write about themselves."""
+"""Environment variable that gives replicas the directory for their audit trails."""
 
 
 class WorkerError(Exception):
-    """A process that was to do a part of the work ended without its result; the text says in one sentence which."""
+    """A helper process exited without delivering its result; the message names the run in one sentence."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Job:
-    """One run that is to be played."""
+    """Parameters of one run: scenario, seed, replica command and requested outputs."""
 
     scenario: str
     config: Config
@@ -45,33 +45,33 @@ class Job:
     command: tuple[str, ...]
     program: str
     trails: Path | None = None
-    """Where to keep the trails of every run; None: only those of runs that fail are kept, where the system has room."""
+    """Directory that keeps every run's trails. If None, only failed runs keep theirs, in the temporary directory."""
     verify: bool = False
-    """Whether the trails are verified, too."""
+    """True to replay and verify the trails after the run."""
     page: Path | None = None
-    """Where to write a page that shows the run."""
+    """Output path of the HTML page that visualizes the run."""
     virtual: bool = False
-    """Whether it is played in virtual time."""
+    """True to run in virtual time instead of with real processes."""
     grace_s: float = GRACE_S
     ignored: tuple[str, ...] = ()
-    """Fields of the configuration that are unknown, for the report."""
+    """Unknown configuration fields, which are listed in the report."""
 
 
 class NullDisplay:
-    """Nobody follows the run."""
+    """Progress display that shows nothing."""
 
     def refresh(self, run: Run, now: float, *, idle: bool) -> None:
-        """Show nothing."""
+        """Do nothing: this display has no output."""
 
     def close(self) -> None:
-        """Have nothing to stop."""
+        """Do nothing: this display needs no cleanup."""
 
 
 def run_job(job: Job, display: Display) -> Report:
-    """Play a run to its end; whatever happens, none of its processes outlives the call.
+    """Execute a run and return its report. No replica process outlives the call, even on an error.
 
-    Raises `InterruptedRunError` when the simulator is asked to end, `ProgramError` when the replica cannot be started,
-    `ConfigError` when a page that was asked for cannot be written, `WorkerError` when who makes it is lost.
+    Raises `InterruptedRunError` on a termination signal, `ProgramError` if the replica cannot be started, `ConfigError`
+    if a requested page cannot be written, and `WorkerError` if the process that reads the trails dies.
     """
     if job.virtual:
         return _run_in_virtual_time(job)
@@ -80,7 +80,7 @@ def run_job(job: Job, display: Display) -> Report:
         job = replace(job, trails=None)
     trail = _trail_directory(job)
     environment = {TRAIL_VARIABLE: str(trail), **os.environ, **job.config.environment}
-    environment.pop(DATA_VARIABLE, None)  # a run starts from nothing
+    environment.pop(DATA_VARIABLE, None)  # every run starts without data
     observer = NetworkTrail(trail)
     run = Run(job.config, job.seed, observer=observer)
     try:
@@ -104,7 +104,7 @@ def run_job(job: Job, display: Display) -> Report:
 
 @contextlib.contextmanager
 def _data_directory(job: Job, environment: dict[str, str]) -> Iterator[None]:
-    """A directory of this run for what durable replicas keep, while it lasts."""
+    """Provide a temporary data directory for a `durable` run, and set it in the replicas' environment."""
     if not job.config.durable:
         yield
         return
@@ -114,8 +114,8 @@ def _data_directory(job: Job, environment: dict[str, str]) -> Iterator[None]:
 
 
 def _run_in_virtual_time(job: Job) -> Report:
-    """The same in virtual time; what is asked of trails is asked of those of this run."""
-    from simulator.virtual.session import play_with_trails  # noqa: PLC0415 (only this knows the replica)
+    """Execute a run in virtual time, and verify or render its trails if the job requests that."""
+    from simulator.virtual.session import play_with_trails  # noqa: PLC0415 (imports the replica's code)
 
     made: list[Path] = []
 
@@ -140,9 +140,10 @@ def _run_in_virtual_time(job: Job) -> Report:
 
 
 def _with_trail(report: Report, job: Job, trail: Path | None) -> Report:
-    """What was asked for of the trails, before they are thrown away.
+    """Verify the trails, explain failed checks and write the page, as requested, before the trails are deleted.
 
-    A process of its own reads them: what a process uses at its peak counts for every replica that it starts later.
+    A separate process reads them, because this process's peak memory would be counted for every replica it starts
+    later.
     """
     if trail is None:
         return report
@@ -164,7 +165,7 @@ def _with_trail(report: Report, job: Job, trail: Path | None) -> Report:
 
 
 def _trail_directory(job: Job) -> Path:
-    """Make the run's own directory."""
+    """Create the trail directory for one run."""
     if job.trails is None:
         return Path(tempfile.mkdtemp(prefix=f"simulator-{job.scenario}-"))
     try:
@@ -175,7 +176,7 @@ def _trail_directory(job: Job) -> Path:
 
 
 def _new_directory(parent: Path, name: str) -> Path:
-    """A directory that was not there, with a number behind its name if need be."""
+    """Create a new directory in `parent`, appending a number to `name` if that is taken."""
     for number in itertools.count(1):
         directory = parent / (name if number == 1 else f"{name}-{number}")
         with contextlib.suppress(FileExistsError):

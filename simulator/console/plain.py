@@ -1,4 +1,4 @@
-"""Lines of progress, for where there is no terminal."""
+"""Plain-text progress output, for `--plain` or when stdout is not a terminal."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ _LINE_EVERY_S: Final = 5.0
 
 
 class PlainDisplay:
-    """Prints every event, and from time to time how the run stands."""
+    """Progress display that prints each event on its own line, and a status line every five seconds."""
 
     def __init__(self, scenario: str, config: Config) -> None:
         self._scenario = scenario
@@ -21,8 +21,8 @@ class PlainDisplay:
         self._shown = 0
         self._next_line = 0.0
 
-    def refresh(self, run: Run, now: float, *, idle: bool) -> None:  # noqa: ARG002 (a line costs next to nothing)
-        """Print what is new."""
+    def refresh(self, run: Run, now: float, *, idle: bool) -> None:  # noqa: ARG002 (printing is cheap)
+        """Print new journal entries, and the status line if it is due."""
         entries = run.journal.entries
         while self._shown < len(entries):
             entry = entries[self._shown]
@@ -33,7 +33,7 @@ class PlainDisplay:
             self._print(now - self._config.start_wait, _status_line(run))
 
     def close(self) -> None:
-        """Have nothing to stop."""
+        """Do nothing: printed lines need no cleanup."""
 
     def _print(self, at: float, text: str) -> None:
         sys.stdout.write(f"{self._scenario} {at:8.2f} s  {as_text(text)}\n")

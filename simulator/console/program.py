@@ -1,4 +1,4 @@
-"""The command: run replicas through scenarios, and say whether they held."""
+"""Main function of `typed-raft simulate`: runs scenarios, prints the reports and returns the exit code."""
 
 from __future__ import annotations
 
@@ -23,19 +23,21 @@ from util.exit_codes import exit_code_of
 from util.terminal import as_text, show_any_character
 
 TOO_BUSY: Final = 3
-"""The exit code when nothing wrong was found, but the machine was too busy to judge every run."""
+"""Exit code for an inconclusive result: no fault was found, but the machine was too overloaded to evaluate
+every run.
+"""
 
 
 def main(arguments: list[str]) -> int:
-    """Do what the command line asks, and return the exit code."""
+    """Run the subcommand or scenarios given in `arguments`, and return the exit code."""
     show_any_character()
     match arguments:
         case ["explore", *rest]:
-            from simulator.explore.campaign.command import main as explore  # noqa: PLC0415 (only this command knows the replica)
+            from simulator.explore.campaign.command import main as explore  # noqa: PLC0415 (imports the replica's code)
 
             return explore(rest)
         case ["shrink", *rest]:
-            from simulator.explore.shrinking.command import main as shrink  # noqa: PLC0415 (the same)
+            from simulator.explore.shrinking.command import main as shrink  # noqa: PLC0415 (as above)
 
             return shrink(rest)
         case _:
@@ -89,9 +91,9 @@ def _reports(options: Options) -> Iterator[Report]:
 
 
 def _display(options: Options, job: Job) -> Display:
-    """A live display on a terminal; lines of progress elsewhere, unless several runs have a line each anyway.
+    """Choose the progress display: live on a terminal, else plain lines unless several runs each print a summary line.
 
-    In virtual time there is nothing to wait for.
+    Runs in virtual time finish too quickly to need one.
     """
     if job.virtual:
         return NullDisplay()

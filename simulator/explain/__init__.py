@@ -1,1 +1,1 @@
-"""Why a run did not hold: for each broken check the few events that explain it, found in the network's own trail."""
+"""Failure diagnosis: for each failed check, the few events in the network trail that explain it, and a likely cause."""

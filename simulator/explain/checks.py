@@ -1,4 +1,4 @@
-"""From the checks that did not hold, and what the network saw, to explanations."""
+"""Dispatch from each failed check to the function that explains it from the network trail."""
 
 from __future__ import annotations
 
@@ -26,19 +26,19 @@ _READ: Final = re.compile(r"get (\S+) of client")
 
 
 class Evidence:
-    """What the network saw, read once for all checks."""
+    """The parsed network trail and the data derived from it, shared by the explanations of all checks."""
 
     def __init__(self, trace: Trace) -> None:
         self.trace: Final = trace
 
     @cached_property
     def leaders(self) -> LeaderHistory:
-        """Whom replicas believed to lead."""
+        """Each replica's presumed leader over time, computed on first use."""
         return build_leader_history(self.trace)
 
 
 def explain(directory: Path, checks: Sequence[Check]) -> tuple[Explanation, ...]:
-    """An explanation of each broken one of `checks` that has any; the run's trails are in `directory`."""
+    """Return an explanation for each failed check that has one, based on the network trail in `directory`."""
     broken = [check for check in checks if not check.held and check.name in _EXPLAINERS]
     if not broken:
         return ()
@@ -49,7 +49,7 @@ def explain(directory: Path, checks: Sequence[Check]) -> tuple[Explanation, ...]
 
 
 def _without_repetition(found: Sequence[tuple[Check, Diagnosis | None]], trace: Trace) -> tuple[Explanation, ...]:
-    """What explains several checks is told at the first."""
+    """Build the explanations; one that repeats an earlier one becomes a reference to that check."""
     explanations: list[Explanation] = []
     told_at: dict[tuple[Step, ...], str] = {}
     for check, found_for_it in found:
@@ -64,12 +64,12 @@ def _without_repetition(found: Sequence[tuple[Check, Diagnosis | None]], trace: 
 
 
 def _see(check: str) -> Diagnosis:
-    """It did not hold for the same reason as another."""
+    """Return a diagnosis that refers to another check with the same cause."""
     return Diagnosis([Step(None, f"see '{check}'")])
 
 
 def _with_truncation_note(diagnosis: Diagnosis, trace: Trace) -> Diagnosis:
-    """Where the trail was too long to be read whole, that is said."""
+    """Append a note to the diagnosis if the trail was too long to be read completely."""
     if trace.read_until is None:
         return diagnosis
     return Diagnosis(
@@ -78,11 +78,11 @@ def _with_truncation_note(diagnosis: Diagnosis, trace: Trace) -> Diagnosis:
     )
 
 
-# --- a function for each check; it is given the check's detail ----------------------------------------------------
+# --- one function per check; each receives the check's detail text ------------------------------------------------
 
 
 def _history(seen: Evidence, detail: str) -> Diagnosis | None:
-    """The detail names first the get whose answer has no explanation."""
+    """Explain a linearizability violation, starting from the offending get, which `detail` names first."""
     if begins_with_values(seen.trace):
         return _see("no incorrect response")
     found = _READ.search(detail)
@@ -99,7 +99,7 @@ def _unanswered(*kinds: str) -> Callable[[Evidence, str], Diagnosis | None]:
 
 
 def _no_keys(seen: Evidence, _: str) -> Diagnosis | None:
-    """Puts were acknowledged late: because nobody led, or for the same reason as others never were."""
+    """Explain why clients had no keys to read: the first leader was late, or puts went unanswered."""
     if not any(each.type == "put" and each.done for each in seen.trace.attempts.values()):
         return _see("some state was stored")
     first = next(iter(seen.leaders.leader_terms), None)
@@ -133,4 +133,7 @@ _EXPLAINERS: Final[Mapping[str, Callable[[Evidence, str], Diagnosis | None]]] = 
     "not too much traffic": lambda seen, _: too_much(seen.trace),
     "run went to its end": _ended_early,
 }
-"""By the names of `simulator.report.verdict`; what virtual time and the trails' own check add says where it looked."""
+"""Explainer for each check name of `simulator.report.verdict`.
+
+The checks that virtual time and trail verification add need none: their detail already gives the location.
+"""

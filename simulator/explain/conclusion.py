@@ -1,4 +1,4 @@
-"""The end of the network's own trail: what held, and what explains the rest."""
+"""Final record of the network trail: the check results and the explanations of failed checks."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from trail.network.events import FILE, Judgement, RunJudged
 
 
 def conclude(report: Report, directory: Path) -> Report:
-    """The report with what explains its broken checks; the run's trails are in `directory`, and say so, too."""
+    """Add explanations of failed checks to the report, and append the verdict to the network trail in `directory`."""
     explanations = () if report.passed else explain(directory, report.checks)
     _append_verdict(report, explanations, directory)
     return replace(report, explanations=explanations)

@@ -1,4 +1,4 @@
-"""Why one request was answered twice: both answers, and what lay between."""
+"""Diagnosis of a request that was answered twice: both replies and the events between them."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _NOTES_SHOWN: Final = 3
 
 
 def duplicates(trace: Trace) -> Diagnosis | None:
-    """The first of them, and how many there are of whom."""
+    """Explain the first duplicate reply and count the duplicates per replica; None if there is none."""
     found = [
         (attempt, answer)
         for attempt in trace.attempts.values()
@@ -36,7 +36,7 @@ def duplicates(trace: Trace) -> Diagnosis | None:
 
 
 def answered_again(trace: Trace, attempt: Attempt, again: Answer) -> Diagnosis:
-    """Both answers to one MID."""
+    """Explain a second reply to one MID, showing the request, both replies and the messages received meanwhile."""
     before = [each for each in attempt.answers if each.at <= again.at and each is not again]
     if not before:
         return Diagnosis([Step(again.at, _said(attempt, again))])

@@ -1,4 +1,4 @@
-"""Why nobody leads, or two in one term: who asked whom for votes, and what came back."""
+"""Diagnosis of election failures: no leader, a late leader, a leader without a majority, or two leaders in one term."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _ENDS: Final = {
 
 
 class Vote(NamedTuple):
-    """A message of an election."""
+    """One election message: a vote request, a granted vote or a refusal."""
 
     at: float
     src: str
@@ -44,7 +44,7 @@ class Vote(NamedTuple):
 
 @dataclass(slots=True)
 class Election:
-    """A replica asked others for their votes, all at once, and this is what they said until it asked again."""
+    """One round of vote requests from a candidate, with the replies it got before its next round."""
 
     at: float
     candidate: str
@@ -54,14 +54,14 @@ class Election:
 
     @property
     def voters(self) -> set[str]:
-        """Whose votes reached it."""
+        """Replicas whose granted votes reached the candidate."""
         return {each.src for each in self.answers if each.says == "votes" and each.fate not in LOST}
 
 
 def votes_in(
     trace: Trace, since: float = float("-inf"), until: float = float("inf"), *, is_pre_vote: bool = False
 ) -> Iterator[Vote]:
-    """Every message of elections, as far as it can be told that it is one."""
+    """Yield the messages in a time range that can be recognized as vote requests or replies."""
     for event in trace.events:
         if isinstance(event, events.DatagramSent) and since <= event.at <= until:
             fields = fields_of(event.message)
@@ -71,7 +71,7 @@ def votes_in(
 
 
 def elections_in(votes: Iterator[Vote]) -> list[Election]:
-    """One for each time that somebody asked; asking the same replica again begins another."""
+    """Group election messages into rounds; a new term or a second request to the same replica starts a new round."""
     elections: list[Election] = []
     last: dict[str, Election] = {}
     for vote in votes:
@@ -87,7 +87,7 @@ def elections_in(votes: Iterator[Vote]) -> list[Election]:
 
 
 def no_leader(trace: Trace, leaders: LeaderHistory, at: float) -> Diagnosis:
-    """Why nobody led to the end, from the last leader before `at` on."""
+    """Explain why the run ended without a leader, starting from the last leadership before `at`."""
     leader_term = leaders.leader_term_at(at)
     since = trace.began if leader_term is None else leader_term.at
     first = Step(
@@ -100,7 +100,7 @@ def no_leader(trace: Trace, leaders: LeaderHistory, at: float) -> Diagnosis:
 
 
 def late_leader(trace: Trace, leaders: LeaderHistory, first: LeaderTerm) -> Diagnosis:
-    """Why the first leader came late."""
+    """Explain why the first leader was elected only after the first request."""
     elections = elections_in(votes_in(trace, until=first.at))
     late_s = first.at - trace.zero
     steps = shortened([_election_step(each) for each in elections], _ELECTIONS_SHOWN, "more elections")
@@ -116,13 +116,13 @@ def late_leader(trace: Trace, leaders: LeaderHistory, first: LeaderTerm) -> Diag
 
 
 def _failed(leaders: LeaderHistory, elections: Sequence[Election]) -> list[Election]:
-    """Those whose candidate did not lead in that term."""
+    """Return the elections whose candidate did not become leader in that term."""
     won = {(leader_term.leader, leader_term.term) for leader_term in leaders.leader_terms}
     return [each for each in elections if (each.candidate, each.term) not in won]
 
 
 def _of_gone(ends: Sequence[events.ReplicaEnded]) -> Iterator[Step]:
-    """A line for all that ended in one way, at the time of the last."""
+    """Yield one step per kind of exit, listing the replicas, at the time of the last such exit."""
     for how, words in _ENDS.items():
         some = [each for each in ends if each.how == how]
         if some:
@@ -165,7 +165,7 @@ def _guess(trace: Trace, elections: Sequence[Election], gone: int) -> str:
 
 
 def _guess_of_votes(elections: Sequence[Election]) -> str:
-    """Nobody got enough of them."""
+    """Return the likely cause when no candidate received a majority."""
     if not any(vote.fate not in LOST for each in elections for vote in each.asked):
         return "no request for votes arrives: who is cut off from a majority cannot win, and need not."
     if sum(bool(each.voters) for each in elections) * 2 < len(elections):
@@ -185,7 +185,7 @@ def _guess_of_votes(elections: Sequence[Election]) -> str:
 
 
 def _are_late(elections: Sequence[Election]) -> bool:
-    """Whether most votes name the term of an earlier election of their candidate."""
+    """Return True if most votes carry the term of an earlier election of the same candidate."""
     terms = {(each.candidate, each.term) for each in elections}
     votes = [(each, vote) for each in elections for vote in each.answers if vote.says == "votes"]
     late = [vote for each, vote in votes if vote.term != each.term and (each.candidate, vote.term) in terms]
@@ -193,9 +193,9 @@ def _are_late(elections: Sequence[Election]) -> bool:
 
 
 def invalid_election(trace: Trace, leaders: LeaderHistory, until: float) -> Diagnosis | None:
-    """A replica that led by then without a majority, or two that led in one term; None where there are none.
+    """Explain a leader elected without a majority, or two leaders in one term, up to `until`; None if there is neither.
 
-    Where no votes are seen at all, they are called by a word that is not known here.
+    A leader with no visible votes is not reported: its vote messages probably use names that are not recognized.
     """
     elections = elections_in(votes_in(trace, until=until))
     for leader_term in leaders.leader_terms:
@@ -209,7 +209,7 @@ def invalid_election(trace: Trace, leaders: LeaderHistory, until: float) -> Diag
 
 
 def _election_of(leader_term: LeaderTerm, elections: Sequence[Election]) -> Election | None:
-    """The last election in which this leader asked for votes before it led, if that was for its term."""
+    """Return the leader's last election before it took office, if that election was for its term."""
     own = [each for each in elections if each.candidate == leader_term.leader and each.at <= leader_term.at]
     return own[-1] if own and own[-1].term == leader_term.term else None
 
@@ -238,7 +238,7 @@ def _in_term(term: int | None) -> str:
 
 
 def _rivals(leaders: LeaderHistory, until: float) -> tuple[LeaderTerm, LeaderTerm] | None:
-    """Two that led in one term."""
+    """Return the first two leaderships that share a term, or None."""
     first: dict[int, LeaderTerm] = {}
     for leader_term in leaders.leader_terms:
         if leader_term.term is None or leader_term.at > until:

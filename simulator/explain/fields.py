@@ -1,4 +1,4 @@
-"""What strangers' messages have in common: terms and votes, whatever their fields and types are called."""
+"""Heuristics that recognize terms and votes in third-party replicas' messages, whatever their fields are named."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ from typing import Final, Literal, TypeAlias
 import msgspec
 
 Fields: TypeAlias = Mapping[str, object]
-"""The plain values in a message, by names in small letters without anything between words: `currentterm`."""
+"""A message's scalar values, keyed by normalized name (lower case, no separators), such as `currentterm`."""
 Ballot: TypeAlias = Literal["asks", "votes", "refuses", ""]
-"""What a message says in an election; empty for all others."""
+"""Role of a message in an election; empty if it is not an election message."""
 
 _TERMS: Final = ("term", "currentterm", "termnumber", "termno", "leaderterm", "candidateterm", "electionterm", "epoch")
 _GRANTS: Final = ("votegranted", "granted", "grant", "success", "vote", "voted", "accepted", "accept", "approved", "ok")
@@ -24,7 +24,7 @@ _REFUSING: Final = ("refus", "reject", "deny", "denied", "nack")
 _NO: Final = ("false", "no", "0", "", "none", "null", "fail", "rejected", "denied")
 _DIGITS_MAX: Final = 18
 _DEEP_BYTES_MAX: Final = 1000
-"""What replicas put into an object inside of a message is looked at up to here; entries of the log are longer."""
+"""Maximum size in bytes of a nested object that is searched for fields; larger ones are usually log entries."""
 
 _parts: Final = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
 _decode: Final = msgspec.json.Decoder().decode
@@ -32,7 +32,7 @@ _BETWEEN_WORDS: Final = re.compile(r"[^a-z0-9]+")
 
 
 def fields_of(message: msgspec.Raw) -> Fields:
-    """The plain values of a message and of objects in it; nothing of what is no object."""
+    """Return the scalar fields of a message and of its directly nested objects; empty if it is not a JSON object."""
     return dict(_plain(message, is_outer=True))
 
 
@@ -53,12 +53,12 @@ def _plain(message: msgspec.Raw, *, is_outer: bool) -> Iterator[tuple[str, objec
 
 @lru_cache(maxsize=1024)
 def normal(name: str) -> str:
-    """`current_term`, `currentTerm` and `Current-Term` are one name."""
+    """Normalize a name so that `current_term`, `currentTerm` and `Current-Term` compare equal."""
     return _BETWEEN_WORDS.sub("", name.lower())
 
 
 def term_in(fields: Fields) -> int | None:
-    """The term that a message names."""
+    """Return the Raft term in a message's fields, or None if no known field holds one."""
     for name in _TERMS:
         match fields.get(name):
             case bool():
@@ -73,7 +73,7 @@ def term_in(fields: Fields) -> int | None:
 
 
 def ballot_in(kind: str, fields: Fields, *, is_pre_vote: bool = False) -> Ballot:
-    """What a message of this type says in an election, or in the question whether one could be won."""
+    """Classify a message as vote request, grant or refusal; with `is_pre_vote`, only pre-vote messages match."""
     word = normal(kind)
     if ("pre" in word) != is_pre_vote or not any(part in word for part in ("vote", "elect", "candidate", "ballot")):
         return ""
@@ -84,7 +84,7 @@ def ballot_in(kind: str, fields: Fields, *, is_pre_vote: bool = False) -> Ballot
 
 
 def _is_granted(word: str, fields: Fields) -> bool:
-    """Where a vote says nothing of whether it is one, it is: many replicas answer only then."""
+    """Return True if a vote reply grants the vote, which is the default: many replicas reply only to grant."""
     if any(part in word for part in _REFUSING):
         return False
     for name in _GRANTS:

@@ -1,4 +1,4 @@
-"""Putting what was seen into lines: few of them, each behind its time, whatever texts strangers wrote."""
+"""Formatting of a diagnosis as a few timestamped lines, with text from third-party replicas escaped and truncated."""
 
 from __future__ import annotations
 
@@ -9,27 +9,29 @@ from simulator.report.explanation import Explanation
 from util.terminal import as_text
 
 LINES_MAX: Final = 14
-"""Whoever has more to tell has chosen badly: then the middle is left out."""
+"""Maximum number of lines in an explanation; the middle of a longer one is omitted."""
 _TEXT_SHOWN: Final = 12
 _LINE_SHOWN: Final = 220
 
 
 class Step(NamedTuple):
-    """Something that happened, in words; one without a time goes with the line before it."""
+    """One line of a diagnosis; a step without a time belongs to the preceding step."""
 
     at: float | None
     text: str
 
 
 class Diagnosis(NamedTuple):
-    """What explains a check: moments in order, and what is usually wrong then."""
+    """Diagnosis of a failed check: the relevant events in order, and the likely cause."""
 
     steps: Sequence[Step]
     guess: str = ""
 
 
 def explanation(check: str, diagnosis: Diagnosis, zero: float) -> Explanation:
-    """For people; `zero` is when the first request was due. What several have told is said once."""
+    """Format a diagnosis for the report, dropping duplicate steps; times become relative to `zero`, the first
+    request.
+    """
     steps = shortened(tuple(dict.fromkeys(diagnosis.steps)), LINES_MAX, "more lines")
     return Explanation(check=check, events=tuple(_line(each, zero) for each in steps), guess=_one_line(diagnosis.guess))
 
@@ -40,13 +42,13 @@ def _line(step: Step, zero: float) -> str:
 
 
 def _one_line(text: str) -> str:
-    """What strangers wrote stays a text, and in its line."""
+    """Escape newlines and control characters in untrusted text, and limit its length."""
     line = as_text(text.expandtabs(4).replace("\n", "\\n"))
     return line if len(line) <= _LINE_SHOWN * 4 else f"{line[: _LINE_SHOWN * 4]}…"
 
 
 def in_order(steps: Iterable[Step]) -> list[Step]:
-    """By time; those that happened at once stay as they are, and those without a time behind the one before them."""
+    """Sort steps by time, stably; a step without a time stays after its predecessor."""
     timed: list[tuple[float, Step]] = []
     for step in steps:
         before = timed[-1][0] if timed else float("-inf")
@@ -55,7 +57,7 @@ def in_order(steps: Iterable[Step]) -> list[Step]:
 
 
 def shortened(steps: Sequence[Step], most: int, what: str = "more like these") -> list[Step]:
-    """The first and the last of them, and how many lie between."""
+    """Limit steps to `most` by replacing the middle ones with a line that counts them."""
     if len(steps) <= most:
         return list(steps)
     first = most // 2
@@ -65,19 +67,19 @@ def shortened(steps: Sequence[Step], most: int, what: str = "more like these") -
 
 
 def quoted(text: str) -> str:
-    """A key or value as it can be found again: they are long, and differ from the first character on."""
+    """Quote a key or value; a long one is cut to 8 characters, which identify it because it is random."""
     if not text:
         return "nothing"
     return f"'{text}'" if len(text) <= _TEXT_SHOWN else f"'{text[:8]}…'"
 
 
 def truncated(text: str, most: int = _LINE_SHOWN) -> str:
-    """A text that a stranger wrote, not at any length."""
+    """Cut untrusted text to `most` characters, adding an ellipsis."""
     return text if len(text) <= most else f"{text[:most]}…"
 
 
 def listed(names: Iterable[str]) -> str:
-    """`0001, 0002 and 0003`; `nobody`."""
+    """Join names as in `0001, 0002 and 0003`; an empty list gives `no replica`."""
     several = list(names)
     if len(several) < 2:
         return "".join(several) or "nobody"
@@ -85,5 +87,5 @@ def listed(names: Iterable[str]) -> str:
 
 
 def counted(count: int, what: str) -> str:
-    """`1 message`, `2,000 messages`."""
+    """Format a count with a singular or plural noun: `1 message`, `2,000 messages`."""
     return f"{count:,} {what}" if count == 1 else f"{count:,} {what}s"

@@ -1,4 +1,4 @@
-"""Why a response was incorrect: the first one, what it was sent in answer to, and how many there are."""
+"""Diagnosis of incorrect responses: the first one, the message that triggered it, and totals by kind."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _MESSAGE_SHOWN: Final = 200
 
 
 class IncorrectResponse(NamedTuple):
-    """Something that the contract does not allow."""
+    """A datagram or reply that violates the simulator protocol."""
 
     at: float
     replica: str
@@ -26,7 +26,9 @@ class IncorrectResponse(NamedTuple):
 
 
 class _Kind(NamedTuple):
-    """What is wrong, by words of the simulator's sentence, the first that fit; and what is usually the cause."""
+    """A category of incorrect response: a substring of its error text (first match wins), a name and the usual
+    cause.
+    """
 
     words: str
     name: str
@@ -90,7 +92,7 @@ _OTHER: Final = _Kind("", "others", "")
 
 
 def incorrect(trace: Trace, leaders: LeaderHistory) -> Diagnosis | None:
-    """Explain the first; None where there are none."""
+    """Explain the first incorrect response and count the others; None if there is none."""
     found = list(_found(trace))
     if not found:
         return None
@@ -106,7 +108,9 @@ def incorrect(trace: Trace, leaders: LeaderHistory) -> Diagnosis | None:
 
 
 def begins_with_values(trace: Trace) -> bool:
-    """Whether the first is a wrong value, so that the history is wrong for the same reason."""
+    """Return True if the first incorrect response is a wrong value, which then also explains a non-linearizable
+    history.
+    """
     first = next(_found(trace), None)
     return first is not None and _kind(first.why).name == _VALUES
 
@@ -141,7 +145,9 @@ def _diagnose(trace: Trace, leaders: LeaderHistory, wrong: IncorrectResponse) ->
 
 
 def _owner(wrong: IncorrectResponse) -> str:
-    """The simulator's sentences are about a datagram, or about who answers."""
+    """Return the suffix to the replica's ID that an error text needs: its subject is either a datagram or the
+    replica.
+    """
     return "'s datagram" if isinstance(wrong.event, events.DatagramIncorrect) else ""
 
 
@@ -154,7 +160,7 @@ def _answer_of(trace: Trace, wrong: IncorrectResponse) -> tuple[Attempt, Answer]
 
 
 def _last_received(trace: Trace, wrong: IncorrectResponse) -> Received | None:
-    """What reached the replica last before it sent that: it is mostly the answer to it."""
+    """Return the last message the replica received before the incorrect response, which usually triggered it."""
     last = None
     for received in trace.received():
         if received.at > wrong.at:

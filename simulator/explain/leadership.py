@@ -1,4 +1,4 @@
-"""Whom each replica believed to lead, and in which terms replicas led, as their messages let show."""
+"""Leadership history inferred from messages: each replica's presumed leader and term over time."""
 
 from __future__ import annotations
 
@@ -24,21 +24,21 @@ _sent: Final = msgspec.json.Decoder(_Sent).decode
 
 
 class Belief(NamedTuple):
-    """From then on, a replica named this leader."""
+    """A change of presumed leader: from time `at`, a replica's messages named `leader`."""
 
     at: float
     leader: str
 
 
 class Term(NamedTuple):
-    """From then on, a replica was in this term, or a newer one."""
+    """A change of term: from time `at`, a replica was in this term or a newer one."""
 
     at: float
     term: int
 
 
 class LeaderTerm(NamedTuple):
-    """A replica said for the first time that it leads in this term; None where its messages name none."""
+    """Start of a leadership: a replica first named itself leader in `term`, which is None if its messages have none."""
 
     at: float
     leader: str
@@ -47,35 +47,39 @@ class LeaderTerm(NamedTuple):
 
 @dataclass(slots=True)
 class LeaderHistory:
-    """What all of them believed, and when."""
+    """Timeline of every replica's presumed leader and term, and of all leaderships."""
 
     beliefs: dict[str, list[Belief]] = field(default_factory=lambda: defaultdict(list))
     terms: dict[str, list[Term]] = field(default_factory=lambda: defaultdict(list))
     leader_terms: list[LeaderTerm] = field(default_factory=list)
     last_sent: dict[str, float] = field(default_factory=dict)
-    """When each replica sent anything for the last time."""
+    """Time of each replica's last message."""
 
     def leader_of(self, replica: str, at: float) -> str:
-        """Whom a replica named last by then."""
+        """Return the leader that a replica had most recently named at time `at`."""
         beliefs = self.beliefs.get(replica, [])
         index = bisect_right(beliefs, at, key=lambda belief: belief.at)
         return beliefs[index - 1].leader if index else NOBODY
 
     def is_past(self, term: int | None, replica: str, at: float) -> bool:
-        """Whether a replica was in a newer term by then, and so heeds nothing of this one."""
+        """Return True if the replica was in a term newer than `term` at time `at`, and so ignores messages of
+        `term`.
+        """
         return term is not None and any(each.term > term and each.at <= at for each in self.terms.get(replica, []))
 
     def leads(self, replica: str, at: float) -> bool:
-        """Whether a replica said last that it leads itself."""
+        """Return True if the replica considered itself leader at time `at`."""
         return self.leader_of(replica, at) == replica
 
     def leader_term_at(self, at: float) -> LeaderTerm | None:
-        """The newest by then: of the highest term, or the last where there are none."""
+        """Return the newest leadership at time `at`: the one with the highest term, or the latest if terms are
+        unknown.
+        """
         begun = [leader_term for leader_term in self.leader_terms if leader_term.at <= at]
         return max(begun, key=lambda leader_term: (leader_term.term or 0, leader_term.at), default=None)
 
     def began_to_lead(self, replica: str, at: float) -> float:
-        """When the last reign of a replica had begun by then; `at` where it had none."""
+        """Return the start time of the replica's latest leadership up to `at`, or `at` if it had none."""
         return max(
             (
                 leader_term.at
@@ -86,7 +90,7 @@ class LeaderHistory:
         )
 
     def term_of(self, replica: str, at: float) -> int | None:
-        """The last term in which a replica led by then."""
+        """Return the last term in which the replica was leader up to `at`, or None."""
         terms = [
             leader_term.term
             for leader_term in self.leader_terms
@@ -96,7 +100,7 @@ class LeaderHistory:
 
 
 def build_leader_history(trace: Trace) -> LeaderHistory:
-    """Read them off all that was sent."""
+    """Infer the leadership history from all messages that replicas sent."""
     leaders = LeaderHistory()
     known: set[tuple[str, int | None]] = set()
     for event in trace.events:
@@ -122,7 +126,7 @@ def _note_leader(leaders: LeaderHistory, at: float, replica: str, message: msgsp
 
 
 def _note_term(leaders: LeaderHistory, known: set[tuple[str, int | None]], event: events.DatagramSent) -> None:
-    """Of who leads, a reign may begin with it; a candidate may name itself, and does not lead yet."""
+    """Record the sender's term and any new leadership. Election messages do not count: a candidate may name itself."""
     fields = fields_of(event.message)
     term = term_in(fields)
     terms = leaders.terms[event.src]

@@ -1,4 +1,4 @@
-"""Why a replica ended by itself, or did not when it was told to: what it heard, and what it printed."""
+"""Diagnosis of replicas that crashed or ignored SIGTERM, from their last messages and their output."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ _COMMON_ERRORS: Final = (
 
 
 def deaths(trace: Trace) -> Diagnosis | None:
-    """The first replica that ended by itself, and how many did."""
+    """Explain the first replica that exited on its own, and count the others; None if there is none."""
     died = [each for each in trace.events if isinstance(each, events.ReplicaEnded) and each.how == "died"]
     if not died:
         return None
@@ -59,7 +59,7 @@ def deaths(trace: Trace) -> Diagnosis | None:
 
 
 def _error_output(trace: Trace, death: events.ReplicaEnded) -> list[str]:
-    """From the file of what it printed, which has more than its last words; these where there is none."""
+    """Return a dead replica's error from its output log, falling back to the shorter output tail in the exit event."""
     printed = [line.text for line in last_printed(trace.directory, death.replica)]
     whole = last_error(printed)
     words = death.last_words.splitlines()
@@ -67,7 +67,7 @@ def _error_output(trace: Trace, death: events.ReplicaEnded) -> list[str]:
 
 
 def _last_received(trace: Trace, death: events.ReplicaEnded, error_lines: Sequence[str]) -> Received | None:
-    """The last datagram of a type that the complaint names, or else the last: some may have come that it never read."""
+    """Return the last received datagram of a type that the error names, else the last of all, which may be unread."""
     received = [each for each in trace.received() if each.replica == death.replica and each.at <= death.at]
     named = (each for each in reversed(received) if error_lines and each.type and f"'{each.type}'" in error_lines[-1])
     return next(named, received[-1] if received else None)
@@ -86,7 +86,7 @@ def _guess(error_lines: Sequence[str], death: events.ReplicaEnded, received: Rec
 
 
 def _missing(last: str, received: Received | None) -> str:
-    """What a dictionary lacks; where that is the type of the last message, that is worth a word."""
+    """Describe the missing key of a `KeyError`, noting if it is the type of the last received message."""
     missing = last.partition(":")[2].strip().strip("'\"")
     if not missing:
         return ""
@@ -95,7 +95,7 @@ def _missing(last: str, received: Received | None) -> str:
 
 
 def forced(trace: Trace, names: str) -> Diagnosis | None:
-    """The first of those in `names` that had to be killed when they were to end."""
+    """Explain the first replica in `names` that ignored SIGTERM and had to be killed."""
     ends = [
         each
         for each in trace.events

@@ -1,4 +1,4 @@
-"""What a replica printed, as far as it says why it ended or hangs."""
+"""Extraction of error messages and tracebacks from a replica's output log, to explain an exit or a hang."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from trail.network.events import PRINTED
 
 _BYTES_READ: Final = 200_000
 _TEXT_AT: Final = 14
-"""Behind the time and the stream, each in a column of its own."""
+"""Column at which the text of a log line starts, after the timestamp and the stream name."""
 _LINES_SHOWN: Final = 6
 _LIBRARIES: Final = ("/lib/python", "/lib64/python", "/site-packages/", "<frozen ")
 _TRACEBACK: Final = "Traceback (most recent call last)"
@@ -19,14 +19,14 @@ _FRAMES: Final = (_TRACEBACK, "panic:", "Exception in thread", "Died at", "fatal
 
 
 class Line(NamedTuple):
-    """Seconds from the first request, as in the file, and what was printed."""
+    """One line of a replica's output, with its time in seconds since the first request."""
 
     at: float
     text: str
 
 
 def last_printed(directory: Path, replica: str) -> list[Line]:
-    """The last that a replica printed; nothing where there is no file."""
+    """Return the lines in the last 200 kB of a replica's output log; empty if there is no log."""
     with contextlib.suppress(OSError), (directory / f"{replica}{PRINTED}").open("rb") as file:
         file.seek(0, 2)
         file.seek(max(file.tell() - _BYTES_READ, 0))
@@ -43,13 +43,17 @@ def _line(text: str) -> Line | None:
 
 
 def last_error(lines: Sequence[str]) -> list[str]:
-    """From where the last error begins to its end; the last lines where there is none."""
+    """Return the lines from the start of the last traceback or panic onward, or the last three lines if there
+    is none.
+    """
     begins = max((index for index, line in enumerate(lines) if line.startswith(_FRAMES)), default=None)
     return list(lines[-3:] if begins is None else lines[begins:])
 
 
 def summarize_error(error_lines: Sequence[str]) -> list[str]:
-    """The lines of it that tell most: of a traceback of Python, where the replica's own code was, and the error."""
+    """Shorten an error's lines; for a Python traceback, keep the last frame in the replica's own code and the
+    exception.
+    """
     left_out = len(error_lines) - _LINES_SHOWN
     if left_out <= 1:
         return list(error_lines)

@@ -1,4 +1,4 @@
-"""How a value went from replica to replica: found by the text itself, whatever the messages look like."""
+"""Tracing of a written value from replica to replica, by searching for its text in messages of any format."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ LOST: Final[Mapping[Fate, str]] = {
     "to nobody": "gone",
     "before hello": "not there yet",
 }
-"""What is said of a receiver that a datagram does not reach."""
+"""Description of a receiver that a datagram did not reach, for each cause of loss."""
 
 
 _VALUES_TRIED: Final = 20
@@ -29,11 +29,11 @@ VALUES_NOT_VISIBLE: Final = (
     "no message between replicas has a value in it as its client wrote it. Where yours are not encoded, writes never "
     "leave the replica that takes them: a leader sends each to the others, and answers when a majority has it."
 )
-"""What is guessed where values cannot be followed."""
+"""Likely cause to report if written values do not appear in any message between replicas."""
 
 
 def unreached(fates: Iterable[tuple[str, Fate]]) -> str:
-    """Whom something did not reach, and why: `0001 and 0002 (cut off)`."""
+    """Format the replicas that a message did not reach, with the cause: `0001 and 0002 (cut off)`."""
     names: defaultdict[str, list[str]] = defaultdict(list)
     for name, fate in fates:
         if fate in LOST:
@@ -43,29 +43,29 @@ def unreached(fates: Iterable[tuple[str, Fate]]) -> str:
 
 @dataclass(slots=True, kw_only=True)
 class Replication:
-    """Who got a value of which `origin` was told by a client, and who may have said so; times are the trail's."""
+    """Replication progress of one value that a client wrote to replica `origin`. Times are on the trail's clock."""
 
     origin: str
     got: dict[str, float] = field(default_factory=dict)
-    """When it first reached them."""
+    """Time at which each replica first received the value."""
     confirmed: dict[str, float] = field(default_factory=dict)
-    """When the first message of theirs after that reached the origin."""
+    """Time at which each replica's next message reached the origin; it counts as the acknowledgement."""
     sent_to: Counter[str] = field(default_factory=Counter)
-    """How often the origin sent it to them."""
+    """Number of times the origin sent the value to each replica."""
     lost: dict[str, Fate] = field(default_factory=dict)
-    """What became of it on the way to those whom it has not reached."""
+    """Cause of loss for each replica that the value was sent to but never reached."""
 
     def holders(self, until: float) -> set[str]:
-        """Who had it by then."""
+        """Return the replicas that had the value by `until`, including the origin."""
         return {self.origin} | {name for name, at in self.got.items() if at <= until}
 
     def confirmers(self, until: float) -> set[str]:
-        """Of whom the origin could know by then that they have it, itself included."""
+        """Return the replicas whose acknowledgement had reached the origin by `until`, plus the origin."""
         return {self.origin} | {name for name, at in self.confirmed.items() if at <= until}
 
 
 def values_are_visible(trace: Trace) -> bool:
-    """Whether values stand in messages as clients wrote them, so that they can be followed; also where none is sent."""
+    """Return True if written values appear verbatim in messages between replicas, or if there are no such messages."""
     puts = (each.value.encode() for each in trace.attempts.values() if each.type == "put")
     some = list(islice(puts, _VALUES_TRIED))
     sent = trace.datagrams.values()
@@ -73,7 +73,7 @@ def values_are_visible(trace: Trace) -> bool:
 
 
 def trace_replication(trace: Trace, leaders: LeaderHistory, value: str, origin: str, since: float) -> Replication:
-    """Follow a value from when its client had asked `origin` to store it."""
+    """Trace a value's replication from `since`, the time at which a client sent it to `origin`."""
     replication = Replication(origin=origin)
     text = value.encode()
     for event in trace.events:
@@ -91,7 +91,9 @@ def trace_replication(trace: Trace, leaders: LeaderHistory, value: str, origin: 
 
 
 def _record_delivery(replication: Replication, leaders: LeaderHistory, received: Received, text: bytes) -> None:
-    """A replica got it, and did not refuse it as too old; or the origin heard of one that had."""
+    """Record a delivery: a replica received the value in a term that is not stale, or the origin got a holder's
+    reply.
+    """
     if received.replica == replication.origin:
         if received.src in replication.got:
             replication.confirmed.setdefault(received.src, received.at)

@@ -1,4 +1,4 @@
-"""Who spoke too early, and who never said hello."""
+"""Diagnosis of startup failures: messages sent before the receiver's hello, and replicas that never sent hello."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from trail.network import events
 
 _HELLOS_SHOWN: Final = 6
 _SLOWNESS_FACTOR: Final = 3
-"""Who needs so many times longer than all others is not just slow."""
+"""A replica that takes this many times longer to send hello than all others is considered stuck, not slow."""
 _HELLO: Final = (
     "The first thing that a replica sends is a message of type `hello`, from its own ID to 'FFFF', as one datagram to "
     "the port on localhost that is its first argument."
@@ -20,7 +20,7 @@ _HELLO: Final = (
 
 
 def too_early(trace: Trace) -> Diagnosis | None:
-    """The first message to a replica that had not said hello, and when each said it."""
+    """Explain the first message sent to a replica before its hello, listing each replica's hello time."""
     early = [each for each in trace.events if isinstance(each, events.DatagramSent) and each.fate == "before hello"]
     if not early:
         return None
@@ -57,7 +57,7 @@ def too_early(trace: Trace) -> Diagnosis | None:
 
 
 def _hellos(trace: Trace) -> dict[str, float]:
-    """When each replica said it for the first time."""
+    """Return the time of each replica's first hello."""
     first: dict[str, float] = {}
     for each in trace.events:
         if isinstance(each, events.ReplicaReady):
@@ -71,7 +71,7 @@ def _started(trace: Trace, replica: str) -> float:
 
 
 def missing_hello(trace: Trace) -> Diagnosis | None:
-    """What became of those that never said hello."""
+    """Explain what happened to the replicas that never sent hello; None if all did."""
     hellos = _hellos(trace)
     silent = [name for name in trace.replicas if name not in hellos]
     if not silent:

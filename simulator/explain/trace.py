@@ -1,4 +1,4 @@
-"""All that the network's trail of a run tells, in order, with what is asked of it most."""
+"""In-memory form of a run's network trail: its events in order, indexed for the queries that diagnoses need."""
 
 from __future__ import annotations
 
@@ -28,18 +28,18 @@ from trail.network.reader import CaptureError, lines_of
 
 EVENTS_MAX: Final = 250_000
 BYTES_MAX: Final = 100_000_000
-"""Of messages, all together; beyond either, the rest of the file is not read."""
+"""Maximum number of events and total message bytes to load; the rest of the trail is ignored."""
 
 
 WRONG_VALUE: Final = "not what its client last wrote"
-"""What the simulator says of an answer that it counts all the same."""
+"""Error text that marks a reply with a wrong value; such a reply still completes its request."""
 _VALUE_KEPT: Final = 64
-"""Of a value; they are random, and the trail keeps the beginning of long ones only."""
+"""Maximum characters kept of a value. A prefix suffices, since values are random and the trail truncates long ones."""
 _REPLY_NOTE_PREFIXES: Final = ("incorrect: ", "duplicate: ")
 
 
 class _Request(msgspec.Struct):
-    """What a client writes."""
+    """The fields of a client request datagram."""
 
     src: str
     type: str
@@ -49,7 +49,7 @@ class _Request(msgspec.Struct):
 
 
 class _Answer(msgspec.Struct):
-    """What the contract wants of an answer; it may say anything else, too."""
+    """The reply fields that the simulator protocol defines; any others are ignored."""
 
     type: str
     leader: str
@@ -62,7 +62,7 @@ _answer_in: Final = msgspec.json.Decoder(_Answer).decode
 
 
 class Received(NamedTuple):
-    """A datagram reached a replica: of another one, of a client, or a forged one, whose `src` is empty."""
+    """A datagram that reached a replica, from a peer or a client, or a forged one, whose `src` is empty."""
 
     at: float
     replica: str
@@ -72,7 +72,7 @@ class Received(NamedTuple):
 
     @property
     def words(self) -> str:
-        """For people."""
+        """One-line description of the delivery, for an explanation."""
         return (
             f"{self.replica} gets '{self.type}' from {self.src}"
             if self.src
@@ -81,7 +81,7 @@ class Received(NamedTuple):
 
 
 class Answer(NamedTuple):
-    """What a replica answered a client."""
+    """A replica's reply to a client; `verdict` is empty unless it was a duplicate or incorrect."""
 
     at: float
     replica: str
@@ -92,7 +92,7 @@ class Answer(NamedTuple):
 
 
 class Transmission(NamedTuple):
-    """A client sent its request to a replica."""
+    """One transmission of a client request: its time and the target replica."""
 
     at: float
     replica: str
@@ -100,11 +100,11 @@ class Transmission(NamedTuple):
 
 @dataclass(slots=True, kw_only=True)
 class Attempt:
-    """What a client wanted under one MID."""
+    """A client request under one message ID (MID), with its transmissions and replies."""
 
     mid: str
     first: str
-    """The MID under which it asked for the same thing first."""
+    """MID of the first attempt of the same request."""
     client: str
     type: str
     key: str
@@ -114,42 +114,44 @@ class Attempt:
 
     @property
     def done(self) -> Answer | None:
-        """The first answer that said `ok` and that the client took, for it waited for one."""
+        """The first `ok` reply that the client accepted; None if there was none."""
         taken = (each for each in self.answers if not each.verdict or WRONG_VALUE in each.verdict)
         return next((answer for answer in taken if answer.type == "ok"), None)
 
 
 @dataclass(slots=True, kw_only=True)
 class Trace:
-    """Times are the trail's; `zero` is that of the first request."""
+    """A run's network trail, loaded and indexed. Times are on the trail's clock; `zero` is that of the first
+    request.
+    """
 
     directory: Path
     replicas: tuple[str, ...] = ()
     began: float = 0.0
     zero: float = 0.0
     end: float = 0.0
-    """When the last thing happened."""
+    """Time of the last event."""
     events: list[Event] = field(default_factory=list)
     attempts: dict[str, Attempt] = field(default_factory=dict)
-    """By MID, in the order in which they were sent."""
+    """Client attempts by MID, in send order."""
     datagrams: dict[int, DatagramSent] = field(default_factory=dict)
-    """Those between replicas, by number."""
+    """Datagrams between replicas, by sequence number."""
     ends: dict[str, ReplicaEnded] = field(default_factory=dict)
-    """How the last process of a replica ended, of those that did before the run was over."""
+    """Exit event of each replica that exited during the run and was not restarted."""
     all_ends: list[ReplicaEnded] = field(default_factory=list)
-    """The same of every process, in order."""
+    """Exit events of all processes that exited during the run, in order."""
     all_notes: list[RunNoted] = field(default_factory=list)
-    """In order; not those of what was wrong with answers."""
+    """Journal notes in order, except those about incorrect or duplicate replies."""
     read_until: float | None = None
-    """When the file was too long: what came later is not known."""
+    """Time at which loading stopped because the trail was too long; None if it was read completely."""
 
     @property
     def majority(self) -> int:
-        """So many replicas decide."""
+        """Quorum size: more than half of all replicas."""
         return len(self.replicas) // 2 + 1
 
     def received(self) -> Iterator[Received]:
-        """All that reached replicas, in order."""
+        """Yield every datagram that reached a replica, in order."""
         for event in self.events:
             match event:
                 case DatagramSent(fate="delivered"):
@@ -166,24 +168,24 @@ class Trace:
                     continue
 
     def notes(self, since: float, until: float) -> list[RunNoted]:
-        """What happened to replicas and network meanwhile."""
+        """Return the journal notes about replicas and the network between `since` and `until`."""
         return [each for each in self.all_notes if since <= each.at <= until]
 
 
 def read_trace(directory: Path) -> Trace:
-    """The story of the run whose trails are in `directory`, as far as it can be read."""
+    """Load the network trail in `directory`, as far as it is readable."""
     return build_trace(_events_in(directory), directory)
 
 
 def _events_in(directory: Path) -> Iterator[Event]:
-    """What explains little is better than a report that is lost."""
+    """Yield the trail's events, stopping silently at a read error: a partial explanation is better than no report."""
     with contextlib.suppress(CaptureError, OSError):
         for line in lines_of(directory):
             yield line.event
 
 
 def build_trace(diagnosis: Iterable[Event], directory: Path) -> Trace:
-    """The story that these events tell; the first says what is played."""
+    """Build a trace from trail events, of which the first must describe the run."""
     trace = Trace(directory=directory)
     size = 0
     for event in diagnosis:
@@ -199,7 +201,7 @@ def build_trace(diagnosis: Iterable[Event], directory: Path) -> Trace:
 
 
 def _index(trace: Trace, event: Event) -> int:
-    """Note what an event tells; return how long its message is."""
+    """Add an event to the trace's indexes, and return the size of its message in bytes."""
     match event:
         case RunBegan():
             trace.replicas = event.replicas

@@ -1,4 +1,4 @@
-"""Why there were too many messages between replicas, or too few: of which types, from whom, in answer to what."""
+"""Diagnosis of too many or too few messages between replicas, by type, sender and trigger."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ from trail.network import events
 
 _TYPES_SHOWN: Final = 4
 _AT_ONCE_S: Final = 0.02
-"""What is sent so soon after something was heard is taken for an answer to it."""
+"""Maximum seconds between receiving a message and sending one for the first to count as the trigger of the second."""
 
 
 class Kind(NamedTuple):
-    """Messages of one type from one replica."""
+    """Key of a message stream: sender and message type."""
 
     src: str
     type: str
@@ -25,26 +25,26 @@ class Kind(NamedTuple):
 
 @dataclass(slots=True, kw_only=True)
 class Stream:
-    """All messages of one kind, and what their sender had heard just before."""
+    """Statistics of the messages of one sender and type, with the received messages that triggered them."""
 
     kind: Kind
     count: int
     first: float
     last: float
     causes: Counter[Kind]
-    """How often something was heard that such messages followed at once."""
+    """Per kind of received message, how many of them triggered at least one message of this stream."""
     followers: Counter[Kind]
-    """How many of them followed it."""
+    """Per kind of received message, how many messages of this stream it triggered."""
 
     @property
     def cause(self) -> Kind | None:
-        """What more than half of them follow, by type; None where they come by themselves."""
+        """The kind of message that triggered more than half of this stream; None if there is no such kind."""
         kind, count = max(self.followers.items(), key=lambda each: each[1], default=(None, 0))
         return kind if count * 2 > self.count else None
 
 
 def streams_in(trace: Trace) -> Mapping[Kind, Stream]:
-    """By kind; clients count as one sender, without a name."""
+    """Group messages between replicas by sender and type; as triggers, all clients count as one unnamed sender."""
     streams: dict[Kind, Stream] = {}
     heard_last: dict[str, tuple[float, Kind]] = {}
     used: dict[Kind, tuple[float, Kind]] = {}
@@ -75,7 +75,7 @@ def streams_in(trace: Trace) -> Mapping[Kind, Stream]:
 
 
 def too_much(trace: Trace) -> Diagnosis | None:
-    """The streams that are largest, and what the first of them answers."""
+    """Explain excessive traffic by the largest message streams and the trigger of the largest."""
     streams = streams_in(trace)
     if not streams:
         return None
@@ -131,7 +131,7 @@ def _guess(trace: Trace, streams: Mapping[Kind, Stream], largest: Stream) -> str
 
 
 def too_little(trace: Trace) -> Diagnosis | None:
-    """How many writes there were, and what replicas said to one another."""
+    """Explain insufficient traffic by comparing acknowledged puts with the messages between replicas."""
     streams = streams_in(trace)
     total = sum(each.count for each in streams.values())
     puts = [each for each in trace.attempts.values() if each.type == "put"]

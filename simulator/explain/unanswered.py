@@ -1,4 +1,4 @@
-"""Why a request was never answered: its whole way, and what the last replica that was asked did with it."""
+"""Diagnosis of unanswered requests: the replicas a request was sent to, and what the last one did with it."""
 
 from __future__ import annotations
 
@@ -22,31 +22,33 @@ from simulator.explain.trace import Answer, Attempt, Trace, Transmission
 from trail.network import events
 
 _STORM: Final = 20
-"""So many answers that send a client elsewhere are more than an election explains."""
+"""Number of redirects or failures of one request that is too high to be explained by an election."""
 _PATH_SHOWN: Final = 6
 _NOTES_SHOWN: Final = 4
 _LATE_S: Final = 0.1
 _SILENT_S: Final = 0.5
-"""A leader that sends nothing for so long, to the end of the run, hangs."""
+"""Seconds without any message, lasting to the end of the run, after which a leader counts as hung."""
 _TIME_TO_SERVE_S: Final = 1.0
-"""Who lives on for so long could have answered."""
+"""Seconds within which a live replica is expected to have served a request."""
 
 Cause: TypeAlias = Literal["redirects", "killed", "died", "hangs", "no leader", "follower", "old leader", "leader"]
 
 
 class Chain(NamedTuple):
-    """A request that was never answered `ok`: all attempts."""
+    """All attempts of one request that never got an `ok` reply."""
 
     attempts: Sequence[Attempt]
 
     @property
     def last(self) -> Transmission:
-        """Whom the client asked last."""
+        """The request's last transmission."""
         return self.attempts[-1].transmissions[-1]
 
 
 def unanswered(trace: Trace, leaders: LeaderHistory, kinds: Sequence[str]) -> Diagnosis | None:
-    """Explain the first request, of these types, that met with what most of them met with; None where there is none."""
+    """Explain the first unanswered request of the types in `kinds` that has the most common cause; None if there is
+    none.
+    """
     chains = _chains(trace, kinds)
     if not chains:
         return None
@@ -54,7 +56,7 @@ def unanswered(trace: Trace, leaders: LeaderHistory, kinds: Sequence[str]) -> Di
     for chain in chains:
         by_cause[_cause(trace, leaders, chain)].append(chain)
     if len(by_cause) > 1:
-        by_cause.pop("killed", None)  # nobody could have answered these
+        by_cause.pop("killed", None)  # a killed replica cannot reply
     cause, some = max(by_cause.items(), key=lambda each: len(each[1]))
     chain = some[0]
     steps, guess = _explained(trace, leaders, cause, chain)
@@ -75,7 +77,7 @@ def _chains(trace: Trace, kinds: Sequence[str]) -> list[Chain]:
 
 
 def _request_path(chain: Chain) -> Iterator[Step]:
-    """Everybody who was asked, and what each said."""
+    """Yield a step for each transmission of the request, with its replies."""
     for attempt in chain.attempts:
         what = f"to write {quoted(attempt.value)}" if attempt.type == "put" else f"for key {quoted(attempt.key)}"
         answers = ", ".join(_of_answer(each, attempt.transmissions[0].at) for each in attempt.answers)
@@ -93,19 +95,19 @@ def _of_answer(answer: Answer, asked_at: float) -> str:
 
 
 def _end_of(trace: Trace, asked: Transmission) -> events.ReplicaEnded | None:
-    """How the process that was asked ended, if it did."""
+    """Return the exit event of the process that received the transmission, or None if it did not exit."""
     return next((each for each in trace.all_ends if each.replica == asked.replica and each.at >= asked.at), None)
 
 
 def _is_paused(trace: Trace, replica: str) -> bool:
-    """Whether the scenario has stopped it, and never let it go on."""
+    """Return True if the scenario paused the replica and never resumed it."""
     words = (f"paused {replica}", f"resumed {replica}")
     notes = [each.text for each in trace.notes(trace.began, trace.end) if each.text.startswith(words)]
     return bool(notes) and notes[-1].startswith("paused")
 
 
 def _cause(trace: Trace, leaders: LeaderHistory, chain: Chain) -> Cause:
-    """What the request met with, by whom its client asked last."""
+    """Classify why a request went unanswered, by the state of the last replica it was sent to."""
     asked = chain.last
     if sum(len(each.answers) for each in chain.attempts) >= _STORM:
         return "redirects"
@@ -133,7 +135,7 @@ def _cause_by_leader(trace: Trace, leaders: LeaderHistory, asked: Transmission) 
 
 
 def _explained(trace: Trace, leaders: LeaderHistory, cause: Cause, chain: Chain) -> tuple[list[Step], str]:
-    """More moments, and a guess."""
+    """Return the additional steps and the likely cause for one class of unanswered request."""
     match cause:
         case "redirects":
             return _of_redirects(trace, chain)
@@ -151,7 +153,7 @@ def _explained(trace: Trace, leaders: LeaderHistory, cause: Cause, chain: Chain)
 
 
 def _of_redirects(trace: Trace, chain: Chain) -> tuple[list[Step], str]:
-    """Whom the client was sent to, again and again."""
+    """Diagnose a redirect loop by the leader that the replies named most often."""
     answers = [answer for attempt in chain.attempts for answer in attempt.answers]
     named, count = Counter(answer.leader for answer in answers).most_common(1)[0]
     end = trace.ends.get(named)
@@ -191,7 +193,7 @@ def _of_gone(trace: Trace, chain: Chain) -> tuple[list[Step], str]:
 
 
 def _of_hanging(trace: Trace, leaders: LeaderHistory, chain: Chain) -> tuple[list[Step], str]:
-    """It sends nothing any more; perhaps it prints."""
+    """Diagnose a leader that stopped sending messages, showing any output that it still prints."""
     asked = chain.last
     last = leaders.last_sent.get(asked.replica)
     steps = [] if last is None else [Step(last, f"{asked.replica} sends its last message of the whole run")]
@@ -207,7 +209,7 @@ def _of_hanging(trace: Trace, leaders: LeaderHistory, chain: Chain) -> tuple[lis
 
 
 def _of_follower(trace: Trace, leaders: LeaderHistory, chain: Chain) -> tuple[list[Step], str]:
-    """Somebody else leads, and whoever was asked neither answers nor redirects."""
+    """Diagnose a follower that neither replied nor redirected the client."""
     asked = chain.last
     known = leaders.leader_of(asked.replica, asked.at)
     steps = [Step(asked.at, f"{asked.replica} names {_leader(known)} when it is asked")]
@@ -229,7 +231,7 @@ def _of_follower(trace: Trace, leaders: LeaderHistory, chain: Chain) -> tuple[li
 
 
 def _of_leader(trace: Trace, leaders: LeaderHistory, chain: Chain) -> tuple[list[Step], str]:
-    """It takes itself for the leader: follow what it did with the request."""
+    """Diagnose a replica that considers itself leader, by tracing what it did with the request."""
     asked = chain.last
     leader_term = leaders.leader_term_at(trace.end)
     steps = shortened(
@@ -258,7 +260,7 @@ def _of_leader(trace: Trace, leaders: LeaderHistory, chain: Chain) -> tuple[list
 
 
 def _answers_later_ones(trace: Trace, asked: Transmission) -> bool:
-    """Whether a replica has served requests that reached it after this one."""
+    """Return True if the replica completed a request that was sent to it after this one."""
     return any(
         each.done is not None and each.done.replica == asked.replica and each.transmissions[-1].at > asked.at
         for each in trace.attempts.values()
@@ -268,7 +270,7 @@ def _answers_later_ones(trace: Trace, asked: Transmission) -> bool:
 def _of_old_leader(
     trace: Trace, leaders: LeaderHistory, old: str, leader: str, steps: Sequence[Step]
 ) -> tuple[list[Step], str]:
-    """It leads to the end, and so does another: did it hear of that?"""
+    """Diagnose a stale leader that never stepped down, checking whether it received a message with a newer term."""
     mine = leaders.term_of(old, trace.end)
     last = Step(trace.end, f"{old} still says that it leads" + ("" if mine is None else f" in term {mine}"))
     received = (

@@ -1,4 +1,4 @@
-"""Why a get was answered with the wrong value: the writes of its key, and what became of the one that it missed."""
+"""Diagnosis of a get that returned a wrong value, by tracing the acknowledged write that it missed."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ from simulator.explain.trace import Answer, Attempt, Trace
 
 _NOTES_SHOWN: Final = 5
 _TIME_TO_REPLICATE_S: Final = 1.0
-"""Who tells nobody of a write for so long never will."""
+"""Seconds after which a leader that has not replicated a write is assumed never to do so."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MissedWrite:
-    """A get and its answer, and the write that it should have seen, which `replication` as it did."""
+    """A stale read: the get and its reply, and the acknowledged write that it missed, with that write's replication."""
 
     read: Attempt
     answer: Answer
@@ -36,7 +36,7 @@ class MissedWrite:
 
 
 def wrong_value(trace: Trace, leaders: LeaderHistory, read: Attempt, answer: Answer) -> Diagnosis:
-    """Explain the answer to `read`, which no order of what clients did allows."""
+    """Explain a reply to `read` that no linearization of the client history allows."""
     writes = [each for each in trace.attempts.values() if each.type == "put" and each.key == read.key]
     write = _missed(writes, read, answer)
     if write is None or write.done is None:
@@ -66,7 +66,7 @@ def wrong_value(trace: Trace, leaders: LeaderHistory, read: Attempt, answer: Ans
 
 
 def _missed(writes: list[Attempt], read: Attempt, answer: Answer) -> Attempt | None:
-    """The last write that was acknowledged before the client asked, if it is not the one that was read."""
+    """Return the last write acknowledged before the read was sent, unless the read returned its value."""
     asked_at = read.transmissions[0].at
     done = [each for each in writes if each.done is not None and each.done.at < asked_at]
     last = max(done, key=lambda each: 0.0 if each.done is None else each.done.at, default=None)
@@ -113,7 +113,7 @@ def _acknowledged_early(trace: Trace, miss: MissedWrite) -> bool:
 
 
 def _never_replicated(trace: Trace, miss: MissedWrite) -> bool:
-    """Whether the writer kept it to itself, and not for want of time; or never told others of anything."""
+    """Return True if the writer lived long enough to replicate the write, or never sent any message to a peer."""
     writer = miss.done.replica
     end = trace.ends.get(writer)
     if end is None or end.at > miss.done.at + _TIME_TO_REPLICATE_S:
@@ -122,7 +122,7 @@ def _never_replicated(trace: Trace, miss: MissedWrite) -> bool:
 
 
 def _of_writer(trace: Trace, miss: MissedWrite) -> Iterator[str]:
-    """What fits who acknowledged the write, the likeliest first."""
+    """Yield possible causes in the replica that acknowledged the write, most likely first."""
     reader, writer, value = miss.answer.replica, miss.done.replica, quoted(miss.write.value)
     if not miss.replication.got and reader != writer and _never_replicated(trace, miss):
         yield (
@@ -137,7 +137,7 @@ def _of_writer(trace: Trace, miss: MissedWrite) -> Iterator[str]:
 
 
 def _of_majority(trace: Trace, miss: MissedWrite) -> str:
-    """Too few votes, and too few copies."""
+    """Return the likely cause when both an election and a commit lacked a majority: a wrong quorum size."""
     return (
         f"both a leader was elected and {miss.done.replica} answered `ok` with less than a majority, which is "
         f"{trace.majority} of {len(trace.replicas)}. Perhaps it is computed wrongly: it is more than half of all "
@@ -146,7 +146,7 @@ def _of_majority(trace: Trace, miss: MissedWrite) -> str:
 
 
 def _of_reader(leaders: LeaderHistory, miss: MissedWrite) -> Iterator[str]:
-    """What fits who answered the get."""
+    """Yield possible causes in the replica that answered the get: it is a follower or a stale leader."""
     reader = miss.answer.replica
     if miss.answer.leader != reader:
         yield (
@@ -163,7 +163,7 @@ def _of_reader(leaders: LeaderHistory, miss: MissedWrite) -> Iterator[str]:
 
 
 def _of_log(leaders: LeaderHistory, miss: MissedWrite) -> Iterator[str]:
-    """It leads, and rightly so: what is in its log?"""
+    """Yield possible causes when the reader is the current leader: its log lacks the write, or it was not applied."""
     reader, value = miss.answer.replica, quoted(miss.write.value)
     if reader not in miss.replication.holders(leaders.began_to_lead(reader, miss.answer.at)):
         yield (
@@ -177,7 +177,9 @@ def _of_log(leaders: LeaderHistory, miss: MissedWrite) -> Iterator[str]:
 
 
 def _of_no_write(trace: Trace, read: Attempt, answer: Answer) -> Diagnosis:
-    """It missed no write that was acknowledged: somebody has read another value before, or nobody has written this."""
+    """Diagnose a read that missed no acknowledged write: it contradicts an earlier read, or its value was never
+    written.
+    """
     asked_at, value = read.transmissions[0].at, quoted(answer.value)
     gets = [each for each in trace.attempts.values() if each.type == "get" and each.key == read.key]
     seen = [(get, done) for get in gets if (done := get.done) is not None and done.at < asked_at]

@@ -1,1 +1,1 @@
-"""The network of a run: the replicas as they are seen from outside, and what becomes of each message."""
+"""The simulated network: externally visible replica state, message routing and network faults."""

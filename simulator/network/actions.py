@@ -1,7 +1,7 @@
-"""What a run asks of the world outside: the only effects that it has.
+"""Actions: the only side effects of a run, returned as values.
 
-A run itself touches no socket, clock or process. Whoever drives it (real processes, or actors in virtual time) carries
-these out in order, at once.
+A run itself uses no socket, clock or process. Its driver (real processes, or actors in virtual time) executes the
+actions immediately and in order.
 """
 
 from __future__ import annotations
@@ -15,26 +15,26 @@ from simulator.scenarios.ids import NodeId
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Deliver:
-    """Hand one datagram to a replica now."""
+    """Action that delivers one datagram to a replica immediately."""
 
     to: NodeId
     payload: bytes
     is_request: bool = False
-    """A client sends it, and waits for an answer."""
+    """True if the datagram is a client request that expects a reply."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Start:
-    """Start a replica."""
+    """Action that starts a replica's process."""
 
     replica: NodeId
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Terminate:
-    """End a replica (SIGTERM) and wait until it is gone, delivering nothing meanwhile; then tell the run `exited`.
+    """Action that stops a replica with SIGTERM, waits for it to exit and then calls the run's `exited`.
 
-    By force (SIGKILL), it can write nothing more.
+    Nothing is delivered meanwhile. With `by_force` the signal is SIGKILL, so the replica cannot write anything more.
     """
 
     replica: NodeId
@@ -43,30 +43,36 @@ class Terminate:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Pause:
-    """Stop a replica where it stands (SIGSTOP); its socket goes on collecting datagrams."""
+    """Action that suspends a replica (SIGSTOP); datagrams keep queuing in its socket."""
 
     replica: NodeId
     stops_clock: bool = False
-    """Whether its monotonic clock stops too; only in virtual time."""
+    """True to freeze the replica's monotonic clock as well; virtual time only."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Resume:
-    """Let a paused replica go on (SIGCONT)."""
+    """Action that resumes a paused replica (SIGCONT)."""
 
     replica: NodeId
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Disturb:
-    """Have machines treat their actors worse from now on, in virtual time only; None: as usual again."""
+    """Action that degrades the simulated machines (slowness, late timers, small buffers); virtual time only.
+
+    An `event` of None restores normal operation.
+    """
 
     event: Slow | LateTimers | Buffers | None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FailDisk:
-    """Have a replica's disk fail, in virtual time only; what hangs or is full, until `Disturb` ends all."""
+    """Action that injects a disk fault into a replica; virtual time only.
+
+    A stalled or full disk stays so until `Disturb(event=None)` clears all faults.
+    """
 
     replica: NodeId
     event: Spoiling
@@ -74,21 +80,21 @@ class FailDisk:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Wipe:
-    """Take away all that a replica, which does not run, has on disk."""
+    """Action that deletes all stored data of a stopped replica."""
 
     replica: NodeId
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HandOver:
-    """Have a replica hand over what it leads, in virtual time only."""
+    """Action that makes a leader transfer its leadership; virtual time only."""
 
     replica: NodeId
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ChangeMembers:
-    """Have the cluster asked for other members, in virtual time only; `replica` is whom it is about, if anybody."""
+    """Action that requests a membership change, concerning `replica` if it names one; virtual time only."""
 
     change: MemberChange
     replica: NodeId | None
@@ -99,16 +105,16 @@ Action: TypeAlias = Deliver | Start | Terminate | Pause | Resume | Disturb | Fai
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Exit:
-    """How a replica's process ended, and what it had used."""
+    """Exit status and resource usage of a replica's process."""
 
     code: int
-    """Exit code; negative for the signal that ended it."""
+    """Exit code, or the negated number of the signal that killed the process."""
     took_ms: float | None = None
-    """From SIGTERM until it was gone; None when it ended by itself, and in virtual time."""
+    """Milliseconds from SIGTERM to exit; None if the process exited on its own, and in virtual time."""
     forced: bool = False
-    """It ignored SIGTERM and had to be killed."""
+    """True if the process ignored SIGTERM and had to be killed."""
     cpu_s: float | None = None
     memory_peak_kb: int | None = None
-    """None, both of them, in virtual time: there is no process that used any."""
+    """Peak resident memory. Like `cpu_s`, it is None in virtual time, which has no real processes."""
     last_words: str = ""
-    """The last lines of its stderr, or of its stdout when stderr is empty."""
+    """The last lines of the process's stderr, or of its stdout if stderr is empty."""

@@ -1,4 +1,6 @@
-"""The replicas as the simulator sees them from outside: which live, who leads, what they let show."""
+"""The simulator's external view of the cluster: each replica's lifecycle state, term and commit index, and the
+leader.
+"""
 
 from __future__ import annotations
 
@@ -11,22 +13,22 @@ from simulator.scenarios.ids import NOBODY, NodeId, replica_ids
 
 
 class State(enum.Enum):
-    """Where a replica stands in its life."""
+    """Lifecycle state of a replica."""
 
     WAITING = "waiting"
     """Not started yet."""
     STARTING = "starting"
-    """Started, and has not said hello."""
+    """Started, but its hello message has not arrived."""
     UP = "up"
     PAUSED = "paused"
     KILLED = "killed"
-    """Ended by an event of the configuration."""
+    """Killed by a scenario event."""
     DIED = "died"
-    """Ended by itself."""
+    """Exited on its own."""
     LOST = "lost"
-    """Marked dead because somebody was sent a message for it before its hello."""
+    """Marked dead because another replica sent it a message before its hello."""
     ENDED = "ended"
-    """Ended with the run."""
+    """Stopped at the end of the run."""
 
 
 _REACHABLE = (State.UP, State.PAUSED)
@@ -35,32 +37,34 @@ GONE = (State.KILLED, State.DIED, State.LOST, State.ENDED)
 
 @dataclass(slots=True, kw_only=True)
 class Replica:
-    """One replica; times are seconds since the run began."""
+    """Externally observed state of one replica. Times are seconds since the start of the run."""
 
     name: NodeId
     state: State = State.WAITING
     started_at: float | None = None
     ready_at: float | None = None
     ready_cpu_s: float | None = None
-    """Processor time used when it said hello, where the system tells."""
+    """CPU seconds used up to its hello; None if the OS does not report them."""
     took_s: float | None = None
-    """From its start to its hello, where the run's time may have stood still meanwhile."""
+    """Wall-clock seconds from start to hello, measured separately because the run's clock may be held during
+    startup.
+    """
     term: int | None = None
     commit_index: int | None = None
     exit: Exit | None = None
     incarnation: int = 1
-    """How many processes of this name there were, with the one that runs or is to start."""
+    """Number of processes this replica has had, including the one that is running or about to start."""
     restarts_at: float | None = None
-    """When the next one is to start, while it has not."""
+    """Time of the pending restart; None if none is scheduled."""
     is_wiped: bool = False
-    """Whether its disk was lost, so that it votes no more."""
+    """True if its disk was wiped, after which it no longer votes."""
     silence: str = ""
-    """Why it has not said hello, as far as anybody can tell."""
+    """Diagnosis of why its hello has not arrived; empty if unknown."""
     may_fail: bool = False
-    """Whether its disk fails, or is damaged, so that it does right to end by itself, and not to begin."""
+    """True if its disk is failing or corrupt, so that exiting or refusing to start is correct behaviour."""
 
     def begin(self, now: float) -> None:
-        """A process of it is started: the first, or another after one that is gone with all that it showed."""
+        """Record the start of a process, first or restarted, and clear what was observed of the previous one."""
         if self.state is not State.WAITING:
             self.incarnation += 1
         self.state = State.STARTING
@@ -72,20 +76,20 @@ class Replica:
 
     @property
     def ready_s(self) -> float | None:
-        """From its start to its hello; None when it has said none."""
+        """Seconds from start to hello; None if no hello has arrived."""
         if self.ready_at is None or self.started_at is None:
             return None
         return self.ready_at - self.started_at if self.took_s is None else self.took_s
 
     @property
     def is_expected(self) -> bool:
-        """Whether a process of it is to start."""
+        """True if the replica has a first start or a restart still ahead."""
         return self.state is State.WAITING or (self.state is State.KILLED and self.restarts_at is not None)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LeaderTerm:
-    """A replica began to say of itself that it leads."""
+    """Start of a leadership: the time at which a replica first named itself as leader in a term."""
 
     leader: NodeId
     term: int | None
@@ -94,7 +98,7 @@ class LeaderTerm:
 
 @dataclass(slots=True)
 class Cluster:
-    """All replicas, and the simulator's belief of who leads (None: it knows of none)."""
+    """All replicas of a run, and the leader as inferred from their messages (None if unknown)."""
 
     replicas: dict[NodeId, Replica]
     leader: NodeId | None = None
@@ -102,25 +106,27 @@ class Cluster:
 
     @classmethod
     def of(cls, count: int) -> Cluster:
-        """Make a cluster of replicas that have not started."""
+        """Create a cluster of `count` replicas that have not been started."""
         return cls({name: Replica(name=name) for name in replica_ids(count)})
 
     @property
     def majority(self) -> int:
-        """How many replicas decide, of all that there were at first."""
+        """Quorum size, based on the initial number of replicas."""
         return len(self.replicas) // 2 + 1
 
     def living(self) -> list[NodeId]:
-        """Replicas that have said hello and have not ended, paused ones included: nobody outside sees a pause."""
+        """Return the replicas that have sent hello and not exited, including paused ones: a pause is invisible
+        outside.
+        """
         return [name for name, replica in self.replicas.items() if replica.state in _REACHABLE]
 
     def is_living(self, name: str) -> bool:
-        """Whether `name` is a replica that has said hello and has not ended."""
+        """Return True if `name` is a replica that has sent hello and not exited."""
         replica = self.replicas.get(NodeId(name))
         return replica is not None and replica.state in _REACHABLE
 
     def learn_leader(self, sender: NodeId, claimed: str) -> None:
-        """Take a message's `leader` as the belief; nobody is believed only from the believed leader itself."""
+        """Update the presumed leader from a message's `leader` field. Only the presumed leader itself can clear it."""
         if claimed == NOBODY:
             if sender == self.leader:
                 self.leader = None
@@ -128,7 +134,7 @@ class Cluster:
             self.leader = NodeId(claimed)
 
     def observe(self, now: float, sender: NodeId, header: Header) -> LeaderTerm | None:
-        """Note what a message between replicas lets show of its sender; return the reign that begins with it."""
+        """Record the sender's term and commit index from a message; return the leadership it starts, if any."""
         replica = self.replicas[sender]
         term = shown_integer(header.term)
         if term is not None:

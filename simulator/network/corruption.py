@@ -1,7 +1,7 @@
-"""Damage to datagrams, drawn from a seeded generator.
+"""Seeded corruption of datagrams.
 
-A flipped or rewritten byte may well leave valid JSON that says something else (a term of 7 for 5): only a checksum of
-the replicas' own can tell. Nothing here knows what replicas say to one another.
+A flipped or overwritten byte can leave valid JSON with a different meaning (term 7 instead of 5), which only the
+replicas' own checksum can detect. This module knows nothing about the replicas' message formats.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from simulator.scenarios.events import Corruption
 
 
 def corrupted(rng: random.Random, kind: Corruption, payload: bytes) -> bytes:
-    """Return `payload` with a bit flipped, its end cut off, or a stretch of it overwritten; never unchanged."""
+    """Return `payload` with one bit flipped, truncated, or partly overwritten; the result always differs."""
     match kind:
         case "flip":
             return _flipped(rng, payload)
@@ -32,7 +32,7 @@ def _flipped(rng: random.Random, payload: bytes) -> bytes:
 
 
 def _rewritten(rng: random.Random, payload: bytes) -> bytes:
-    """Overwrite a stretch: with random bytes, or with digits, which often leaves valid JSON."""
+    """Overwrite up to 8 bytes with random bytes or with digits; digits often leave the JSON valid."""
     if not payload:
         return b"\0"
     start = rng.randrange(len(payload))

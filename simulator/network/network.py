@@ -1,6 +1,6 @@
-"""The network between the replicas: what becomes of each message, decided by a seeded generator.
+"""Seeded fault model of the network between replicas: loss, partition, delay, duplication, reordering, corruption.
 
-Clients are not on this network: nothing that they say or hear is ever lost, late or damaged.
+Client traffic bypasses it, and is never lost, delayed or corrupted.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ Loss: TypeAlias = Literal["dropped", "partitioned"]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Delivery:
-    """One copy of a message that arrives after `delay_s`."""
+    """One copy of a message, to be delivered after `delay_s` seconds."""
 
     delay_s: float
     payload: bytes
@@ -28,7 +28,7 @@ class Delivery:
 
 @dataclass(slots=True)
 class NetworkCounts:
-    """What the network did to messages between replicas, in messages."""
+    """Number of messages between replicas affected by each kind of network fault."""
 
     dropped: int = 0
     partitioned: int = 0
@@ -40,18 +40,18 @@ class NetworkCounts:
 
 @dataclass(slots=True)
 class Faults:
-    """What the network does to messages at present, beside losing `drops` of them; None where it does nothing."""
+    """The currently active network faults. `drops` is the loss rate; a fault that is off is None."""
 
     drops: float = 0.0
     drops_only: str = ""
-    """The type of the messages that are lost; any when empty."""
+    """Message type to which loss is restricted; empty for all types."""
     duplicate: Duplicate | None = None
     delay: Delay | None = None
     reorder: Reorder | None = None
     corrupt: Corrupt | None = None
 
     def set(self, event: Fault) -> None:
-        """Take on one fault, instead of an earlier one of its kind; a rate of 0 ends it."""
+        """Activate a fault, replacing any earlier one of the same kind; a rate of 0 turns it off."""
         match event:
             case Drops():
                 self.drops, self.drops_only = event.rate, event.only
@@ -66,13 +66,13 @@ class Faults:
 
     @property
     def harmless(self) -> bool:
-        """Whether every message that is not lost arrives once, unchanged and at once."""
+        """True if every message that is not lost arrives exactly once, unchanged and without delay."""
         return self.duplicate is None and self.delay is None and self.reorder is None and self.corrupt is None
 
 
 @dataclass(slots=True)
 class Network:
-    """Decides what becomes of a message; it draws only for faults that are on."""
+    """Fault injector for messages between replicas. It consumes random numbers only for active faults."""
 
     rng: random.Random
     faults: Faults = field(default_factory=Faults)
@@ -81,11 +81,11 @@ class Network:
 
     @property
     def is_reliable(self) -> bool:
-        """Whether every message that is not cut off arrives, once, unchanged and at once."""
+        """True if every message not blocked by a partition arrives exactly once, unchanged and without delay."""
         return not self.faults.drops and self.faults.harmless
 
     def lose(self, src: NodeId, dst: NodeId, kind: str) -> Loss | None:
-        """Decide whether a message of the type `kind` gets lost on its way, and by what."""
+        """Decide whether a message of type `kind` is lost; return the cause, or None if it gets through."""
         if self.partition.active and self.partition.cuts(src, dst):
             self.counts.partitioned += 1
             return "partitioned"
@@ -96,7 +96,9 @@ class Network:
         return None
 
     def deliveries(self, kind: str, payload: bytes) -> tuple[Delivery, ...]:
-        """Say when and in what shape a message that is not lost arrives: once, or twice."""
+        """Return the one or two copies in which a message arrives, each with its delay and possibly corrupted
+        payload.
+        """
         first = Delivery(delay_s=self._delay_s(kind), payload=self._maybe_damaged(payload))
         duplicate = self.faults.duplicate
         if duplicate is None or duplicate.only not in {"", kind} or self.rng.random() >= duplicate.rate:
@@ -106,7 +108,9 @@ class Network:
         return first, Delivery(delay_s=later_s, payload=payload)
 
     def hold_back_s(self) -> float | None:
-        """Decide whether the next message overtakes this one: for how long to wait for it, or None."""
+        """Decide whether to reorder a message; return the maximum seconds to wait for the next one to overtake, or
+        None.
+        """
         reorder = self.faults.reorder
         if reorder is None or self.rng.random() >= reorder.rate:
             return None
@@ -114,7 +118,7 @@ class Network:
         return reorder.max_ms / 1000
 
     def heal(self) -> None:
-        """End every fault and every partition."""
+        """Turn off all faults and remove all partitions."""
         self.faults = Faults()
         self.partition.heal()
 

@@ -1,6 +1,6 @@
-"""Who is told what a run does: every message and its fate, what clients ask, which processes come and go.
+"""Observer interface for a run's events: messages and their fate, client requests, and process starts and exits.
 
-A witness decides nothing and draws nothing, so a run is the same whoever watches.
+An observer makes no decisions and uses no random numbers, so a run is identical with or without one.
 """
 
 from __future__ import annotations
@@ -13,57 +13,57 @@ from trail.network.events import Fate
 
 
 class RunObserver:
-    """Keeps nothing of it: most runs leave no record."""
+    """Base observer that ignores all events, since most runs are not recorded."""
 
     def begin(self, config: Config, *, scenario: str, program: str, seed: int) -> None:
-        """This is played."""
+        """Record the start of a run with its configuration and seed."""
 
     def noted(self, text: str) -> None:
-        """Something happened to replicas or network, in words."""
+        """Record a journal line about the replicas or the network."""
 
     def requests_begin(self) -> None:
-        """The first request is due."""
+        """Record that the client load starts."""
 
     def started(self, replica: NodeId, process: int) -> None:
-        """A process of a replica is started."""
+        """Record that a replica's process was started."""
 
     def ready(self, replica: NodeId, process: int) -> None:
-        """It has said hello."""
+        """Record that a replica's process has sent hello."""
 
     def ended(self, replica: NodeId, process: int, state: str, how: Exit) -> None:
-        """It is gone."""
+        """Record that a replica's process has exited."""
 
     def leader_changed(self, leader_term: LeaderTerm) -> None:
-        """A replica begins to say of itself that it leads."""
+        """Record that a replica has started to name itself as leader."""
 
     def sent(self, src: NodeId, dst: NodeId, kind: str, payload: bytes, fate: Fate) -> int:  # noqa: ARG002
-        """A replica has sent another a message; the number by which it is known when it has `arrived`."""
+        """Record a message between replicas; return the number that identifies it in a later call of `arrived`."""
         return 0
 
     def arrived(self, number: int, *, is_received: bool) -> None:
-        """A message that was under way has come."""
+        """Record the arrival of a message that was in flight."""
 
     def request_sent(self, replica: NodeId, payload: bytes, first: str) -> None:
-        """A client has sent a request; `first` is the MID under which it asked for the same thing first."""
+        """Record a client request; `first` is the MID of the request's first attempt."""
 
     def reply_sent(self, replica: NodeId, payload: bytes) -> None:
-        """A replica has answered a client."""
+        """Record a replica's reply to a client."""
 
     def reply_flagged(self, verdict: str) -> None:
-        """Something is wrong with the answer that came last."""
+        """Mark the most recently recorded reply as a duplicate or as incorrect."""
 
     def incorrect(self, replica: NodeId, payload: bytes, why: str) -> None:
-        """A replica has sent what reaches nobody, for the contract does not allow it."""
+        """Record a datagram that was discarded because it violates the simulator protocol."""
 
     def forged(self, replica: NodeId, payload: bytes) -> None:
-        """A replica is sent a hostile datagram."""
+        """Record a malformed datagram that the simulator sent to a replica."""
 
     def on_idle(self) -> bool:
-        """Nothing else is to be done for some milliseconds; whether there is work left for another such moment."""
+        """Do deferred work during a few idle milliseconds; return True if more remains."""
         return False
 
     def close(self) -> None:
-        """Nothing more will happen."""
+        """Finish recording at the end of the run."""
 
 
 NULL_OBSERVER = RunObserver()

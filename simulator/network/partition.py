@@ -1,4 +1,4 @@
-"""Which replicas can talk to which."""
+"""Network partitions between replicas."""
 
 from __future__ import annotations
 
@@ -10,49 +10,49 @@ from simulator.scenarios.ids import NodeId
 
 @dataclass(slots=True)
 class Partition:
-    """Groups that do not hear each other, replicas that only send or only receive, and links that carry nothing."""
+    """Current connectivity between replicas: a two-way split, one-way isolation, a star, and individual cut links."""
 
     majority: frozenset[NodeId] | None = None
-    """One of the two groups; None when the replicas are not split."""
+    """One side of a two-way split; None if there is no split."""
     mute: set[NodeId] = field(default_factory=set)
-    """They receive, and nobody receives from them."""
+    """Replicas whose outgoing messages are all lost."""
     deaf: set[NodeId] = field(default_factory=set)
-    """They send, and receive nothing."""
+    """Replicas whose incoming messages are all lost."""
     hub: NodeId | None = None
-    """The only one whose links carry anything; None when all links do."""
+    """Centre of a star topology, in which only its links work; None if there is no star."""
     links: set[tuple[NodeId, NodeId]] = field(default_factory=set)
-    """Single links that are cut, from sender to receiver."""
+    """Individually cut links, as (sender, receiver)."""
     names: tuple[NodeId, ...] = ()
-    """All replicas."""
+    """IDs of all replicas in the cluster."""
     active: bool = False
 
     def split(self, majority: Collection[NodeId]) -> None:
-        """Cut `majority` off from the rest, instead of any earlier split."""
+        """Partition `majority` from the other replicas, replacing any earlier split."""
         self.majority = frozenset(majority)
         self.active = True
 
     def silence(self, name: NodeId) -> None:
-        """Let `name` only receive."""
+        """Drop all messages sent by `name`."""
         self.mute.add(name)
         self.active = True
 
     def deafen(self, name: NodeId) -> None:
-        """Let `name` only send."""
+        """Drop all messages sent to `name`."""
         self.deaf.add(name)
         self.active = True
 
     def star(self, hub: NodeId) -> None:
-        """Let `hub` talk to all, and nobody else to anybody but `hub`; instead of any earlier star."""
+        """Cut every link that does not involve `hub`, replacing any earlier star."""
         self.hub = hub
         self.active = True
 
     def cut(self, src: NodeId, dst: NodeId) -> None:
-        """Let what `src` sends to `dst` be lost."""
+        """Drop all messages from `src` to `dst`."""
         self.links.add((src, dst))
         self.active = True
 
     def heal(self) -> None:
-        """Let all talk to all."""
+        """Restore all links."""
         self.hub = None
         self.links.clear()
         self.majority = None
@@ -61,7 +61,7 @@ class Partition:
         self.active = False
 
     def cuts(self, src: NodeId, dst: NodeId) -> bool:
-        """Whether a message from `src` to `dst` is lost."""
+        """Return True if the partition blocks messages from `src` to `dst`."""
         if src in self.mute or dst in self.deaf or (src, dst) in self.links:
             return True
         if self.hub is not None and self.hub not in {src, dst}:
@@ -69,7 +69,7 @@ class Partition:
         return self.majority is not None and (src in self.majority) != (dst in self.majority)
 
     def is_cut(self, name: NodeId) -> bool:
-        """Whether `name` is on the wrong side: it cannot exchange messages with a majority, itself included."""
+        """Return True if `name` cannot exchange messages with a majority, counting itself."""
         in_minority = self.majority is not None and name not in self.majority
         if in_minority or name in self.mute or name in self.deaf:
             return True

@@ -1,4 +1,4 @@
-"""Carrying messages between replicas: counting each, and putting the network's verdict into effect."""
+"""Routing of messages between replicas: counts each message and applies the network's faults to it."""
 
 from __future__ import annotations
 
@@ -15,25 +15,25 @@ from simulator.scenarios.ids import BROADCAST, NodeId
 from trail.network.events import Fate
 
 Link: TypeAlias = tuple[NodeId, NodeId]
-"""From a sender to a receiver."""
+"""A directed link, as (sender, receiver)."""
 Packet: TypeAlias = tuple[str, bytes, int]
-"""A message between its type and its number, by which a witness knows it."""
+"""A message in transit, as (type, payload, number assigned by the observer)."""
 
 _FATES: Mapping[Loss, Fate] = {"dropped": "dropped", "partitioned": "cut off"}
 
 
 @dataclass(slots=True)
 class Traffic:
-    """Messages between replicas; a broadcast counts once per other replica, hello does not count."""
+    """Counters of messages between replicas. A broadcast counts once per receiver; hello is not counted."""
 
     total: int = 0
     to_gone: int = 0
-    """Of these, for replicas that had ended."""
+    """Number of those messages that were addressed to a replica that had exited."""
     by_type: Counter[str] = field(default_factory=Counter)
 
 
 class Router:
-    """Takes messages between replicas, and hands them to `deliver` when and if the network lets them through."""
+    """Router that passes messages between replicas to `deliver`, unless and until network faults drop or delay them."""
 
     def __init__(
         self,
@@ -54,14 +54,16 @@ class Router:
         self.traffic = Traffic()
 
     def route(self, now: float, src: NodeId, dst: NodeId, kind: str, payload: bytes) -> tuple[NodeId, ...]:
-        """Carry one message; return the receivers that must not be sent anything, for they have not said hello."""
+        """Route one message; return the receivers that have not sent hello yet, to which sending violates the
+        protocol.
+        """
         receivers = self._others[src] if dst == BROADCAST else (dst,)
         self.traffic.total += len(receivers)
         self.traffic.by_type[kind] += len(receivers)
         return tuple(name for name in receivers if not self._send(now, (src, name), kind, payload))
 
     def _send(self, now: float, link: Link, kind: str, payload: bytes) -> bool:
-        """Carry one copy; False when its receiver has not said hello."""
+        """Route one copy of a message; return False if the receiver has never sent hello."""
         dst = link[1]
         state = self._cluster.replicas[dst].state
         if state in GONE:
@@ -78,7 +80,7 @@ class Router:
         return True
 
     def _was_there_before(self, dst: NodeId) -> bool:
-        """A replica that is restarted has said hello before: what comes too early for its new process is just lost."""
+        """Return True if `dst` is restarting, and count the message as lost: only a first hello must be waited for."""
         if self._cluster.replicas[dst].incarnation == 1:
             return False
         self.traffic.to_gone += 1

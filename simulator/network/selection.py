@@ -1,4 +1,4 @@
-"""Which replica an event means."""
+"""Resolution of a scenario event's target ("leader", "follower", "random" or an ID) to a replica."""
 
 from __future__ import annotations
 
@@ -10,19 +10,19 @@ from simulator.scenarios.ids import NodeId
 
 
 class ReplicaSelector:
-    """Chooses among the living; `rng` decides where an event leaves it open."""
+    """Selector of live replicas for scenario events; `rng` chooses if several match."""
 
     def __init__(self, cluster: Cluster, rng: random.Random) -> None:
         self._cluster: Final = cluster
         self._rng: Final = rng
 
     def leader(self) -> NodeId | None:
-        """Who is believed to lead, and lives."""
+        """Return the presumed leader if it is alive, else None."""
         leader = self._cluster.leader
         return leader if leader is not None and self._cluster.is_living(leader) else None
 
     def of(self, wanted: str, other_than: NodeId | None = None) -> NodeId | None:
-        """The replica that an event names, if it lives; a random one of those that it describes."""
+        """Return a live replica that matches `wanted` (an ID or a role), chosen at random; None if none matches."""
         living = [name for name in self._cluster.living() if name != other_than]
         leader = self.leader()
         match wanted:
@@ -37,5 +37,5 @@ class ReplicaSelector:
         return self._rng.choice(candidates) if candidates else None
 
     def some(self, others: list[NodeId], count: int) -> list[NodeId]:
-        """So many of `others` at random, or all where there are no more."""
+        """Return `count` random replicas from `others`, or all of them if there are fewer."""
         return self._rng.sample(others, min(count, len(others)))

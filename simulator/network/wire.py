@@ -1,4 +1,4 @@
-"""Datagrams as the simulator reads and writes them: the contract's fields, and nothing of what replicas add."""
+"""Encoding and decoding of simulator protocol datagrams. Fields that replicas add for themselves are ignored."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ _INTEGER_DIGITS_MAX: Final = 18
 
 
 class Header(msgspec.Struct, frozen=True):
-    """What every message says; `term` and `commit_index` are only shown, when a replica happens to send them."""
+    """The mandatory fields of every message, plus `term` and `commit_index`, which are optional and only displayed."""
 
     src: str
     dst: str
@@ -24,7 +24,7 @@ class Header(msgspec.Struct, frozen=True):
 
 
 class Answer(msgspec.Struct, frozen=True, kw_only=True):
-    """A replica's answer to a client."""
+    """A replica's reply to a client request."""
 
     type: Literal["ok", "redirect", "fail"]
     mid: str = msgspec.field(name="MID")
@@ -33,7 +33,7 @@ class Answer(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Get(msgspec.Struct, frozen=True, kw_only=True, tag_field="type", tag="get"):
-    """A client asks for the value of a key."""
+    """Client request that reads a key."""
 
     src: NodeId
     dst: NodeId
@@ -43,7 +43,7 @@ class Get(msgspec.Struct, frozen=True, kw_only=True, tag_field="type", tag="get"
 
 
 class Put(msgspec.Struct, frozen=True, kw_only=True, tag_field="type", tag="put"):
-    """A client gives a key a value."""
+    """Client request that writes a key."""
 
     src: NodeId
     dst: NodeId
@@ -54,7 +54,7 @@ class Put(msgspec.Struct, frozen=True, kw_only=True, tag_field="type", tag="put"
 
 
 class MalformedError(Exception):
-    """A datagram does not keep the contract; the text says how."""
+    """A datagram that violates the simulator protocol; the message gives the reason."""
 
 
 _headers: Final = msgspec.json.Decoder(Header)
@@ -63,7 +63,7 @@ _encoder: Final = msgspec.json.Encoder()
 
 
 def read_header(payload: bytes) -> Header:
-    """Decode what every message must have, or raise `MalformedError`."""
+    """Decode the mandatory fields of a datagram, or raise `MalformedError`."""
     try:
         return _headers.decode(payload.decode())
     except UnicodeDecodeError as error:
@@ -75,7 +75,7 @@ def read_header(payload: bytes) -> Header:
 
 
 def read_answer(payload: bytes) -> Answer:
-    """Decode an answer to a client, or raise `MalformedError`."""
+    """Decode a reply to a client, or raise `MalformedError`."""
     try:
         return _answers.decode(payload)
     except (msgspec.DecodeError, RecursionError) as error:
@@ -83,11 +83,11 @@ def read_answer(payload: bytes) -> Answer:
 
 
 def write_request(request: Get | Put) -> bytes:
-    """Encode a client's request."""
+    """Encode a client request as JSON."""
     return _encoder.encode(request)
 
 
 def shown_integer(raw: msgspec.Raw) -> int | None:
-    """Read an optional integer field of a replica's own, for display: None unless it is a plain, sane one."""
+    """Parse an optional integer field for display; return None unless it consists of 1 to 18 digits."""
     text = bytes(raw)
     return int(text) if text.isdigit() and len(text) <= _INTEGER_DIGITS_MAX else None

@@ -1,1 +1,1 @@
-"""Real time: replicas as processes, and the sockets to them."""
+"""Real-time driver: runs replicas as OS processes and exchanges UDP datagrams with them."""

@@ -1,4 +1,4 @@
-"""A run in real time: one UDP socket per replica, replicas as processes, everything in one thread."""
+"""Single-threaded event loop for a real-time run, with one process and one UDP socket per replica."""
 
 from __future__ import annotations
 
@@ -36,38 +36,41 @@ from simulator.run.run import Run
 from simulator.scenarios.ids import NodeId
 
 DATA_VARIABLE: Final = "RAFT_DATA"
-"""Tells replicas, by their environment, where to keep what is to outlive their processes."""
+"""Environment variable that gives replicas the directory for their persistent data."""
 
 _DATAGRAMS_AT_ONCE: Final = 64
 _COLLECTS_EVERY: Final = 8
-"""After so many actions all sockets are emptied: a system's buffer may hold no more than a few hundred datagrams."""
+"""Number of actions after which all sockets are drained, since an OS buffer may hold only a few hundred datagrams."""
 _WAIT_MAX_S: Final = 0.05
 _QUIET_S: Final = 0.001
-"""When no datagram has come for so long, what nobody waits for is done."""
+"""Seconds without a datagram after which the loop counts as idle and does its housekeeping."""
 _BACKLOG_POLL_S: Final = 0.0005
-"""So often a replica that has no room for what waits is looked at."""
+"""Polling interval in seconds while datagrams are queued for a replica whose receive buffer is full."""
 _POLL_EVERY_S: Final = 0.1
 _REST_S: Final = 0.005
-"""A run with so much time is at rest."""
+"""Minimum seconds until the next scheduled task for the run to count as at rest."""
 _MEASURE_EVERY_S: Final = 1.0
-"""At rest; twice that where a run never rests. Before the first request it is done at each poll."""
+"""Seconds between measurements of scheduling delay; doubled if the run is never at rest.
+
+Before the first request, the delay is measured at every poll.
+"""
 
 
 class Display(Protocol):
-    """Somebody who follows a run for people."""
+    """Interface of a progress display for a real-time run."""
 
     def refresh(self, run: Run, now: float, *, idle: bool) -> None:
-        """Show how the run stands; called often, between messages, and best taken up when `idle`."""
+        """Update the display. Called often, between messages; expensive drawing should wait for `idle`."""
 
     def close(self) -> None:
-        """Stop showing the run: it is over, or was ended."""
+        """Shut the display down after the run has finished or was interrupted."""
 
 
 class Hub:
-    """Drives one run: carries datagrams and time to it, and its actions out.
+    """Real-time driver of one run: feeds it datagrams and the time, and executes its actions.
 
-    `command` starts a replica, to which port, ID and the others' IDs are added; what they print is kept in the
-    directory `printed`, if there is one. Entered as a context, it leaves no process and no socket behind.
+    `command` starts a replica; the port, its ID and the other IDs are appended. Replica output is saved in the
+    directory `printed`, if given. As a context manager, it kills all processes and closes all sockets on exit.
     """
 
     def __init__(
@@ -89,11 +92,11 @@ class Hub:
         self._selector = selectors.DefaultSelector()
         self._sockets: dict[NodeId, HubSocket] = {}
         self._requests: dict[NodeId, PacedRequests] = {}
-        """Of replicas whose answers might find no room; others get all at once."""
+        """Request pacing for replicas whose replies could overflow the socket buffer; other replicas are not paced."""
         self._addresses: dict[NodeId, Address] = {}
         self._processes: dict[NodeId, Process] = {}
         self._replaced: list[Process] = []
-        """Those that ended before another of their name was started."""
+        """Exited processes that a restart has replaced."""
         self._running: set[NodeId] = set()
         self._started_at: dict[NodeId, float] = {}
         self._printed: dict[NodeId, OutputLog] = {}
@@ -104,11 +107,11 @@ class Hub:
         self._next_measure = 0.0
         self._waited_before_s = waited_s(os.getpid()) or 0.0
         self._actions = 0
-        """How many were carried out since datagrams last stopped coming for a moment."""
+        """Number of actions executed since the loop was last idle."""
         self._has_backlog = False
-        """Whether anything may wait in the sockets, on its way in or out."""
+        """True if datagrams may be queued in user space, inbound or outbound."""
         self._has_more = True
-        """Whether there may be something to do that nobody waits for."""
+        """True if deferred background work may be pending."""
 
     def __enter__(self) -> Self:
         for name in self._run.cluster.replicas:
@@ -132,7 +135,7 @@ class Hub:
         self._selector.close()
 
     def run_to_end(self) -> None:
-        """Play the run to its end."""
+        """Run the event loop until the run is over."""
         self._clock = RunClock(self._run)
         self._run.lateness.processors = os.cpu_count() or 1
         while not self._run.over:
@@ -141,9 +144,9 @@ class Hub:
         self._explain_losses()
 
     def _step(self) -> None:
-        """Do what is due, then wait for a datagram, and carry it.
+        """Run due tasks, then wait for datagrams and process them.
 
-        Somebody may wait for that, so whatever else there is to do is done when no more come, or after a while.
+        Datagrams are latency-critical, so housekeeping waits until the loop is idle or the poll interval has elapsed.
         """
         now, due = self._clock.now(), self._run.next_time
         if due is not None and due <= now:
@@ -163,13 +166,15 @@ class Hub:
             self._housekeeping(is_idle=is_idle)
 
     def _wait_max_s(self) -> float:
-        """How long to wait for a datagram at most."""
+        """Return the maximum seconds to wait for a datagram."""
         if self._has_backlog:
             return 0.0 if any(each.has_collected for each in self._sockets.values()) else _BACKLOG_POLL_S
         return _QUIET_S if self._has_more else _WAIT_MAX_S
 
     def _housekeeping(self, *, is_idle: bool) -> None:
-        """Do what nobody waits for; `is_idle` when no datagram has come for a moment."""
+        """Check for signals, poll processes and refresh the display; `is_idle` means that no datagram arrived
+        recently.
+        """
         self._interruption.check()
         now = self._now()
         is_at_rest = is_idle and self._run.is_at_rest(now, _REST_S)
@@ -181,7 +186,9 @@ class Hub:
             self._has_more = is_at_rest and self._do_idle_work()
 
     def _do_idle_work(self) -> bool:
-        """Do ahead what would have to be done while somebody waits; whether there is more of it."""
+        """Measure buffers and flush the trail while idle, to keep that off the request path; return True if more
+        remains.
+        """
         for name, address in self._addresses.items():
             self._sockets[name].look_ahead(address)
         return self._run.observer.on_idle()
@@ -190,7 +197,7 @@ class Hub:
         return self._clock.now()
 
     def _since_first(self) -> float:
-        """Seconds from the first request, as reports count them."""
+        """Return the seconds since the first request, which is the time base of reports."""
         return self._clock.now() - self._run.config.start_wait
 
     # Datagrams.
@@ -201,7 +208,7 @@ class Hub:
         return hub_socket
 
     def _receive(self, name: NodeId) -> bool:
-        """Take the next datagram of a replica, if there is one; the others' come before another of it."""
+        """Process one datagram from a replica, so that replicas are served in turn; return False if there is none."""
         taken = self._sockets[name].take()
         if taken is None:
             return False
@@ -224,7 +231,7 @@ class Hub:
             self._has_backlog = True
 
     def _drain_backlog(self) -> None:
-        """Take what was collected, and send what waits until replicas have read, or answered, what they were sent."""
+        """Process collected datagrams, and send those held back until replicas had read or answered earlier ones."""
         for name, hub_socket in self._sockets.items():
             for _ in range(_DATAGRAMS_AT_ONCE):
                 if not (hub_socket.has_collected and self._receive(name)):
@@ -233,18 +240,18 @@ class Hub:
         self._has_backlog = any(each.has_collected or self._is_behind(name) for name, each in self._sockets.items())
 
     def _is_behind(self, name: NodeId) -> bool:
-        """Whether anything waits until a replica has read or answered what it was sent."""
+        """Return True if datagrams for a replica are held back until it has read or answered earlier ones."""
         return self._sockets[name].is_behind or (name in self._requests and len(self._requests[name]) > 0)
 
     def _send_waiting(self, name: NodeId) -> None:
-        """Send a replica what it may have by now."""
+        """Send as many of a replica's queued datagrams as flow control allows."""
         if name in self._requests:
             for payload in self._requests[name].due(self._now(), self._run.clients.waiting_at[name]):
                 self._sockets[name].send(payload, self._addresses[name])
         self._sockets[name].send_waiting()
 
     def _explain_losses(self) -> None:
-        """Requests without an answer may be nobody's fault."""
+        """Log a warning if requests went unanswered and small socket buffers may be the cause."""
         if sum(self._run.clients.waiting_at.values()):
             for sentence in {hub_socket.small_buffer_warning for hub_socket in self._sockets.values()} - {""}:
                 self._run.journal.add(self._now(), sentence)
@@ -255,7 +262,7 @@ class Hub:
             self._collect()
 
     def _collect(self) -> None:
-        """Make room for what replicas send."""
+        """Move pending datagrams from all OS socket buffers to user space, so that the buffers do not overflow."""
         for hub_socket in self._sockets.values():
             hub_socket.collect()
         self._has_backlog = True
@@ -309,7 +316,7 @@ class Hub:
         self._selector.register(output.stream, selectors.EVENT_READ, drain)
 
     def _terminate(self, name: NodeId, *, by_force: bool) -> None:
-        """End a replica, and only then go on; of one that is gone already the run is about to hear."""
+        """Stop a replica and wait for its exit. One that has already exited is skipped: its exit is being reported."""
         if name in self._running:
             process = self._processes[name]
             self._run.lateness.note(name, process.waited_s())
@@ -319,7 +326,9 @@ class Hub:
             self._handle_exit(name, how)
 
     def _poll_processes(self, *, is_at_rest: bool) -> None:
-        """Look for replicas that ended by themselves, and at what the machine owes them, which takes a millisecond."""
+        """Detect replicas that have exited, and periodically measure scheduling delay, which takes about a
+        millisecond.
+        """
         now = time.monotonic()
         self._next_poll = now + _POLL_EVERY_S
         wanted_at = self._next_measure + (0.0 if is_at_rest else _MEASURE_EVERY_S)
@@ -332,14 +341,14 @@ class Hub:
                 self._handle_exit(name, how)
 
     def _measure(self) -> None:
-        """How late the machine is."""
+        """Record how long the replicas and the simulator have waited for a CPU."""
         for name in self._running:
             self._run.lateness.note(name, self._processes[name].waited_s())
         own_s = waited_s(os.getpid())
         self._run.lateness.note("the simulator", None if own_s is None else own_s - self._waited_before_s)
 
     def _handle_exit(self, name: NodeId, how: Exit) -> None:
-        """Deliver all that a replica sent before it ended, then tell the run of its end: another may take its name."""
+        """Deliver a replica's remaining datagrams, then report its exit to the run, which may restart it."""
         self._running.discard(name)
         if name in self._requests:
             self._requests[name].clear()

@@ -1,4 +1,4 @@
-"""Ctrl-C and SIGTERM while replicas run: noted at once, acted upon where nothing can be left behind."""
+"""Deferred handling of SIGINT, SIGTERM and SIGHUP, so that a run stops only where it can clean up its processes."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ _SIGNALS: Final = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
 
 class InterruptedRunError(Exception):
-    """The user or the system asked the simulator to end."""
+    """The simulator received a termination signal; `exit_code` is 128 plus the signal number."""
 
     def __init__(self, number: int) -> None:
         super().__init__(f"ended by {signal.Signals(number).name}")
@@ -21,7 +21,9 @@ class InterruptedRunError(Exception):
 
 
 class Interruption:
-    """While it is entered, signals to end do nothing by themselves; `check` raises for them, and so does leaving."""
+    """Context manager that defers termination signals: `check`, or leaving the context, raises
+    `InterruptedRunError`.
+    """
 
     def __init__(self) -> None:
         self._number: int | None = None
@@ -42,11 +44,11 @@ class Interruption:
 
     @property
     def is_requested(self) -> bool:
-        """Whether a signal to end has come."""
+        """True if a termination signal has been received."""
         return self._number is not None
 
     def check(self) -> None:
-        """Raise `InterruptedRunError` if a signal to end has come."""
+        """Raise `InterruptedRunError` if a termination signal has been received."""
         if self._number is not None:
             raise InterruptedRunError(self._number)
 

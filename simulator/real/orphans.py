@@ -1,6 +1,6 @@
-"""Children that do not outlive their parent, not even when nothing is left to end them: SIGKILL cannot be caught.
+"""Termination of child processes when their parent dies, even by SIGKILL, which allows no cleanup.
 
-Linux alone can promise that (prctl(2), PR_SET_PDEATHSIG); elsewhere there is nothing to ask for.
+Only Linux supports this (prctl(2), PR_SET_PDEATHSIG); elsewhere these functions do nothing.
 """
 
 from __future__ import annotations
@@ -18,13 +18,13 @@ _libc: Final = ctypes.CDLL(None) if sys.platform == "linux" else None
 
 
 def end_with_parent(number: signal.Signals) -> None:
-    """Ask the system to send this process a signal when the thread that started it ends; nothing but on Linux."""
+    """Ask the kernel to send this process signal `number` when its parent thread exits; a no-op outside Linux."""
     if _libc is not None:
         _libc.prctl(_SET_PARENT_DEATH_SIGNAL, int(number))
 
 
 def work_for_parent(number: signal.Signals) -> None:
-    """The same for a process of `multiprocessing`: its start takes so long that the parent may have ended by now."""
+    """Call `end_with_parent` in a `multiprocessing` worker, and raise the signal if the parent died during startup."""
     end_with_parent(number)
     parent = multiprocessing.parent_process()
     if _libc is not None and parent is not None and os.getppid() != parent.pid:
@@ -36,4 +36,4 @@ def _die_with_parent() -> None:
 
 
 BEFORE_EXEC: Final[Callable[[], None] | None] = None if _libc is None else _die_with_parent
-"""What a child is to do between fork and exec; None where it can do nothing, for without it a start is quicker."""
+"""`preexec_fn` that makes a child die with its parent; None outside Linux, since spawning is faster without one."""

@@ -1,4 +1,4 @@
-"""Requests for one replica, so many at a time that all their answers find room at the simulator's end."""
+"""Flow control for client requests to one replica, so that its replies fit in the simulator's socket buffer."""
 
 from __future__ import annotations
 
@@ -9,36 +9,36 @@ from typing import Final
 from simulator.real.sockets import buffer_cost
 
 _STALL_TIMEOUT_S: Final = 0.05
-"""When none is answered for so long, one more is sent: whoever answers nothing fills no buffer."""
+"""Seconds without a reply after which one more request is sent anyway: a replica that never replies fills no buffer."""
 
 
 class PacedRequests:
-    """First come, first sent; as many at a time as have answers of `buffer_bytes`."""
+    """FIFO queue that limits requests in flight so that their replies take about `buffer_bytes` at most."""
 
     def __init__(self, buffer_bytes: float) -> None:
         self._buffer_bytes: Final = buffer_bytes
         self._largest_bytes = 0
-        """Of all requests, and so of all answers: what is read was written."""
+        """Buffer cost of the largest request. It also bounds replies, since a get only returns what a put wrote."""
         self._waiting: Final[deque[bytes]] = deque()
         self._open = 0
         self._changed_at = 0.0
-        """When the number of open requests was another."""
+        """Time at which the number of requests in flight last changed."""
 
     def __len__(self) -> int:
-        """How many were not sent."""
+        """Return the number of queued requests that have not been sent."""
         return len(self._waiting)
 
     def add(self, payload: bytes) -> None:
-        """A client asks."""
+        """Queue a client request."""
         self._largest_bytes = max(self._largest_bytes, buffer_cost(payload))
         self._waiting.append(payload)
 
     def clear(self) -> None:
-        """The replica is gone, and what waits for it is lost."""
+        """Discard all queued requests after the replica has exited."""
         self._waiting.clear()
 
     def due(self, now: float, unanswered: int) -> Iterator[bytes]:
-        """What is to be sent now; `unanswered` counts those that wait here, too."""
+        """Yield the requests that may be sent now; `unanswered` includes those still in this queue."""
         while self._waiting:
             open_now = unanswered - len(self._waiting)
             if open_now != self._open:

@@ -1,4 +1,4 @@
-"""Replicas as processes: started, watched and ended, and none ever left behind."""
+"""Replica processes: starting, monitoring and stopping them without leaving any behind."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from simulator.scenarios.ids import NodeId
 __all__ = ["GRACE_S", "Output", "Process", "ProgramError", "command_of", "waited_s"]
 
 GRACE_S: Final = 2.0
-"""How long a replica may take to end after SIGTERM before it is killed."""
+"""Maximum seconds that a replica may take to exit after SIGTERM before it is killed."""
 _POLL_S: Final = 0.0005
 _KEPT_CHUNKS: Final = 16
 _CHUNK_BYTES: Final = 4096
@@ -35,15 +35,15 @@ _MEMORY_UNIT_PER_KB: Final = 1024 if sys.platform == "darwin" else 1
 
 @dataclass(slots=True)
 class Output:
-    """The end of what a replica printed on one stream; older output is let go."""
+    """Bounded tail of a replica's stdout or stderr; older output is discarded."""
 
     stream: IO[bytes]
     heard: Callable[[bytes], None] = lambda _: None
-    """Is told of each chunk."""
+    """Callback that receives each chunk as it is read."""
     chunks: deque[bytes] = field(default_factory=lambda: deque(maxlen=_KEPT_CHUNKS))
 
     def drain(self) -> bool:
-        """Take some of what is there, without waiting; False at the end of the stream."""
+        """Read a bounded amount of available output without blocking; return False at end of file."""
         with contextlib.suppress(BlockingIOError):
             for _ in range(_KEPT_CHUNKS):
                 chunk = os.read(self.stream.fileno(), _CHUNK_BYTES)
@@ -54,13 +54,13 @@ class Output:
         return True
 
     def last_lines(self) -> str:
-        """The last lines, as text."""
+        """Return the last 12 lines of output as text."""
         lines = b"".join(self.chunks).decode(errors="replace").strip().splitlines()
         return "\n".join(lines[-_LAST_LINES:])
 
 
 def waited_s(process: int | str) -> float | None:
-    """How long the threads of a process have waited for a processor, together; None where the system does not tell."""
+    """Return the total seconds that a process's threads have waited for a CPU; None if the OS does not report it."""
     try:
         threads = Path(f"/proc/{process}/task").iterdir()
         return sum(int((thread / "schedstat").read_text().split()[1]) for thread in threads) / 1e9
@@ -69,12 +69,12 @@ def waited_s(process: int | str) -> float | None:
 
 
 class Process:
-    """One replica's process, in a process group of its own, so that Ctrl-C in the terminal does not reach it."""
+    """A replica's OS process. It has its own process group, so that Ctrl-C in the terminal does not reach it."""
 
     def __init__(self, name: NodeId, command: Sequence[str], environment: Mapping[str, str]) -> None:
         self.name = name
         try:
-            self._popen = subprocess.Popen(  # noqa: S603 (running the program that the user named is the purpose)
+            self._popen = subprocess.Popen(  # noqa: S603 (runs the program that the user named)
                 command,
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.PIPE,
@@ -82,7 +82,7 @@ class Process:
                 env=environment,
                 process_group=0,
                 bufsize=0,
-                preexec_fn=BEFORE_EXEC,  # noqa: PLW1509 (with one thread, nothing can hold a lock in the fork)
+                preexec_fn=BEFORE_EXEC,  # noqa: PLW1509 (single-threaded, so no lock is held at fork)
             )
         except OSError as error:
             reason = (error.strerror or "unknown reason").lower()
@@ -96,15 +96,15 @@ class Process:
         self._exit: Exit | None = None
 
     def pause(self) -> None:
-        """Stop the process where it stands."""
+        """Suspend the process with SIGSTOP."""
         self._signal(signal.SIGSTOP)
 
     def resume(self) -> None:
-        """Let the process go on."""
+        """Resume the process with SIGCONT."""
         self._signal(signal.SIGCONT)
 
     def cpu_s(self) -> float | None:
-        """Processor time used so far, in seconds; None where the system does not tell."""
+        """Return the CPU seconds used so far; None if the OS does not report them."""
         try:
             fields = Path(f"/proc/{self._popen.pid}/stat").read_text().rpartition(")")[2].split()
         except OSError:
@@ -112,21 +112,21 @@ class Process:
         return (int(fields[11]) + int(fields[12])) / _TICKS_PER_S
 
     def waited_s(self) -> float | None:
-        """How long it has wanted a processor and had none, in seconds; None where the system does not tell."""
+        """Return the seconds that the process has waited for a CPU; None if the OS does not report them."""
         return waited_s(self._popen.pid)
 
     def silence(self, port: int) -> str:
-        """Why nothing was heard of it at `port`; empty where the system does not tell."""
+        """Return a diagnosis of why the process has sent nothing to `port`; empty if the OS gives no information."""
         return diagnose_missing_hello(self._popen.pid, port)
 
     def poll(self) -> Exit | None:
-        """How the process ended, if it has."""
+        """Return the exit status, or None if the process is still running."""
         if self._exit is None:
             self._reap(None, forced=False)
         return self._exit
 
     def terminate(self, while_waiting: Callable[[], None], grace_s: float = GRACE_S) -> Exit:
-        """End the process by SIGTERM and wait until it is gone; kill it after `grace_s`."""
+        """Send SIGTERM and wait for the exit; send SIGKILL after `grace_s` seconds."""
         if (ended := self.poll()) is not None:
             return ended
         began = time.monotonic()
@@ -138,7 +138,7 @@ class Process:
         return self._exit if self._exit is not None else self.kill(began)
 
     def crash(self) -> Exit:
-        """End the process as a power cut would, and wait until it is gone; being killed so is no fault of its own."""
+        """Simulate a crash with SIGKILL and wait for the exit, which does not count as ignoring SIGTERM."""
         if (ended := self.poll()) is not None:
             return ended
         self._signal(signal.SIGKILL)
@@ -148,7 +148,7 @@ class Process:
         return self._exit
 
     def kill(self, began: float | None = None) -> Exit:
-        """End the process at once, by force."""
+        """Send SIGKILL, wait for the exit and mark it as forced."""
         self._signal(signal.SIGKILL)
         while not self._reap(began, forced=True):
             time.sleep(_POLL_S)
@@ -160,7 +160,7 @@ class Process:
             os.kill(self._popen.pid, number)
 
     def _reap(self, began: float | None, *, forced: bool) -> bool:
-        """Take the process's end from the system, with what it used; False while it still runs."""
+        """Collect the exit status and resource usage without blocking; return False if the process is still running."""
         if self._exit is not None:
             return True
         pid, status, used = os.wait4(self._popen.pid, os.WNOHANG)
@@ -180,7 +180,7 @@ class Process:
         return True
 
     def _end_group(self) -> None:
-        """Kill what the replica may have started itself and left behind."""
+        """Kill any child processes that the replica left in its process group."""
         with contextlib.suppress(ProcessLookupError, PermissionError):
             os.killpg(self._popen.pid, signal.SIGKILL)
 
@@ -189,12 +189,12 @@ class Process:
         return self.stderr.last_lines() or self.stdout.last_lines()
 
     def drain(self) -> None:
-        """Take some of what the process printed, so that it never waits for a reader."""
+        """Read pending stdout and stderr, so that the process never blocks on a full pipe."""
         for output in (self.stdout, self.stderr):
             output.drain()
 
     def close(self) -> None:
-        """Let go of the pipes."""
+        """Close the stdout and stderr pipes."""
         for output in (self.stdout, self.stderr):
             output.stream.close()
 

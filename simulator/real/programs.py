@@ -1,4 +1,4 @@
-"""What is run as a replica: a program, perhaps with arguments, or a sentence that says why it cannot be."""
+"""Resolution of `--replica` to a command line, with clear errors for programs that cannot be executed."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ _MARK: Final = b"#!"
 
 
 class ProgramError(Exception):
-    """The program cannot be started as a replica; the text says why in one sentence."""
+    """The replica program cannot be started; the message gives the reason in one sentence."""
 
 
 def command_of(program: Path | str) -> tuple[str, ...]:
-    """How to run `program`: a file, or a file or command of PATH with arguments, as one writes them in a shell.
+    """Return the argument list for `program`: a file, or a shell-quoted command line that names a file or PATH command.
 
-    A `.py` file without its run bit is run by this Python.
+    A `.py` file that is not executable is run with this interpreter.
     """
     text = str(program)
     if Path(text).is_file():
@@ -37,7 +37,9 @@ def command_of(program: Path | str) -> tuple[str, ...]:
 
 
 def _command(path: Path, named: str) -> tuple[str, ...]:
-    """Its links are not followed: what a Python belongs to shows in the name by which it is called."""
+    """Return the command that runs `path`. Symlinks are not resolved: Python finds its virtualenv by the
+    invoked path.
+    """
     absolute = str(path.absolute())
     if os.access(path, os.X_OK):
         _check_beginning(path, named)
@@ -48,12 +50,14 @@ def _command(path: Path, named: str) -> tuple[str, ...]:
 
 
 def _check_beginning(path: Path, named: str) -> None:
-    """Find out what the system would say less clearly, and only once the run has begun."""
+    """Check the shebang line in advance; the OS would report a bad one less clearly, and only after the run has
+    started.
+    """
     try:
         with path.open("rb") as file:
             head = file.read(_HEAD_BYTES)
     except OSError:
-        return  # who may run a program need not be allowed to read it
+        return  # an executable need not be readable
     if head.startswith(codecs.BOM_UTF8 + _MARK):
         raise ProgramError(
             f"{named}: it begins with a byte-order mark, so the system does not see its first line: save it without."

@@ -1,4 +1,4 @@
-"""How much waits at another program's UDP socket on this machine."""
+"""Receive queue length of another process's UDP socket, read from /proc on Linux."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ from typing import Final
 _UDP_SOCKETS: Final = Path("/proc/self/net/udp")
 _LOCAL_ADDRESS: Final = 1
 _QUEUES: Final = 4
-"""Columns of that table: 'ADDRESS:PORT', and 'SENT:RECEIVED' in bytes, all in hexadecimal digits."""
+"""Column indexes in /proc/self/net/udp: 'ADDRESS:PORT', and 'TX:RX' queue bytes, all in hexadecimal."""
 
 
 def waiting_bytes(host: str, port: int) -> int | None:
-    """The bytes of a receive buffer that are taken, as the system counts them; None where it does not tell.
+    """Return the bytes used in a UDP socket's receive buffer, as the kernel counts them.
 
-    Nothing waits where no socket is.
+    Returns 0 if there is no such socket, and None if the OS does not report it.
     """
     try:
         rows = _UDP_SOCKETS.read_text("ascii").splitlines()[1:]

@@ -1,4 +1,6 @@
-"""The simulator's end of a replica's way to the network: a UDP socket, and what came while there was much to do."""
+"""The simulator's UDP socket for one replica, with user-space queues that prevent buffer overflows in both
+directions.
+"""
 
 from __future__ import annotations
 
@@ -17,20 +19,20 @@ _BUFFER_BYTES: Final = 4 * 1024 * 1024
 _KEPT_BYTES_MAX: Final = 4 * _BUFFER_BYTES
 _DATAGRAM_BYTES: Final = 65_536
 _OVERHEAD_BYTES: Final = 1024
-"""A system counts a datagram for up to twice what it holds, and up to that much more."""
+"""Maximum fixed overhead in bytes that the OS charges per datagram, on top of up to twice its payload."""
 _READ_BYTES_PER_S: Final = 25_000_000
-"""Where the system does not tell: a replica that has much to do, on a machine that has, too, still reads so fast."""
+"""Assumed minimum read rate of a busy replica on a busy machine, used if the OS does not report its queue length."""
 _SHARE_TAKEN: Final = 1 / 8
-"""Of a replica's buffer."""
+"""Maximum fraction of a replica's receive buffer that the simulator fills."""
 _SHARE_ANSWERED: Final = 1 / 4
-"""Of the buffer at this end; replicas speak to one another, too."""
+"""Maximum fraction of the simulator's receive buffer for client replies; the rest is for traffic between replicas."""
 _LOOPBACK: Final = "127.0.0.1"
 _BUFFER_FULL: Final = frozenset({errno.EAGAIN, errno.EWOULDBLOCK, errno.ENOBUFS, errno.EMSGSIZE})
-"""What systems say of a datagram that their buffers do not hold."""
+"""Error numbers with which operating systems reject a datagram that does not fit their buffers."""
 
 
 def open_socket() -> socket.socket:
-    """A UDP socket on a free port of `localhost` that never waits, with as large buffers as the system allows."""
+    """Open a non-blocking UDP socket on a free `localhost` port, with the largest buffers that the OS allows."""
     opened = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     for buffer in (socket.SO_RCVBUF, socket.SO_SNDBUF):
         _enlarge(opened, buffer)
@@ -40,10 +42,10 @@ def open_socket() -> socket.socket:
 
 
 class HubSocket:
-    """Loses nothing where the system has room for a few hundred datagrams only, here and at the replica's socket.
+    """UDP socket that loses no datagrams even if OS buffers hold only a few hundred, at either end.
 
-    So whoever has much to do calls `collect` now and then, and what was there is kept until it is taken; and what the
-    replica has no room for waits here until it has read: call `send_waiting` again and again while `is_behind`.
+    Inbound: a busy caller calls `collect` regularly, which queues datagrams until `take`. Outbound: datagrams that do
+    not fit the replica's buffer are queued; call `send_waiting` repeatedly while `is_behind`.
     """
 
     def __init__(self) -> None:
@@ -54,18 +56,18 @@ class HubSocket:
         self._unsent: Final[deque[tuple[bytes, Address]]] = deque()
         self._unsent_bytes = 0
         self._unread_bytes = 0.0
-        """What the replica has not read, at most; as it was at `_measured_at`."""
+        """Upper bound on the unread bytes in the replica's receive buffer; last measured at `_measured_at`."""
         self._measured_at = 0.0
 
     @property
     def port(self) -> int:
-        """Where a replica finds it."""
+        """Local port to which the replica sends its datagrams."""
         _, port = self.socket.getsockname()
         return int(port)
 
     @property
     def small_buffer_warning(self) -> str:
-        """A sentence, when the system has given less room than was asked for; empty when it has not."""
+        """Warning text if the OS granted a smaller receive buffer than requested; otherwise empty."""
         if self._buffer_bytes >= _BUFFER_BYTES:
             return ""
         return (
@@ -75,16 +77,18 @@ class HubSocket:
 
     @property
     def reply_buffer_bytes(self) -> float | None:
-        """In bytes, where a burst of them might be lost; None where there is room enough."""
+        """Buffer budget in bytes for client replies if a burst could overflow the buffer; None if it is large
+        enough.
+        """
         return self._buffer_bytes * _SHARE_ANSWERED if self.small_buffer_warning else None
 
     @property
     def has_collected(self) -> bool:
-        """Whether anything was collected that nobody has taken."""
+        """True if datagrams have been collected but not yet taken."""
         return bool(self._kept)
 
     def collect(self) -> None:
-        """Make room in the system's buffer."""
+        """Move pending datagrams from the OS buffer to the user-space queue."""
         with contextlib.suppress(BlockingIOError):
             while self._kept_bytes < _KEPT_BYTES_MAX:
                 payload, address = self.socket.recvfrom(_DATAGRAM_BYTES)
@@ -92,7 +96,7 @@ class HubSocket:
                 self._kept_bytes += len(payload)
 
     def take(self) -> tuple[bytes, Address] | None:
-        """The next datagram, and where it came from; None when there is none."""
+        """Return the next datagram and its source address; None if there is none."""
         if not self._kept:
             try:
                 return self.socket.recvfrom(_DATAGRAM_BYTES)
@@ -104,11 +108,11 @@ class HubSocket:
 
     @property
     def is_behind(self) -> bool:
-        """Whether anything waits until the replica has read what it was sent."""
+        """True if outbound datagrams are queued until the replica has read earlier ones."""
         return bool(self._unsent)
 
     def send(self, payload: bytes, address: Address) -> None:
-        """Send a datagram, as soon as the replica has room for it; as on any network, what never finds room is lost."""
+        """Send a datagram once it fits the replica's buffer; drop it if the outbound queue is full."""
         unread_bytes = self._unread_bytes + buffer_cost(payload)
         if unread_bytes <= self._buffer_bytes * _SHARE_TAKEN and not self._unsent:
             self._transmit(payload, address, unread_bytes)
@@ -118,14 +122,14 @@ class HubSocket:
             self.send_waiting()
 
     def send_waiting(self) -> None:
-        """Send what the replica has room for by now."""
+        """Send queued datagrams while they fit the replica's buffer."""
         while self._unsent and self._fits(*self._unsent[0]):
             payload, address = self._unsent.popleft()
             self._unsent_bytes -= len(payload)
             self._transmit(payload, address, self._unread_bytes + buffer_cost(payload))
 
     def _transmit(self, payload: bytes, address: Address, unread_bytes: float) -> None:
-        """Send a datagram, after which the replica has not read so much."""
+        """Send a datagram, and set the estimate of the replica's unread bytes to `unread_bytes`."""
         self._unread_bytes = unread_bytes
         try:
             self.socket.sendto(payload, address)
@@ -134,19 +138,20 @@ class HubSocket:
                 raise
 
     def look_ahead(self, address: Address) -> None:
-        """Find out now, while there is time, what the replica has read, if that would soon have to be known."""
+        """Measure the replica's unread bytes during idle time, if the estimate is past half its limit."""
         if self._unread_bytes > self._buffer_bytes * _SHARE_TAKEN / 2:
             self._measure_unread(address)
 
     def forget_waiting(self) -> None:
-        """The replica is gone, and what waits for it is lost."""
+        """Discard queued outbound datagrams after the replica has exited."""
         self._unsent.clear()
         self._unsent_bytes = 0
 
     def _fits(self, payload: bytes, address: Address) -> bool:
-        """Whether little of the replica's buffer is taken afterwards, or all of it was free.
+        """Return True if the datagram fits in the allowed share of the replica's buffer, or that buffer is empty.
 
-        Little, so that answers come a few at a time, too: this end may have as little room.
+        The share is small so that replies also arrive a few at a time, since the simulator's buffer may be just as
+        small.
         """
         room = max(self._buffer_bytes * _SHARE_TAKEN - buffer_cost(payload), 0.0)
         if self._unread_bytes > room:
@@ -154,7 +159,7 @@ class HubSocket:
         return self._unread_bytes <= room
 
     def _measure_unread(self, address: Address) -> None:
-        """Find out what the replica has not read, or guess where the system does not tell."""
+        """Update the count of the replica's unread bytes from the OS, or estimate it from the elapsed time."""
         measured_at, self._measured_at = self._measured_at, time.monotonic()
         waiting = waiting_bytes(*address)
         if waiting is None:
@@ -164,17 +169,17 @@ class HubSocket:
             self._unread_bytes = waiting
 
     def close(self) -> None:
-        """Let the port go."""
+        """Close the socket and release its port."""
         self.socket.close()
 
 
 def buffer_cost(payload: bytes) -> int:
-    """What a datagram takes of a buffer, at most."""
+    """Return an upper bound on the socket buffer bytes that a datagram occupies."""
     return 2 * len(payload) + _OVERHEAD_BYTES
 
 
 def _enlarge(opened: socket.socket, buffer: int) -> None:
-    """Ask for much, and for half of that where it is refused, as long as it is more than there is."""
+    """Request a large socket buffer, halving the size after each refusal while it still exceeds the current size."""
     wanted = _BUFFER_BYTES
     while wanted > opened.getsockopt(socket.SOL_SOCKET, buffer):
         try:
@@ -186,7 +191,7 @@ def _enlarge(opened: socket.socket, buffer: int) -> None:
 
 
 def _local_address() -> str:
-    """What `localhost` stands for; the address that every machine has, where the name is not known."""
+    """Return the address of `localhost`, or 127.0.0.1 if the name does not resolve."""
     try:
         return socket.gethostbyname("localhost")
     except OSError:

@@ -1,4 +1,4 @@
-"""Why nothing is heard of a process, so far as the system tells (on Linux)."""
+"""Diagnosis of a replica that never sent hello, from its open UDP sockets in /proc (Linux only)."""
 
 from __future__ import annotations
 
@@ -12,12 +12,14 @@ _PROCESSES: Final = Path("/proc")
 _TABLES: Final = ("udp", "udp6")
 _ADDRESS: Final = 1
 _INODE: Final = 9
-"""Columns of the system's tables of sockets."""
+"""Column indexes in /proc/self/net/udp and udp6."""
 _SOCKET: Final = re.compile(r"socket:\[(\d+)\]")
 
 
 def diagnose_missing_hello(group: int, port: int) -> str:
-    """What the processes of a group lack that were to say hello to `port`; empty where nobody knows."""
+    """Describe the UDP sockets of a process group that should have sent hello to `port`; empty if /proc is
+    unavailable.
+    """
     ports = _udp_ports()
     if ports is None:
         return ""
@@ -29,7 +31,7 @@ def diagnose_missing_hello(group: int, port: int) -> str:
 
 
 def _udp_ports() -> dict[str, int] | None:
-    """The port of each UDP socket on this machine, by its inode; None where the system has no such table."""
+    """Return the port of every UDP socket on this machine, keyed by inode; None if /proc has no socket table."""
     found: dict[str, int] | None = None
     for table in _TABLES:
         try:
@@ -44,7 +46,7 @@ def _udp_ports() -> dict[str, int] | None:
 
 
 def _processes_of(group: int) -> Iterator[Path]:
-    """A replica may be a script that has started another program."""
+    """Yield the /proc directories of a process group; a replica may be a script that starts another program."""
     for process in _PROCESSES.iterdir():
         if process.name.isdigit():
             try:
@@ -57,7 +59,7 @@ def _processes_of(group: int) -> Iterator[Path]:
 def _sockets_of(process: Path) -> Iterator[str]:
     try:
         for opened in (process / "fd").iterdir():
-            if (match := _SOCKET.fullmatch(os.readlink(opened))) is not None:  # noqa: PTH115 (it leads to no path)
+            if (match := _SOCKET.fullmatch(os.readlink(opened))) is not None:  # noqa: PTH115 (the target is not a path)
                 yield match[1]
     except OSError:
         return

@@ -1,1 +1,1 @@
-"""What a run leaves behind for people: the network's own trail, and what replicas print."""
+"""Files recorded during a run: the network trail and the replicas' output logs."""

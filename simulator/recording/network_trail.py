@@ -1,4 +1,4 @@
-"""Writing the network's own trail (`trail.network.events`) while a run goes on, when there is nothing better to do."""
+"""Writer of the network trail (format: `trail.network.events`), which defers file writes to the run's idle time."""
 
 from __future__ import annotations
 
@@ -21,16 +21,19 @@ from trail.network.display import as_json, unicode
 from trail.network.events import Event, Fate
 
 _BATCH: Final = 16
-"""So many events are written in one go while a run is at rest: it is away for a fraction of a millisecond."""
+"""Number of events written per idle moment, which blocks the run for a fraction of a millisecond."""
 _WAITING_MAX: Final = 5_000
 _WAITING_BYTES_MAX: Final = 32_000_000
-"""Beyond these, a lot is written with each event that comes, whoever has to wait for that."""
+"""Maximum buffered events and bytes. Beyond either, each new event forces a batch write, even if that delays
+the run.
+"""
 
 
 class NetworkTrail(RunObserver):
-    """Keeps what it is told until the run is at rest, or there is much of it, and writes it to `network.jsonl`.
+    """Observer that buffers a run's events and writes them to `network.jsonl` when the run is idle or the buffer is
+    full.
 
-    `clock` is that of the replicas' trails.
+    `clock` must be the clock used in the replicas' trails.
     """
 
     def __init__(
@@ -50,7 +53,7 @@ class NetworkTrail(RunObserver):
         self._answer: events.RequestAnswered | None = None
 
     def begin(self, config: Config, *, scenario: str, program: str, seed: int) -> None:
-        """The first line: what is played."""
+        """Record the trail's first line: scenario, program, seed and node IDs."""
         self._note(
             events.RunBegan(
                 at=self._clock(),
@@ -66,30 +69,30 @@ class NetworkTrail(RunObserver):
         )
 
     def close(self) -> None:
-        """Write what waits."""
+        """Write all buffered events and close the file."""
         self._write(len(self._waiting))
         self._file.close()
 
-    # --- what a witness is told ----------------------------------------------------------------------------------
+    # --- observer callbacks ------------------------------------------------------------------------------------------
 
     def noted(self, text: str) -> None:
-        """Something happened to replicas or network, in words."""
+        """Record a journal line about the replicas or the network."""
         self._note(events.RunNoted(at=self._clock(), text=unicode(text)))
 
     def requests_begin(self) -> None:
-        """The first request is due."""
+        """Record that the client load starts."""
         self._note(events.RequestsBegan(at=self._clock()))
 
     def started(self, replica: NodeId, process: int) -> None:
-        """A process of a replica is started."""
+        """Record that a replica's process was started."""
         self._note(events.ReplicaStarted(at=self._clock(), replica=replica, process=process))
 
     def ready(self, replica: NodeId, process: int) -> None:
-        """It has said hello."""
+        """Record that a replica's process has sent hello."""
         self._note(events.ReplicaReady(at=self._clock(), replica=replica, process=process))
 
     def ended(self, replica: NodeId, process: int, state: str, how: Exit) -> None:
-        """It is gone."""
+        """Record that a replica's process has exited."""
         self._note(
             events.ReplicaEnded(
                 at=self._clock(),
@@ -102,11 +105,11 @@ class NetworkTrail(RunObserver):
         )
 
     def leader_changed(self, leader_term: LeaderTerm) -> None:
-        """A replica begins to say of itself that it leads."""
+        """Record that a replica has started to name itself as leader."""
         self._note(events.LeaderNamed(at=self._clock(), leader=leader_term.leader, term=leader_term.term))
 
     def sent(self, src: NodeId, dst: NodeId, kind: str, payload: bytes, fate: Fate) -> int:
-        """A replica has sent another a message."""
+        """Record a message between replicas, and return its sequence number."""
         self._number += 1
         message = self._kept(payload)
         self._note(
@@ -117,44 +120,44 @@ class NetworkTrail(RunObserver):
         return self._number
 
     def arrived(self, number: int, *, is_received: bool) -> None:
-        """A message that was under way has come."""
+        """Record the arrival of a message that was in flight."""
         self._note(events.DatagramArrived(at=self._clock(), number=number, is_received=is_received))
 
     def request_sent(self, replica: NodeId, payload: bytes, first: str) -> None:
-        """A client has sent a request."""
+        """Record a client request; `first` is the MID of the request's first attempt."""
         message = self._kept(payload)
         self._note(events.RequestSent(at=self._clock(), replica=replica, first=first, message=message))
 
     def reply_sent(self, replica: NodeId, payload: bytes) -> None:
-        """A replica has answered a client."""
+        """Record a replica's reply to a client."""
         message = self._kept(payload)
         self._answer = events.RequestAnswered(at=self._clock(), replica=replica, verdict="", message=message)
         self._note(self._answer)
 
     def reply_flagged(self, verdict: str) -> None:
-        """Something is wrong with the answer that came last."""
+        """Mark the most recently recorded reply as a duplicate or as incorrect."""
         if self._answer is not None:
             self._answer.verdict = verdict
 
     def incorrect(self, replica: NodeId, payload: bytes, why: str) -> None:
-        """A replica has sent what reaches nobody."""
+        """Record a datagram that was discarded because it violates the simulator protocol."""
         message = self._kept(payload)
         self._note(events.DatagramIncorrect(at=self._clock(), src=replica, why=why, message=message))
 
     def forged(self, replica: NodeId, payload: bytes) -> None:
-        """A replica is sent a hostile datagram."""
+        """Record a malformed datagram that the simulator sent to a replica."""
         message = self._kept(payload)
         self._note(events.DatagramForged(at=self._clock(), dst=replica, message=message))
 
     def on_idle(self) -> bool:
-        """Nothing else is to be done for some milliseconds: write a lot, and say whether that was not all."""
+        """Write one batch of buffered events; return True if more remain."""
         self._write(_BATCH)
         return bool(self._waiting)
 
     # --- the file ------------------------------------------------------------------------------------------------
 
     def _kept(self, payload: bytes) -> msgspec.Raw:
-        """The datagram as it is: it becomes readable when it is written."""
+        """Wrap a raw payload for buffering and count its size; conversion to JSON is deferred until it is written."""
         self._waiting_bytes += len(payload)
         return msgspec.Raw(payload)
 

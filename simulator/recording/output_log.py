@@ -1,4 +1,4 @@
-"""What replicas print, kept with the time at which it came: a text file for each replica, whatever bytes it is."""
+"""Timestamped text log of each replica's stdout and stderr; bytes that are not printable text are escaped."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ Stream: TypeAlias = Literal["out", "err"]
 
 _FIRST_BYTES: Final = 500_000
 _LAST_BYTES: Final = 500_000
-"""Of what is more than both, the middle is left out."""
+"""Maximum bytes kept from the start and from the end of a replica's output; the middle is omitted."""
 _CHUNK_BYTES: Final = 100
-"""A chunk takes so much memory beside what is in it."""
+"""Memory overhead in bytes that is counted per chunk, in addition to its content."""
 _LINE_BYTES_MAX: Final = 4096
-"""A line that goes on without an end is broken here."""
+"""Maximum bytes buffered for an unterminated line before it is split."""
 
 
 class _Chunk(NamedTuple):
@@ -34,27 +34,27 @@ class _Chunk(NamedTuple):
 
 
 class OutputLog:
-    """One replica's file: a line for each that it printed, behind seconds from the first request and the stream.
+    """Output log of one replica. Each line is prefixed with the seconds since the first request and the stream name.
 
-    There is none while it prints nothing.
+    The file is created only when the replica prints something.
     """
 
     def __init__(self, directory: Path, replica: NodeId, now: Callable[[], float]) -> None:
         self._file: Final = RunFile(directory / f"{replica}{PRINTED}")
         self._now: Final = now
         self._begun: Final[dict[Stream, _Chunk]] = {}
-        """What came of a line whose end did not."""
+        """The incomplete last line of each stream."""
         self._first_bytes = 0
         self._last: Final[deque[_Chunk]] = deque()
         self._last_bytes = 0
         self._left_out_bytes = 0
 
     def listener(self, stream: Stream) -> Callable[[bytes], None]:
-        """What takes the chunks of one of its streams."""
+        """Return a callback that logs chunks read from `stream`."""
         return lambda content: self._hear(_Chunk(self._now(), stream, content))
 
     def close(self) -> None:
-        """Write what is left."""
+        """Write the buffered tail and any incomplete lines, and close the file."""
         if self._left_out_bytes:
             self._end_lines()
             self._write(self._now(), "out", f"[{self._left_out_bytes:,} bytes are left out here]".encode())

@@ -1,4 +1,4 @@
-"""A file that a run writes while it goes on: where the disk refuses, the file ends, and the run does not."""
+"""Best-effort output file of a run: a write error ends the file but does not abort the run."""
 
 from __future__ import annotations
 
@@ -9,7 +9,9 @@ from typing import BinaryIO, Final, TextIO
 
 
 class RunFile:
-    """Begun with the first line; when the disk refuses, that is said once on `complaints`, and the rest is lost."""
+    """Append-only file, created on first write. A write error is reported once on `complaints`; later data is
+    dropped.
+    """
 
     def __init__(self, path: Path, complaints: TextIO | None = None) -> None:
         self.path: Final = path
@@ -18,7 +20,7 @@ class RunFile:
         self._has_ended = False
 
     def write(self, lines: bytes) -> None:
-        """Write whole lines."""
+        """Append complete lines, unless the file is closed or an earlier write failed."""
         if self._has_ended:
             return
         try:
@@ -29,7 +31,7 @@ class RunFile:
             self._end(error)
 
     def close(self) -> None:
-        """Nothing more will come."""
+        """Flush and close the file; later writes are ignored."""
         try:
             if self._file is not None:
                 self._file.close()

@@ -1,1 +1,1 @@
-"""What came of a run: figures, verdict and report."""
+"""Results of a run: statistics, checks and the report."""

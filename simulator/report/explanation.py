@@ -1,4 +1,4 @@
-"""What is said of a check that did not hold."""
+"""Explanation of a failed check, as it appears in the report."""
 
 from __future__ import annotations
 
@@ -7,15 +7,15 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Explanation:
-    """The few events that explain it, from the first to the last."""
+    """The events that led to a failed check, in time order, with a likely cause."""
 
     check: str
     events: tuple[str, ...]
-    """A line each, behind seconds from the first request."""
+    """One line per event, prefixed with the seconds since the first request."""
     guess: str
-    """What is usually wrong when that is seen; empty where nothing is usual."""
+    """The usual cause of this symptom; empty if there is none."""
 
     @property
     def lines(self) -> tuple[str, ...]:
-        """For people: the events, and the guess marked as one."""
+        """Display lines: the events, followed by the likely cause, labelled as a guess."""
         return (*self.events, f"A guess: {self.guess}") if self.guess else self.events

@@ -1,4 +1,4 @@
-"""Where a command is to write: tried before the work and not after it, without a trace of the trial."""
+"""Output files and directories: writability checks that run before the work and leave nothing behind, and writing."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from simulator.scenarios.loading import ConfigError
 
 
 def check_file(path: Path, what: str) -> None:
-    """Raise `ConfigError` unless `path` can be written; `what` it is to hold, such as 'the report', is for people."""
+    """Raise `ConfigError` unless `path` is writable; `what` names the content in the message, such as 'the report'."""
     try:
         if path.is_dir() or not path.parent.is_dir():
             raise ConfigError(f"{path}: {what} cannot be written there; name a file in a directory that exists.")
@@ -19,7 +19,7 @@ def check_file(path: Path, what: str) -> None:
 
 
 def check_directory(path: Path) -> None:
-    """Raise `ConfigError` unless trails can be kept in `path`, a directory that is there or one that can be made."""
+    """Raise `ConfigError` unless `path` is a writable directory for trails, or can be created as one."""
     try:
         if not path.is_dir() and (path.exists() or not path.parent.is_dir()):
             raise ConfigError(
@@ -32,7 +32,7 @@ def check_directory(path: Path) -> None:
 
 
 def write_file(path: Path, content: bytes, what: str) -> None:
-    """Write it, or raise `ConfigError`."""
+    """Write `content` to `path`, or raise `ConfigError`; `what` names the content in the message."""
     try:
         path.write_bytes(content)
     except OSError as error:
@@ -40,12 +40,14 @@ def write_file(path: Path, content: bytes, what: str) -> None:
 
 
 def reason_of(error: OSError) -> str:
-    """What the system says, to stand within a sentence."""
+    """Return the OS error text in lower case, for use inside a sentence."""
     return (error.strerror or str(error)).lower()
 
 
 def _try_file(path: Path) -> None:
-    """Open it as for writing; a pipe or a device is left alone, for opening it may be noticed."""
+    """Test that `path` can be opened for writing. Pipes and devices are skipped, since opening them has side
+    effects.
+    """
     is_new = not path.exists()
     if not is_new and not path.is_file():
         return

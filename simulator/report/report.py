@@ -1,4 +1,4 @@
-"""The report of a run: plain data, for people (`text`) and as JSON (`--json`)."""
+"""The report of a run as plain data, which is rendered as text (module `text`) or JSON (`--json`)."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ SCHEMA_VERSION = 1
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TrafficStats:
-    """Messages between replicas, as counted when they were sent, and what became of them."""
+    """Counts of messages between replicas, taken at send time, and of the faults applied to them."""
 
     total: int
     by_type: dict[str, int]
@@ -33,20 +33,20 @@ class TrafficStats:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReplicaStats:
-    """One replica, or of one that was restarted its last process; None where it is not known."""
+    """Statistics of one replica, from its last process if it was restarted; unknown values are None."""
 
     name: NodeId
     state: str
     ready_ms: float | None
-    """From its start to its hello."""
+    """Milliseconds from process start to hello."""
     ready_cpu_ms: float | None
     cpu_s: float | None
     memory_peak_kb: int | None
     exit_code: int | None
     exit_ms: float | None
-    """From SIGTERM to its end."""
+    """Milliseconds from SIGTERM to exit."""
     last_words: str
-    """The last that it printed, when it ended by itself or with an error."""
+    """The last lines of output, if the process exited with an error; otherwise empty."""
     term: int | None
     commit_index: int | None
     restarts: int
@@ -54,7 +54,7 @@ class ReplicaStats:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Leadership:
-    """A replica began to say of itself that it leads, `at` seconds from the first request."""
+    """Start of a leadership: a replica first named itself as leader `at` seconds after the first request."""
 
     leader: NodeId
     term: int | None
@@ -63,7 +63,7 @@ class Leadership:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FailoverStats:
-    """A leader was taken away; `took_ms` until clients were served again, None if never."""
+    """One loss of the leader; `took_ms` is the time until clients were served again, or None if they never were."""
 
     leader: NodeId
     cause: str
@@ -73,25 +73,25 @@ class FailoverStats:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Report:
-    """All that is to be said about one run. Times `at` are seconds from the first request."""
+    """Complete results of one run. All `at` times are seconds since the first request."""
 
     scenario: str
     program: str
     seed: int
     ignored: tuple[str, ...]
-    """Unknown fields at the top level of the configuration, with the known ones that they resemble."""
+    """Unknown top-level configuration fields, each with the known field that it resembles."""
     passed: bool
     too_busy: str
-    """Why nothing follows from the checks that did not hold: the machine was late. Empty where something does."""
+    """Reason why the failed checks are inconclusive (the machine was overloaded); otherwise empty."""
     checks: tuple[Check, ...]
     benchmarks: tuple[Benchmark, ...]
     requests: RequestStats
     failures: int
-    """As the contract counts them."""
+    """Number of `fail` replies plus unanswered requests."""
     answers: Latency
-    """Every answer to an attempt, redirects included."""
+    """Latency from each attempt to its reply, including redirects."""
     served: Latency
-    """From when a client first wanted something until it was done."""
+    """Latency from a request's first attempt to its `ok`, across redirects and retries."""
     traffic: TrafficStats
     replicas: tuple[ReplicaStats, ...]
     leaders: tuple[Leadership, ...]
@@ -100,18 +100,18 @@ class Report:
     exit_ms_max: float
     duration_s: float
     incorrect: tuple[Entry, ...]
-    """The first of them, at most 20."""
+    """The first incorrect responses, at most 20."""
     violation: Violation | None
     journal: tuple[Entry, ...]
     trail: str
-    """The directory of the run's trails; empty when it was not kept."""
+    """Directory of the run's trails; empty if they were not kept."""
     explanations: tuple[Explanation, ...] = ()
-    """Of checks that did not hold: the few events that explain them."""
+    """Explanations of the failed checks, each with the events that led to it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReportFile:
-    """What `--json` writes."""
+    """Top-level object of the file that `--json` writes."""
 
     version: int
     passed: bool
@@ -119,7 +119,7 @@ class ReportFile:
 
 
 def make_report(run: Run, scenario: str, program: str, ignored: tuple[str, ...] = ()) -> Report:
-    """Sum up a run that is over and whose replicas have ended; `ignored` are unknown fields of its configuration."""
+    """Build the report of a finished run whose replicas have exited; `ignored` lists unknown configuration fields."""
     requests = count_requests(run)
     violation = check(run.clients.history(), zero_s=run.config.start_wait)
     checks = run_checks(run, requests, violation)
@@ -163,7 +163,7 @@ def make_report(run: Run, scenario: str, program: str, ignored: tuple[str, ...] 
 
 
 def with_check(report: Report, more: Check) -> Report:
-    """The report with one thing more that must hold."""
+    """Return a copy of the report with one more check, and the overall verdict updated."""
     return replace(
         report,
         checks=(*report.checks, more),
@@ -173,7 +173,7 @@ def with_check(report: Report, more: Check) -> Report:
 
 
 def encode_reports(reports: Iterable[Report]) -> bytes:
-    """Write reports as the JSON that `--json` promises."""
+    """Encode reports in the documented format of `--json`."""
     runs = tuple(reports)
     file = ReportFile(version=SCHEMA_VERSION, passed=all(run.passed for run in runs), runs=runs)
     return to_json(file, indent=2) + b"\n"

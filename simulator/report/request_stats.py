@@ -1,4 +1,4 @@
-"""What a run's figures are, once it is over; the report is made from them."""
+"""Request statistics of a finished run, as input for the checks and the report."""
 
 from __future__ import annotations
 
@@ -12,38 +12,38 @@ from simulator.run.run import Run
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RequestStats:
-    """Requests of one run, each counted once whatever its attempts."""
+    """Request and reply counts of one run; a request counts once, however many attempts it took."""
 
     sent: int
-    """To some replica at least; `gets` and `puts` count those, too, for which there was none."""
+    """Requests sent to at least one replica. `gets` and `puts` also include those for which no replica was alive."""
     gets: int
     gets_answered: int
     puts: int
     puts_answered: int
     ungenerated_gets: int
-    """Gets that became puts, for no client had a key to read; part of `puts`."""
+    """Gets that were sent as puts because no client had a key to read; included in `puts`."""
     unsent: int
-    """A burst that did not get through within the lifetime, or a run that was ended early."""
+    """Requests never generated, because a burst did not finish within the lifetime or the run was aborted."""
     ok: int
     redirects: int
     fails: int
     duplicates: int
     repeats: int
-    """So many of all messages to replicas were second ones, under a MID that had been sent before."""
+    """Retransmissions: messages to replicas that reused an earlier MID."""
     unanswered_killed: int
-    """Never answered, and last sent to a process that the simulator killed."""
+    """Unanswered requests that were last sent to a process that the simulator killed."""
     unanswered_other: int
     unasked: int
-    """Never sent, and so never answered: no replica lived to be asked when the client wanted it."""
+    """Requests never sent, and so never answered, because no replica was alive at the time."""
 
     @property
     def failures(self) -> int:
-        """As the contract counts them: `fail` answers, and requests that were never answered."""
+        """Failures as the simulator protocol defines them: `fail` replies plus unanswered requests."""
         return self.fails + self.unanswered_killed + self.unanswered_other + self.unasked
 
 
 def count_requests(run: Run) -> RequestStats:
-    """Count a run's requests."""
+    """Count the requests and replies of a finished run."""
     requests = run.clients.requests
     answers = run.clients.answers
     unanswered = [request for request in requests if request.attempts and request.answered_at is None]

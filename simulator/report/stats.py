@@ -1,4 +1,4 @@
-"""Figures of a run: percentiles, and the tiers in which the contract grades them."""
+"""Latency percentiles, and grading of a run's metrics into tiers (bonus, full, partial, none)."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ _TIERS: Final[tuple[Tier, Tier, Tier]] = ("bonus", "full", "partial")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Benchmark:
-    """One figure that the contract grades; `tier` is None when the configuration has no thresholds for it.
+    """One graded metric; `tier` is None if the configuration has no thresholds for it.
 
-    `value` is None when there was nothing to measure, which is in the tier `none`.
+    `value` is None if there was nothing to measure, which is graded as tier `none`.
     """
 
     name: str
@@ -28,7 +28,7 @@ class Benchmark:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Latency:
-    """How long something took, in milliseconds, over `count` of them; all 0 when there were none."""
+    """Latency distribution in milliseconds over `count` samples; all values are 0 if there are no samples."""
 
     count: int
     median_ms: float
@@ -38,7 +38,7 @@ class Latency:
 
 
 def tier_of(value: float | None, thresholds: Thresholds) -> Tier:
-    """Grade a figure: the first tier whose threshold it does not exceed."""
+    """Return the best tier whose threshold `value` does not exceed."""
     if value is None:
         return "none"
     for tier, threshold in zip(_TIERS, thresholds, strict=True):
@@ -48,14 +48,14 @@ def tier_of(value: float | None, thresholds: Thresholds) -> Tier:
 
 
 def percentile(ordered: Sequence[float], fraction: float) -> float:
-    """The smallest of the values that at least `fraction` of them do not exceed; 0 when there are none."""
+    """Return the nearest-rank percentile of sorted values, for a `fraction` from 0 to 1; 0 if there are none."""
     if not ordered:
         return 0.0
     return ordered[max(0, math.ceil(fraction * len(ordered)) - 1)]
 
 
 def median(ordered: Sequence[float]) -> float:
-    """The middle value, or the mean of the two in the middle; 0 when there are none."""
+    """Return the median of sorted values; 0 if there are none."""
     middle = len(ordered) // 2
     if len(ordered) % 2:
         return ordered[middle]
@@ -63,7 +63,7 @@ def median(ordered: Sequence[float]) -> float:
 
 
 def latency_of(durations_s: Iterable[float]) -> Latency:
-    """Sum up durations, given in seconds."""
+    """Compute the latency distribution of durations given in seconds."""
     ordered = sorted(duration * 1000 for duration in durations_s)
     return Latency(
         count=len(ordered),
@@ -77,7 +77,7 @@ def latency_of(durations_s: Iterable[float]) -> Latency:
 def benchmarks_of(
     asked: Benchmarks, *, total_msgs: int, failures: int, duplicates: int, median_latency_s: float | None
 ) -> tuple[Benchmark, ...]:
-    """Grade the four figures of the contract."""
+    """Grade message count, failures, duplicates and median latency against the configured thresholds."""
     figures = (
         ("total_msgs", float(total_msgs), asked.total_msgs),
         ("failures", float(failures), asked.failures),

@@ -1,4 +1,4 @@
-"""The report of a run for people, and the table that closes several."""
+"""Text rendering of reports: the full report of one run, and the summary lines and table for several."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _JOURNAL_SHOWN: Final = 60
 _ALIKE_SHOWN: Final = 5
 _INCORRECT: Final = "incorrect: "
 _COLUMNS_MAX: Final = 118
-"""So wide are the lines that explain a check, before they are indented with all others."""
+"""Maximum width in columns of an explanation's lines, before the section's indentation is added."""
 _COLUMNS: Final = (
     "scenario",
     "held",
@@ -34,12 +34,12 @@ _COLUMNS: Final = (
 
 
 def full_text(report: Report) -> str:
-    """Everything about one run, verdict first and last."""
+    """Render the full report of one run, with the verdict in the first and last lines."""
     return "\n".join(_full_lines(report)) + "\n"
 
 
 def summary_line(report: Report) -> str:
-    """One run in a line; one that failed in a few, with what broke and where its trail is."""
+    """Render a one-line summary of a run; a failed run gets extra lines for its failed checks and trail directory."""
     verdict = "held  " if report.passed else "BUSY  " if report.too_busy else "FAILED"
     answers = report.answers
     figures = (
@@ -54,7 +54,7 @@ def summary_line(report: Report) -> str:
 
 
 def summary_table(reports: Sequence[Report]) -> str:
-    """Several runs, summed up by scenario."""
+    """Render a table of several runs with one row per scenario, followed by the overall verdict."""
     names = dict.fromkeys(report.scenario for report in reports)
     rows = [_row(name, [report for report in reports if report.scenario == name]) for name in names]
     busy = sum(bool(report.too_busy) for report in reports)
@@ -65,7 +65,7 @@ def summary_table(reports: Sequence[Report]) -> str:
 
 
 def _row(scenario: str, reports: Sequence[Report]) -> tuple[str, ...]:
-    """The worst of each figure over a scenario's runs, and the tiers of those that held."""
+    """Build a scenario's table row: the worst value of each metric over its runs, and the tiers of the passed runs."""
     failovers = [each.took_ms for report in reports for each in report.failovers]
     known = [took for took in failovers if took is not None]
     never = len(failovers) - len(known)
@@ -94,7 +94,7 @@ def _worst(latencies_ms: Iterable[float], digits: int) -> str:
 
 
 def _ms(latency: Latency, value_ms: float, width: int) -> str:
-    """One of the figures of `latency`, as wide whether there is one or not."""
+    """Format a latency value at a fixed width, or 'none' at the same width if there are no samples."""
     return f"{value_ms:{width}.2f} ms" if latency.count else "none".rjust(width + 3)
 
 
@@ -128,7 +128,7 @@ def _full_lines(report: Report) -> Iterator[str]:
 
 
 def _trail(report: Report) -> Iterator[str]:
-    """Where it is; and, where something is to be found out, what to do with it."""
+    """Yield the trail directory and, if a check failed, the command that summarizes it."""
     yield report.trail
     if not all(check.held for check in report.checks):
         yield f"{command()} audit summary {report.trail}    # sums it up; timeline and page show more"
@@ -150,7 +150,7 @@ def _verdict(report: Report) -> str:
 
 
 def _journal(report: Report) -> Iterator[str]:
-    """Of incorrect answers in a row only the first: below the checks stands what they have in common."""
+    """Yield journal lines, collapsing long runs of incorrect responses, which are summarized under the checks."""
     alike = 0
     for entry in report.journal[:_JOURNAL_SHOWN]:
         alike = alike + 1 if entry.text.startswith(_INCORRECT) else 0
@@ -171,7 +171,7 @@ def _checks(report: Report) -> Iterator[str]:
 
 
 def _explanation(explanation: Explanation) -> Iterator[str]:
-    """Times in a column of their own, and all else beside it."""
+    """Yield an explanation's lines, wrapped so that the timestamps form their own column."""
     beside = " " * 18
     for line in explanation.events:
         yield from wrap(line, _COLUMNS_MAX, initial_indent=" " * 8, subsequent_indent=beside)
@@ -264,7 +264,7 @@ def _replicas(report: Report) -> Iterator[str]:
 
 
 def _replica_stats(replica: ReplicaStats) -> Iterator[str]:
-    """What is known of a replica: of its process nothing, where it has none."""
+    """Yield the known statistics of a replica; a replica in virtual time has no process statistics."""
     ready = "never ready" if replica.ready_ms is None else f"ready {replica.ready_ms:.0f} ms"
     yield ready + ("" if replica.ready_cpu_ms is None else f" ({replica.ready_cpu_ms:.0f} ms cpu)")
     if replica.cpu_s is not None:

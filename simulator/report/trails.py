@@ -1,4 +1,4 @@
-"""What is made of the trails that a run's replicas left: a check that they verify, and a page that shows the run."""
+"""Post-processing of a run's trails: verification for `--verify`, and the HTML page for `--page`."""
 
 from __future__ import annotations
 
@@ -11,11 +11,13 @@ CHECK_NAME = "trails verify"
 
 
 def check(directory: Path) -> Check:
-    """Whether every actor, run again, did what its trail says, and no rule was broken."""
-    from audit.reading.directory import read  # noqa: PLC0415  # the same
-    from audit.reading.files import ReadError  # noqa: PLC0415  # only who asks for it needs what a replica is made of
-    from audit.rules.finding import first_finding  # noqa: PLC0415  # the same
-    from audit.rules.verify import HELD, verify  # noqa: PLC0415  # the same
+    """Replay every actor from the trails, and check that its output matches the recording and no invariant is
+    violated.
+    """
+    from audit.reading.directory import read  # noqa: PLC0415 # imports the replica's code
+    from audit.reading.files import ReadError  # noqa: PLC0415 # as above
+    from audit.rules.finding import first_finding  # noqa: PLC0415 # as above
+    from audit.rules.verify import HELD, verify  # noqa: PLC0415 # as above
 
     try:
         verdict = verify(read(directory))
@@ -27,7 +29,7 @@ def check(directory: Path) -> Check:
 
 
 def show(directory: Path, out: Path, title: str) -> None:
-    """Write the page of the run; raises ConfigError with a sentence when that cannot be."""
+    """Write the run's HTML page to `out`, or raise `ConfigError`."""
     from audit.page.command import page_of  # noqa: PLC0415  # as above
     from audit.reading.directory import read  # noqa: PLC0415  # as above
     from audit.reading.files import ReadError  # noqa: PLC0415  # as above

@@ -1,4 +1,4 @@
-"""Whether a run held: what the contract demands, and what this simulator demands beside it."""
+"""Pass/fail checks of a finished run: the requirements of the simulator protocol, plus this simulator's own."""
 
 from __future__ import annotations
 
@@ -13,21 +13,21 @@ from simulator.run.run import Run
 from simulator.scenarios.ids import NodeId
 
 _LATE_S: Final = 0.01
-"""A first leader that comes so long after the first request is late."""
+"""Seconds after the first request from which the first leader counts as late."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Check:
-    """One thing that must hold."""
+    """Result of one pass/fail check of a run."""
 
     name: str
     held: bool
     detail: str
-    """What was seen, and what is allowed."""
+    """The observed value and the allowed limit, as text."""
 
 
 def run_checks(run: Run, figures: RequestStats, violation: Violation | None) -> tuple[Check, ...]:
-    """Judge a run that is over and whose replicas have ended."""
+    """Evaluate all checks on a finished run whose replicas have exited."""
     return (*_answers(run, figures, violation), *_replicas(run), *_state(run, figures), *_traffic(run))
 
 
@@ -75,7 +75,7 @@ def _replicas(run: Run) -> Iterator[Check]:
 
 
 def _with_reasons(run: Run, silent: list[NodeId]) -> str:
-    """Their names, each behind the others that are silent for the same reason."""
+    """Format the IDs of replicas that never sent hello, grouped by diagnosis."""
     by_reason: dict[str, list[str]] = {}
     for name in silent:
         by_reason.setdefault(run.cluster.replicas[name].silence, []).append(name)
@@ -83,7 +83,7 @@ def _with_reasons(run: Run, silent: list[NodeId]) -> str:
 
 
 def _is_silent(replica: Replica) -> bool:
-    """Whether it was started and never said hello; one whose disk is damaged does right not to begin."""
+    """Return True if the replica started but never sent hello, unless it rightly refused to start on a corrupt disk."""
     is_refused = replica.state is State.KILLED and replica.may_fail
     return replica.started_at is not None and replica.ready_at is None and not is_refused
 
@@ -113,7 +113,7 @@ def _state(run: Run, figures: RequestStats) -> Iterator[Check]:
 
 
 def _unasked(figures: RequestStats) -> str:
-    """Those that nobody could be sent: they are missing among the answers, which other checks judge."""
+    """Describe requests that no replica was alive to receive; other checks count them as unanswered."""
     return f"; for {figures.unasked} more no replica lived to be asked" if figures.unasked else ""
 
 
@@ -124,9 +124,9 @@ def _fraction(name: str, failed: int, total: int, allowed: float) -> Check:
 
 
 def _why_puts(run: Run) -> str:
-    """Why gets became puts: until there is a leader, no put is acknowledged, and of few requests the first weigh much.
+    """Explain why gets were sent as puts: no put succeeds before a leader exists, which weighs heavily in a short run.
 
-    Clients that read what nobody wrote would show little of the replicas, so this is asked of the load, too.
+    The load itself is checked because clients that only read unwritten keys would hardly test the replicas.
     """
     what = "; the others became puts, for no client had a key of an acknowledged put yet"
     if not run.cluster.leader_terms:
@@ -159,6 +159,6 @@ def _traffic(run: Run) -> Iterator[Check]:
 
 
 def slowest_exit_ms(run: Run) -> float:
-    """The longest time from SIGTERM to the end of a replica, in milliseconds."""
+    """Return the longest time in milliseconds that a replica took to exit after SIGTERM."""
     exits = [replica.exit for replica in run.cluster.replicas.values() if replica.exit is not None]
     return max((how.took_ms for how in exits if how.took_ms is not None), default=0.0)
