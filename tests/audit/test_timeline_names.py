@@ -71,11 +71,13 @@ def test_a_name_that_there_is_not_is_no_run_to_follow(run: Path, capsys: pytest.
 
 
 def test_every_event_that_is_written_anywhere_is_known() -> None:
-    """A dotted name in the source is one, if it is not that of a file."""
+    """Every dotted name in a replica's source is a trail event, except file names and the names of log lines."""
     rooms = ("actors", "trail", "recording", "kvstore", "server")
     sources = [ROOT / "node.py", *(path for room in rooms for path in (ROOT / room).rglob("*.py"))]
-    named = {name for path in sources for name in re.findall(r'"([a-z_]+\.[a-z_]+)"', path.read_text(encoding="utf-8"))}
-    assert {name for name in named if not name.endswith((".py", ".sqlite", ".json", ".pem", ".key"))} == EVENTS
+    texts = [path.read_text(encoding="utf-8") for path in sources if path.parent != ROOT / "trail" / "network"]
+    without_log_lines = re.sub(r'(LogMessage\(\s*[^,]+,\s*|getLogger\()"[a-z_.]+"', "", "\n".join(texts))
+    named = set(re.findall(r'"([a-z_]+\.[a-z_]+)"', without_log_lines))
+    assert {name for name in named if not name.endswith((".py", ".sqlite", ".json", ".pem", ".key", ".html"))} == EVENTS
 
 
 def test_every_event_that_only_the_network_tells_is_known() -> None:

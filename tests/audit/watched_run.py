@@ -59,14 +59,14 @@ class Stage:
     def asks(self, node: str, mid: str, first: str, value: str = "v") -> None:
         """The client sends a put."""
         message = {"type": "put", "src": CLIENT, "dst": node, "leader": "FFFF", "MID": mid, "key": "k", "value": value}
-        self.network.asked(NodeId(node), json.dumps(message).encode(), first)
+        self.network.request_sent(NodeId(node), json.dumps(message).encode(), first)
 
     def answers(self, node: str, kind: str, mid: str, verdict: str = "") -> None:
         """A replica answers it; the client may object."""
         message = {"src": node, "dst": CLIENT, "leader": "0000", "type": kind, "MID": mid}
-        self.network.answered(NodeId(node), json.dumps(message).encode())
+        self.network.reply_sent(NodeId(node), json.dumps(message).encode())
         if verdict:
-            self.network.objects(verdict)
+            self.network.reply_flagged(verdict)
 
     def prints(self, node: str, text: str, stream: str = "out") -> None:
         """A replica prints a line."""
