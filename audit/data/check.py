@@ -12,17 +12,17 @@ from storage.integrity import faults, misnaming
 from util.installation import document
 
 _DESCRIPTION: Final = f"""\
-Check what replicas keep in a data directory (RAFT_DATA; not a trail): the checksum of every
-record, that the log has no gaps and terms never fall in it, that the snapshot has the records that were written last
-and fits the log, that nothing that was acknowledged is missing, the pages of the database, and its write-ahead log;
-and that a directory that bears a replica's name is that replica's. Nothing is changed, and a replica may run meanwhile.
+Check the integrity of a data directory (RAFT_DATA, not a trail). It verifies every record's
+checksum, the database pages and the write-ahead log, and that the log has no gaps or decreasing terms, the snapshot is
+up to date and matches the log, no acknowledged data is missing, and a directory named after a replica belongs to it.
+The check is read-only and is safe while the replica is running.
 {document("storage.md")} describes the directory.
 
-Exit code: 0 when all is well; 1 when anything is damaged or misnamed, each on a line; 2 when any cannot be read."""
+Exit code: 0 no problems; 1 damaged or misnamed data (one line per problem); 2 a directory cannot be read."""
 _EPILOG: Final = """\
 examples:
-  typed-raft audit check data           all replicas that keep something there
-  typed-raft audit check data/0001      one of them"""
+  typed-raft audit check data           all replicas in the directory
+  typed-raft audit check data/0001      one replica"""
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -48,5 +48,5 @@ def _check(directory: Path) -> int:
         raise ReadError(f"{directory}: the database cannot be read: {error}.") from None
     except OSError as error:
         raise ReadError(unreadable(directory, error)) from None
-    print("\n".join(found or [f"{directory}: all is well."]), flush=True)
+    print("\n".join(found or [f"{directory}: no problems found."]), flush=True)
     return 1 if found else 0

@@ -54,17 +54,17 @@ class StoredState:
 def add_data_directory(parser: argparse.ArgumentParser) -> None:
     """Add the DATA_DIR argument to a command."""
     parser.add_argument(
-        "directory", metavar="DATA_DIR", type=Path, help="the directory of one replica, or RAFT_DATA with several"
+        "directory", metavar="DATA_DIR", type=Path, help="one replica's directory, or its parent (RAFT_DATA)"
     )
 
 
 def replicas_of(parsed: argparse.Namespace) -> tuple[Path, ...]:
     """Return the replica directories that DATA_DIR refers to. Raises ReadError if there are none."""
     directory: Path = parsed.directory
-    listing(directory, "the directory of one replica, or the one above it, which was given as RAFT_DATA")
+    listing(directory, "the directory of one replica, or its parent (RAFT_DATA)")
     found = replicas_in(directory)
     if not found:
-        raise ReadError(f"{directory}: no replica keeps anything there; name a directory that was given as RAFT_DATA.")
+        raise ReadError(f"{directory}: no replica data found; specify the directory that was used as RAFT_DATA.")
     return found
 
 
@@ -84,11 +84,11 @@ def _of_one(directory: Path, show: Callable[[Path], int]) -> int:
 
 def unreadable(directory: Path, error: OSError) -> str:
     """Build the error message for an OS error on a file in a replica's directory."""
-    return f"{error.filename or directory}: it cannot be read: {reason_of(error)}."
+    return f"{error.filename or directory}: cannot be read: {reason_of(error)}."
 
 
 def log_index(text: str) -> int:
     """Parse a log index from the command line. Raises `argparse.ArgumentTypeError` unless it is a positive integer."""
     if not (text.isascii() and text.isdigit() and int(text) > 0):
-        raise argparse.ArgumentTypeError(f"{text!r} is no index: the first entry has index 1")
+        raise argparse.ArgumentTypeError(f"{text!r} is not a valid log index: expected an integer of at least 1")
     return min(int(text), INDEX_MAX)

@@ -29,18 +29,18 @@ from storage.watermark import acknowledged
 from util.installation import document
 
 _DESCRIPTION: Final = f"""\
-Show what replicas keep in a data directory (RAFT_DATA; not a trail): term, vote, the cluster's
-members, the snapshot, and the entries that are kept. Nothing is changed, and a replica may run meanwhile.
+Show the contents of a data directory (RAFT_DATA, not a trail): term, vote, cluster members,
+snapshot and log entries. The command is read-only and is safe while the replica is running.
 {document("storage.md")} describes the directory.
 
-Exit code: 0 when nothing that was looked at is amiss; 1 when a record is damaged or missing, or the end of what was
-acknowledged: 'check' then says more; 2 when any cannot be read."""
+Exit code: 0 no problems in the data shown; 1 a record is damaged or missing, or acknowledged data was lost (run
+'check' for details); 2 a directory cannot be read."""
 _EPILOG: Final = """\
 examples:
-  typed-raft audit log data                                all replicas that keep something there
-  typed-raft audit log data/0001 --first 100               one of them, from entry 100 on
+  typed-raft audit log data                                all replicas in the directory
+  typed-raft audit log data/0001 --first 100               one replica, from entry 100 on
   typed-raft audit log data/0001 --first 100 --last 104    its entries 100 to 104
-  typed-raft audit log data/0001 --records                 and what is in its snapshot
+  typed-raft audit log data/0001 --records                 also list the snapshot's records
   typed-raft audit log data/0001 --json                    one line of JSON for each replica"""
 
 
@@ -50,16 +50,16 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.epilog = _EPILOG
     add_data_directory(parser)
     add = parser.add_argument
-    add("--first", metavar="INDEX", type=log_index, help="entries from this index on (default: the first that is kept)")
-    add("--last", metavar="INDEX", type=log_index, help="entries up to this index; no count (default: the last)")
-    add("--records", action="store_true", help="the records of the snapshot, too")
-    add("--json", action="store_true", help="one object for each replica, for machines")
+    add("--first", metavar="INDEX", type=log_index, help="first log index to show (default: the first stored)")
+    add("--last", metavar="INDEX", type=log_index, help="last log index to show, not a count (default: the last)")
+    add("--records", action="store_true", help="also list the snapshot's records")
+    add("--json", action="store_true", help="print one JSON object per replica")
 
 
 def run(parsed: argparse.Namespace) -> int:
     """Show each replica. Return 1 if any data that was read is damaged or missing, 2 if any replica is unreadable."""
     if parsed.first is not None and parsed.last is not None and parsed.first > parsed.last:
-        raise ReadError(f"--first {parsed.first} is behind --last {parsed.last}: there is nothing between them.")
+        raise ReadError(f"--first {parsed.first} is greater than --last {parsed.last}.")
     return for_each_replica(replicas_of(parsed), lambda directory: _show(directory, parsed))
 
 
@@ -77,7 +77,7 @@ def _show(directory: Path, parsed: argparse.Namespace) -> int:
     except OSError as error:
         raise ReadError(unreadable(directory, error)) from None
     except (sqlite3.Error, UnicodeDecodeError) as error:
-        raise ReadError(f"{directory}: the database cannot be read: {error}; 'check' may say more.") from None
+        raise ReadError(f"{directory}: the database cannot be read: {error}; run 'check' for details.") from None
     gone = list(faults_of_end(shown.state, at_least))
     is_asked = bool(parsed.first or parsed.last)
     print(json_of(shown, [*found, *gone]) if parsed.json else table_of(shown, asked=is_asked), flush=True)

@@ -36,7 +36,7 @@ def _heading(shown: StoredState) -> Iterator[str]:
     else:
         yield f"{shown.directory}: replica {identity.replica} of the cluster {', '.join(identity.members)}"
     if state is None:
-        yield f"  term, vote, snapshot and the log's ends {_DAMAGED}"
+        yield f"  term, vote, snapshot and log bounds {_DAMAGED}"
         return
     yield f"  term {state.term}, {f'voted for {state.voted_for}' if state.voted_for else 'no vote'}"
     yield f"  disk {identity.disk if identity else _DAMAGED}; known disks: {_known_disks(identity, state) or 'none'}"
@@ -61,14 +61,14 @@ def _snapshot(state: State) -> str:
 def _ends(state: State) -> str:
     if state.first_index <= state.last_index:
         return f"entries {state.first_index} to {state.last_index}"
-    return f"no entries behind {state.last_index}" if state.last_index else "no entries"
+    return f"no entries after {state.last_index}" if state.last_index else "no entries"
 
 
 def _out_of_range(shown: StoredState, state: State) -> Iterator[str]:
     """Explain which requested entries are absent for a normal reason: compacted, or beyond the end of the log."""
     last = min(shown.last, state.first_index - 1)
     if shown.first <= last:
-        yield f"  there no more, because the snapshot includes what they did: {_numbers((shown.first, last))}"
+        yield f"  compacted into the snapshot: {_numbers((shown.first, last))}"
     if shown.first > state.last_index:
         yield f"  the log ends before entry {shown.first}"
 
@@ -79,7 +79,7 @@ def _records(shown: StoredState, rows: Sequence[RecordRow]) -> Iterator[str]:
     if cells:
         yield from _aligned([_TITLES_OF_RECORDS, *cells], numbers=0)
     if shown.state is not None and shown.lacks_records():
-        yield f"  {_MISSING}: {len(rows)} of {shown.state.records} records are there"
+        yield f"  {_MISSING}: {len(rows)} of {shown.state.records} records found"
 
 
 def _content(row: RecordRow) -> str:

@@ -188,7 +188,7 @@ def _done(record: Did) -> object:
         return Sent(message=_sent(record.value), clock=record.clock)
     decode_call = _CALLS.get((record.port, record.call))
     if decode_call is None:
-        return Undecodable(why=f"no port {record.port} is called {record.call}")
+        return Undecodable(why=f"unknown call {record.call} on port {record.port}")
     return decode_call(record.value)
 
 
@@ -200,5 +200,5 @@ def _sent(value: msgspec.Raw) -> Outbound:
         return _ANSWERS[name](value)
     message = decode(bytes(value), UNBOUNDED)
     if isinstance(message, Rejection | Get | Put):
-        raise UndecodableError(f"no replica sends {kind.type} so")
+        raise UndecodableError(f"invalid outgoing message of type {kind.type}")
     return message

@@ -68,7 +68,7 @@ def decoded(type_name: str, message: msgspec.Raw) -> object:
     """Decode `message` as an instance of the class named `type_name`. Raises UndecodableError."""
     decode_type = _DECODE.get(type_name)
     if decode_type is None:
-        raise UndecodableError(f"no actor takes a {type_name}")
+        raise UndecodableError(f"unknown message class {type_name}")
     try:
         return decode_type(message)
     except (msgspec.DecodeError, ValueError) as error:
@@ -96,7 +96,7 @@ def _decode_inbound(raw: msgspec.Raw) -> Inbound:
 def _decode_acknowledge(raw: msgspec.Raw) -> Acknowledge:
     reply = _wire(_acknowledge.decode(raw).reply)
     if not isinstance(reply, AppendAccepted | VoteReply | Introduced):
-        raise UndecodableError(f"nobody acknowledges with {reply.type}")
+        raise UndecodableError(f"{reply.type} is not an acknowledgement")
     return Acknowledge(reply=reply)
 
 

@@ -56,7 +56,7 @@ def _span(trail: NodeTrail, opened: Opened, offset_s: float) -> _Span:
 def _mixed(spans: Sequence[_Span], place: str) -> Iterator[Problem]:
     """Yield a problem for the first criterion that splits the trails into several runs: members, settings or time."""
     for groups, sign in (
-        (_by_names(spans), "they name different replicas"),
+        (_by_names(spans), "they list different replicas"),
         (_grouped(spans, _policy), "their settings differ"),
         (_by_time(spans), "they were not written at the same time"),
     ):
@@ -68,7 +68,7 @@ def _mixed(spans: Sequence[_Span], place: str) -> Iterator[Problem]:
 
 def _together(group: Sequence[_Span]) -> str:
     files = sorted(file for span in group for file in span.trail.files)
-    return f"{', '.join(files)} belong together" if len(files) > 1 else f"{files[0]} belongs to none of them"
+    return f"{', '.join(files)} belong together" if len(files) > 1 else f"{files[0]} matches no other trail"
 
 
 def _grouped(spans: Sequence[_Span], sign: Callable[[Opened], Hashable]) -> list[list[_Span]]:
@@ -127,8 +127,8 @@ def _restarts(spans: Sequence[_Span]) -> Iterator[Problem]:
     end = 0.0
     for span in spans:
         if span.trail.incarnation > 1 and span.begins > end:
-            forgets = ", and it remembers nothing of before" if span.opened.storage in VOLATILE else ""
-            sentence = f"all replicas had ended when {span.trail.node} was started again{forgets}."
+            forgets = ", without its earlier state" if span.opened.storage in VOLATILE else ""
+            sentence = f"all replicas had stopped when {span.trail.node} was restarted{forgets}."
             yield note(span.trail.files[0], sentence)
         end = max(end, span.ends)
 
@@ -145,7 +145,7 @@ def _missing_replicas(spans: Sequence[_Span], place: str) -> Iterator[Problem]:
     missing = sorted(named - {span.trail.node for span in spans})
     if missing:
         verb = "was" if len(missing) == 1 else "were"
-        yield note(place, f"there is no trail of {', '.join(missing)}, which {verb} part of the cluster.")
+        yield note(place, f"no trail found for {', '.join(missing)}, which {verb} part of the cluster.")
 
 
 def _missing_incarnations(trails: Sequence[NodeTrail]) -> Iterator[Problem]:
@@ -154,4 +154,4 @@ def _missing_incarnations(trails: Sequence[NodeTrail]) -> Iterator[Problem]:
         before = trail.incarnation - 1
         if before and (trail.node, before) not in there:
             name = TrailFile(node=trail.node, incarnation=before, part=1).name
-            yield note(trail.files[0], f"{trail.node} had run before, and {name}, the trail of that, is missing.")
+            yield note(trail.files[0], f"{name}, the trail of the previous run of {trail.node}, is missing.")

@@ -46,7 +46,7 @@ def read(directory: Path) -> Trails:
     if network is not None:
         problems += network.problems
     if not nodes:
-        raise ReadError(f"{directory}: no trail in it can be read: {'; '.join(map(str, problems))}")
+        raise ReadError(f"{directory}: no readable trail: {'; '.join(map(str, problems))}")
     problems += [*_ignored(directory, found.others), *consistency_problems(nodes, str(directory))]
     return Trails(directory=directory, nodes=nodes, problems=tuple(problems), network=network)
 
@@ -59,7 +59,7 @@ def _read_network_only(directory: Path, others: Sequence[str]) -> Trails:
     nodes = replicas_of(network, keeps=_size(directory / FILE) <= KEPT_BYTES_MAX) if not network.is_empty else ()
     if not nodes:
         why = "; ".join(map(str, network.problems)) or f"{FILE} is empty"
-        raise ReadError(f"{directory}: no trail in it can be read: {why}")
+        raise ReadError(f"{directory}: no readable trail: {why}")
     problems = (*network.problems, *_ignored(directory, others))
     return Trails(directory=directory, nodes=nodes, problems=problems, network=network)
 
@@ -83,11 +83,11 @@ def _no_trail_message(directory: Path) -> str:
     """Build the error message for a directory without trails, with a hint if it is a data directory or holds runs."""
     inside = [path for path in directory.iterdir() if holds_a_trail(path)]
     if not inside and replicas_in(directory):
-        return f"{directory}: there is no trail in this directory, but what replicas keep: 'log' shows that."
+        return f"{directory}: this is a data directory, not a trail directory; use 'log' to show it."
     if not inside:
-        return f"{directory}: there is no trail in this directory: no file like 0001.jsonl."
+        return f"{directory}: no trail found (expected files such as 0001.jsonl)."
     newest = max(inside, key=lambda path: path.stat().st_mtime)
-    return f"{directory}: there is no trail in this directory, but there is one in {newest}; name that."
+    return f"{directory}: no trail found; did you mean {newest}?"
 
 
 def _ignored(directory: Path, names: Sequence[str]) -> list[Problem]:
@@ -95,4 +95,4 @@ def _ignored(directory: Path, names: Sequence[str]) -> list[Problem]:
         return []
     listed = ", ".join(names[:_OTHERS_SHOWN])
     more = f" and {len(names) - _OTHERS_SHOWN} more" if len(names) > _OTHERS_SHOWN else ""
-    return [note(str(directory), f"not read, because no replica's trail is called so: {listed}{more}.")]
+    return [note(str(directory), f"ignored files that are not trails: {listed}{more}.")]

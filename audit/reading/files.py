@@ -26,9 +26,9 @@ def listing(directory: Path, wanted: str = "the directory that holds all trails 
     try:
         names = sorted(path.name for path in directory.iterdir())
     except FileNotFoundError:
-        raise ReadError(f"{directory}: there is no such directory.") from None
+        raise ReadError(f"{directory}: no such directory.") from None
     except NotADirectoryError:
-        raise ReadError(f"{directory} is a file; name {wanted}.") from None
+        raise ReadError(f"{directory} is a file; specify {wanted}.") from None
     except OSError as error:
         raise ReadError(f"{directory}: the directory cannot be read: {reason_of(error)}.") from None
     found = {name: trail_file(name) for name in names}

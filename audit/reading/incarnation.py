@@ -83,7 +83,7 @@ class IncarnationReader:
             self._read_part(file, is_last=file is self._files[-1])
             expected = file.part + 1
         if self._continuity.shed:
-            sentence = f"the replica left out {self._continuity.shed} records: it had more to write than it could."
+            sentence = f"the replica dropped {self._continuity.shed} records that it could not write fast enough."
             self._problems.append(note(self._files[0].name, sentence))
 
     def _miss_parts(self, file: TrailFile, expected: int) -> None:
@@ -94,12 +94,12 @@ class IncarnationReader:
         verb = "is" if file.part == expected + 1 else "are"
         self._continuity.interrupt()
         if expected == 1:
-            sentence = f"the beginning ({missing}) is missing, so the replica cannot be run again from its start."
+            sentence = f"the beginning ({missing}) is missing, so the replica cannot be replayed."
             self._problems.append(note(file.name, sentence))
             return
         self._is_interrupted = True
         if expected == 2:
-            sentence = f"{missing} before this file {verb} missing; a replica that may keep few parts deletes these."
+            sentence = f"{missing} before this file {verb} missing, probably deleted by trail rotation."
             self._problems.append(note(file.name, sentence))
         else:
             self._problems.append(damage(file.name, f"{missing} before this file {verb} missing."))
@@ -121,7 +121,7 @@ class IncarnationReader:
         first_line = next(lines, b"")
         refusal = _format_problem(first_line.removesuffix(b"\n"), file)
         if not first_line:
-            self._problems.append(note(file.name, "the file is empty: the replica ended before it wrote."))
+            self._problems.append(note(file.name, "the file is empty: the replica stopped before writing to it."))
         elif refusal is not None:
             self._skip(refusal)
         else:
@@ -137,7 +137,7 @@ class IncarnationReader:
                 self._problems += self._unfinished(f"{file.name}:{reading.number + 1}", is_last=is_last)
             offset += len(line)
         if self._count == before and reading.number:
-            self._skip(damage(file.name, "the file is no trail: no line of it is a record."))
+            self._skip(damage(file.name, "not a trail file: it contains no valid record."))
             return
         self._problems += [*reading.problems, *self._opening_problems(file)]
         self._ended_with = None if reading.checksum is None else (file.part, reading.checksum)
@@ -163,9 +163,9 @@ class IncarnationReader:
         """Report a last line without a newline: expected in the last part after a kill, damage in any other part."""
         self._cut_off = is_last
         if is_last:
-            return [note(place, "the last line is unfinished: the replica was killed while it was written.")]
+            return [note(place, "the last line is incomplete: the replica was killed while writing it.")]
         self._is_interrupted = True
-        return [damage(place, "the last line is unfinished, although another part follows.")]
+        return [damage(place, "the last line is incomplete, although another part follows.")]
 
     def _opening_problems(self, file: TrailFile) -> list[Problem]:
         """Check that the part starts with an `opened` record whose node, incarnation and part match the file name."""
@@ -174,7 +174,7 @@ class IncarnationReader:
             return []
         opened = located.record
         if not isinstance(opened, Opened):
-            return [damage(file.name, "the file does not begin with a record `opened` that can be read.")]
+            return [damage(file.name, "the file does not begin with a valid `opened` record.")]
         said = TrailFile(node=opened.node, incarnation=opened.incarnation, part=opened.part)
         if located.position in self._damaged:
             return []
@@ -190,7 +190,7 @@ class IncarnationReader:
         if part != opened.part - 1 or checksum == opened.before:
             return []
         self._is_interrupted = True
-        return [damage(located.place, f"the end of part {part} is missing: this part went on from another last line.")]
+        return [damage(located.place, f"the end of part {part} is missing: this part continues from a different line.")]
 
 
 def _format_problem(first_line: bytes, file: TrailFile) -> Problem | None:
@@ -205,4 +205,4 @@ def _format_problem(first_line: bytes, file: TrailFile) -> Problem | None:
         return None
     if 1 <= version <= FORMAT:
         return None
-    return damage(file.name, f"the trail is of format {version}; this program reads format {FORMAT}.")
+    return damage(file.name, f"unsupported trail format {version}; this version reads format {FORMAT}.")

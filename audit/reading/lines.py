@@ -109,7 +109,7 @@ class LineDecoder:
         except (msgspec.MsgspecError, ValueError, RecursionError) as error:
             self.unreadable += 1
             self.last_is_damaged = True
-            self._note(f"this line is no record: {_in_a_sentence(error)}.")
+            self._note(f"invalid record: {_in_a_sentence(error)}.")
             return None
         return record
 
@@ -138,8 +138,8 @@ def _written_checksum(line: bytes) -> int | None:
 
 def _checksum_sentence(written: int | None) -> str:
     if written is None:
-        return "this line does not end with a checksum, so nothing shows that it is as it was written."
-    return "the checksum does not fit: this line was changed, or lines before it are missing."
+        return "missing checksum: this line cannot be verified."
+    return "checksum mismatch: this line was changed, or lines before it are missing."
 
 
 def _in_a_sentence(error: Exception) -> str:

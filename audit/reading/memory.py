@@ -32,10 +32,10 @@ def check_memory(command: str, trails: Trails, *, part: float = 1.0) -> None:
     needed = _PROGRAM_BYTES + _MEMORY_PER_BYTE[command] * size * part
     if size <= KEPT_BYTES_MAX or needed <= _WARNING_BYTES:
         return
-    sentence = f"{command} needs some {needed / _GB:.1f} GB of memory for this trail of {size / _GB:.1f} GB"
+    sentence = f"{command} needs about {needed / _GB:.1f} GB of memory for this trail of {size / _GB:.1f} GB"
     free = free_bytes()
     if free is not None and free < needed:
-        raise ReadError(f"{sentence}, and {free / _GB:.1f} GB are free.")
+        raise ReadError(f"{sentence}, but only {free / _GB:.1f} GB are free.")
     sys.stderr.write(f"{sentence}.\n")
 
 

@@ -22,7 +22,7 @@ def add_directory(parser: argparse.ArgumentParser) -> None:
         metavar="TRAIL_DIR",
         type=Path,
         nargs="?",
-        help="the directory of the run's trails (default: the newest under ./runs)",
+        help="trail directory of the run (default: the newest under ./runs)",
     )
 
 
@@ -41,13 +41,11 @@ def newest_run(runs: Path) -> Path:
     names = listing(runs).others if runs.is_dir() else ()
     found = [runs / name for name in names if holds_a_trail(runs / name)]
     if not found:
-        raise ReadError(
-            f"There is no trail under ./{runs}; name the directory of one, or simulate with --trails {runs}."
-        )
+        raise ReadError(f"No trail found under ./{runs}; specify a trail directory, or simulate with --trails {runs}.")
     try:
         return max(found, key=_last_written)
     except OSError as error:
-        raise ReadError(f"{error.filename or runs}: it cannot be read: {reason_of(error)}.") from None
+        raise ReadError(f"{error.filename or runs}: cannot be read: {reason_of(error)}.") from None
 
 
 def _last_written(directory: Path) -> float:
@@ -65,8 +63,8 @@ def require_replica_trails(trails: Trails, command: str) -> None:
     """Raise ReadError if the replicas wrote no trails of their own, and only the network's trail exists."""
     if trails.is_seen_only:
         raise ReadError(
-            f"{trails.directory}: there is no trail in this directory but that of the network, and {command} looks "
-            "inside replicas; these were seen from outside only. summary, timeline and page show this run."
+            f"{trails.directory}: {command} needs the replicas' own trails, but this directory has only the "
+            "network's trail. Use summary, timeline or page for this run."
         )
 
 

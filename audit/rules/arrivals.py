@@ -115,7 +115,7 @@ class Arrivals:
     def unchecked(self) -> tuple[str, ...]:
         """One sentence for each trail that ends although other replicas kept receiving datagrams from its process."""
         return tuple(
-            f"the end of the trail of {name} is missing: others heard of it until {until_s:.3f} s"
+            f"the end of the trail of {name} is missing: others received datagrams from it until {until_s:.3f} s"
             for name, until_s in sorted(self._heard_until_s.items())
         )
 
@@ -215,13 +215,13 @@ class Arrivals:
             sentence = f"{to} received the {what} in the name of {mismatch.src}, which never sent it"
         else:
             changes = _changes(_fields(bytes(_value(sent[0]))), said)
-            sentence = f"{to} received the {what} of {mismatch.src} otherwise than it was sent: {changes}; "
-            sentence += f"its seal fits, so it left {mismatch.src} so"
+            sentence = f"{to} received the {what} from {mismatch.src} with altered content: {changes}; "
+            sentence += f"its checksum is valid, so {mismatch.src} sent it that way"
         self._violations.report(Rule.ARRIVES_AS_SENT, sentence, *sent[:1], mismatch.here)
 
 
 def _value(located: Located) -> msgspec.Raw:
-    assert isinstance(located.record, Did), "only what was sent is kept"
+    assert isinstance(located.record, Did), "only send records are indexed"
     return located.record.value
 
 

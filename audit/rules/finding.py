@@ -15,5 +15,7 @@ def _findings(verdict: Verdict) -> Iterator[str]:
     yield from (str(each) for each in verdict.trails.problems if each.severity is Severity.DAMAGE)
     yield from (f"{each.guilty} diverged, seen at {each.at.place}" for each in verdict.divergences)
     yield from (str(each) for each in verdict.violations)
-    yield from (f"{each.trail.name} was not run to its end: {each.stopped}" for each in verdict.reruns if each.stopped)
+    yield from (
+        f"{each.trail.name} was not replayed to its end: {each.stopped}" for each in verdict.reruns if each.stopped
+    )
     yield from verdict.unchecked

@@ -43,11 +43,11 @@ _RULES_COST: Final = 0.75
 """The time to check the rules, as a fraction of the time to replay the same records."""
 
 _DESCRIPTION: Final = """\
-Run every actor of every replica again, through the same classes, and compare each message and each output with the
-trail; then check Raft's invariants over the whole cluster, and the clients' history."""
+Replay every actor of every replica and compare each message and output with the trail. Then check Raft's invariants
+across the cluster, and check the client history for linearizability."""
 _EPILOG: Final = """\
-Exit code: 0 all held; 1 something diverged, was broken or is damaged; 2 nothing to read; 3 nothing wrong was found, but
-records are missing, so not everything could be checked."""
+Exit code: 0 all checks passed; 1 a divergence, rule violation or damaged trail; 2 no readable trail; 3 no problem
+found, but records are missing, so the check is incomplete."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -192,16 +192,16 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.epilog = _EPILOG
     add_directory(parser)
     parser.add_argument(
-        "--around", type=int, default=6, metavar="N", help="show so many records around a divergence (default: 6)"
+        "--around", type=int, default=6, metavar="N", help="records to show around a divergence (default: 6)"
     )
-    parser.add_argument("--json", action="store_true", help="for machines")
+    parser.add_argument("--json", action="store_true", help="print the result as JSON")
 
 
 def run(parsed: argparse.Namespace) -> int:
     """Verify the trails, print the report and return the exit code."""
     around: int = parsed.around
     if around < 0:
-        raise ReadError(f"--around {around}: no fewer than 0 records can be shown around one.")
+        raise ReadError(f"--around {around}: the number of records must not be negative.")
     directory: Path = directory_of(parsed)
     trails = read_and_warn(directory)
     check_memory("verify", trails)
@@ -223,19 +223,19 @@ def _lines(verdict: Verdict, around: int) -> list[str]:
 
 
 def _rerun_lines(verdict: Verdict) -> list[str]:
-    lines = ["Run again:"]
+    lines = ["Replay:"]
     for each in verdict.reruns:
         what = f"{each.replayed:,} records of {each.actors} actors replayed"
         if each.divergence is not None:
             lines.append(f"  {each.trail.name}  DIVERGED at {each.divergence.at.place}, after {what}")
         elif each.stopped is not None:
-            lines.append(f"  {each.trail.name}  {what}; not further: {each.stopped}")
+            lines.append(f"  {each.trail.name}  {what}; stopped early: {each.stopped}")
         else:
-            end = "; killed: its last line is unfinished" if each.trail.cut_off else ""
-            lines.append(f"  {each.trail.name}  {what}, all as the trail says{end}")
+            end = "; killed: its last line is incomplete" if each.trail.cut_off else ""
+            lines.append(f"  {each.trail.name}  {what}, all match the trail{end}")
     if verdict.other_code:
         names = ", ".join(verdict.other_code)
-        lines.append(f"  Other code than this wrote the trails of {names}: a divergence may be a difference of code.")
+        lines.append(f"  The trails of {names} were written by a different code version, which may cause divergences.")
     return lines
 
 
@@ -260,7 +260,7 @@ def _rule_lines(verdict: Verdict) -> list[str]:
     lines += [f"  BROKEN  {each}" for each in verdict.violations]
     lines += [f"  held    {rule}" for rule in Rule if rule not in broken | verdict.unasked]
     lines += [f"  remark  {sentence}" for sentence in verdict.remarks]
-    return [*lines, *(f"  not all checked: {sentence}" for sentence in verdict.unchecked)]
+    return [*lines, *(f"  not fully checked: {sentence}" for sentence in verdict.unchecked)]
 
 
 def _closing_lines(verdict: Verdict) -> list[str]:

@@ -56,8 +56,8 @@ def test_what_arrives_otherwise_than_it_was_sent_left_its_sender_so(tmp_path: Pa
     second.receives(0.2, resealed(payload, last_log_index=7))
     (sentence,), _ = found(tmp_path, first, second)
     assert sentence == (
-        "0002 received the request_vote with clock 1 of 0001 otherwise than it was sent: last_log_index 0 became 7; "
-        "its seal fits, so it left 0001 so"
+        "0002 received the request_vote with clock 1 from 0001 with altered content: last_log_index 0 became 7; "
+        "its checksum is valid, so 0001 sent it that way"
     )
 
 
@@ -152,7 +152,7 @@ def test_a_trail_whose_end_was_cut_away_is_not_whole(cut: Callable[[list[bytes]]
     verdict = verify(read(tmp_path))
     assert verdict.code == INCOMPLETE
     (sentence,) = _ends(verdict)
-    assert sentence.startswith("the end of the trail of 0001 is missing: others heard of it until 5.9")
+    assert sentence.startswith("the end of the trail of 0001 is missing: others received datagrams from it until 5.9")
 
 
 def test_that_a_replica_stopped_does_not_hide_that_it_was_heard_of_later(tmp_path: Path) -> None:
@@ -186,7 +186,10 @@ def test_what_a_replica_that_stood_still_reads_late_had_come_before(tmp_path: Pa
 
 @pytest.mark.parametrize(
     ("level", "missing"),
-    [("full", ("the end of the trail of 0001 is missing: others heard of it until 9.000 s",)), ("events", ())],
+    [
+        ("full", ("the end of the trail of 0001 is missing: others received datagrams from it until 9.000 s",)),
+        ("events", ()),
+    ],
 )
 def test_what_a_replica_that_was_awake_reads_late_was_sent_late(
     level: str, missing: tuple[str, ...], tmp_path: Path

@@ -26,7 +26,7 @@ def test_a_directory_that_is_not_there_is_one_sentence_and_exit_code_2(
     assert main([command, str(tmp_path / "nowhere")]) == 2
     captured = capsys.readouterr()
     assert captured.out == ""
-    assert captured.err == f"{tmp_path}/nowhere: there is no such directory.\n"
+    assert captured.err == f"{tmp_path}/nowhere: no such directory.\n"
 
 
 def test_the_newest_run_is_read_when_none_is_named(
@@ -50,7 +50,7 @@ def test_no_run_at_all_is_said(
     assert main(["summary"]) == 2
     assert (
         capsys.readouterr().err
-        == "There is no trail under ./runs; name the directory of one, or simulate with --trails runs.\n"
+        == "No trail found under ./runs; specify a trail directory, or simulate with --trails runs.\n"
     )
 
 
@@ -76,7 +76,7 @@ def test_a_run_that_cannot_be_read_hides_no_other(
         assert main(["summary"]) == 0
         assert capsys.readouterr().err == "Reading runs/run-1, the newest run.\n"
         assert main(["summary", "runs"]) == 2
-    assert "there is one in runs/run-1; name that" in capsys.readouterr().err
+    assert "did you mean runs/run-1?" in capsys.readouterr().err
 
 
 def test_every_command_has_help(capsys: pytest.CaptureFixture[str]) -> None:

@@ -28,7 +28,7 @@ def test_what_is_well_is_said_to_be_well(tmp_path: Path, capsys: pytest.CaptureF
     kept(tmp_path)
     SqliteStorage.open(tmp_path, me=PEER, cluster=[ME, *PEERS]).close()
     assert main(["check", str(tmp_path)]) == 0
-    assert lines(capsys) == [f"{tmp_path}/0000: all is well.", f"{tmp_path}/0001: all is well."]
+    assert lines(capsys) == [f"{tmp_path}/0000: no problems found.", f"{tmp_path}/0001: no problems found."]
 
 
 def test_every_damaged_record_is_named(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -59,7 +59,7 @@ def test_a_copy_that_nobody_can_write_to_is_read_without_its_index(
         replica = copied(tmp_path / "running" / ME, tmp_path / "copy")
     with unwritable(replica):
         assert main(["check", str(replica)]) == 0
-        assert lines(capsys) == [f"{replica}: all is well."]
+        assert lines(capsys) == [f"{replica}: no problems found."]
         assert main(["log", str(replica)]) == 0
         assert "entries 1 to 1" in capsys.readouterr().out
 
@@ -70,7 +70,7 @@ def test_one_that_is_damaged_does_not_hide_the_others(tmp_path: Path, capsys: py
     assert main(["check", str(tmp_path)]) == 1
     assert lines(capsys) == [
         f"{tmp_path}/0000: damaged: entries 1 to 4 are missing.",
-        f"{tmp_path}/0001: all is well.",
+        f"{tmp_path}/0001: no problems found.",
     ]
 
 
@@ -142,7 +142,7 @@ def test_a_misnamed_directory_may_be_damaged_too(tmp_path: Path, capsys: pytest.
 def test_a_copy_may_have_any_name(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     copy = kept(tmp_path).rename(tmp_path / "copy of 0000")
     assert main(["check", str(copy)]) == 0
-    assert lines(capsys) == [f"{copy}: all is well."]
+    assert lines(capsys) == [f"{copy}: no problems found."]
 
 
 LOOKS = 10

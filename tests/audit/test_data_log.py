@@ -83,7 +83,7 @@ def test_the_last_index_is_not_taken_for_a_count(capsys: pytest.CaptureFixture[s
     with pytest.raises(SystemExit):
         main(["log", "--help"])
     help_ = " ".join(capsys.readouterr().out.split())
-    assert "--last INDEX entries up to this index; no count" in help_
+    assert "--last INDEX last log index to show, not a count" in help_
     assert "--first 100 --last 104" in help_
 
 
@@ -138,7 +138,7 @@ def test_records_are_shown_when_they_are_asked_for(tmp_path: Path, capsys: pytes
         storage.sync()
     assert shown(capsys, replica, "--records") == [
         "  snapshot of the entries up to 5, of term 3; 5 records",
-        "  no entries behind 5; 3 transactions",
+        "  no entries after 5; 3 transactions",
         "  record           content",
         "  t/1              1",
         "  t/3              3",
@@ -174,8 +174,8 @@ def test_of_a_log_that_was_compacted_what_is_asked_for_is_there_or_it_is_said_wh
 ) -> None:
     lines = shown(capsys, compacted(tmp_path), *arguments)[2:]
     said = [
-        line.replace("  there no more, because the snapshot includes what they did: ", "dropped ")
-        if line.startswith("  the")
+        line.replace("  compacted into the snapshot: ", "dropped ")
+        if line.startswith(("  compacted ", "  the "))
         else int(line.split()[0])
         for line in lines
         if "client" not in line
@@ -186,10 +186,10 @@ def test_of_a_log_that_was_compacted_what_is_asked_for_is_there_or_it_is_said_wh
 @pytest.mark.parametrize(
     ("arguments", "told"),
     [
-        (("--first", "5", "--last", "4"), "--first 5 is behind --last 4: there is nothing between them.\n"),
-        (("--first", "0"), "argument --first: '0' is no index: the first entry has index 1\n"),
+        (("--first", "5", "--last", "4"), "--first 5 is greater than --last 4.\n"),
+        (("--first", "0"), "argument --first: '0' is not a valid log index: expected an integer of at least 1\n"),
         (("--last", "-1"), "argument --last: "),
-        (("--last", "x"), "argument --last: 'x' is no index: the first entry has index 1\n"),
+        (("--last", "x"), "argument --last: 'x' is not a valid log index: expected an integer of at least 1\n"),
     ],
 )
 def test_what_is_no_part_of_a_log_is_refused(
@@ -213,8 +213,8 @@ def test_what_is_no_part_of_a_log_is_refused(
         ("DELETE FROM entries WHERE log_index IN (1, 4)", ["1  MISSING", "4  MISSING"]),
         ("DELETE FROM entries", ["1 to 4  MISSING"]),
         ("UPDATE records SET content = 'red' WHERE name = 'v/colour'", ["v/colour  DAMAGED"]),
-        ("DELETE FROM records WHERE name = 'v/colour'", ["MISSING: 2 of 3 records are there"]),
-        ("DELETE FROM records", ["MISSING: 0 of 3 records are there"]),
+        ("DELETE FROM records WHERE name = 'v/colour'", ["MISSING: 2 of 3 records found"]),
+        ("DELETE FROM records", ["MISSING: 0 of 3 records found"]),
     ],
 )
 def test_what_is_missing_is_marked(
@@ -261,7 +261,7 @@ def test_a_replica_that_runs_is_shown_with_what_it_synced(data: Path, capsys: py
     ("change", "shown"),
     [
         ("UPDATE entries SET term = 2 WHERE log_index = 2", "      2  DAMAGED"),
-        ("DELETE FROM state", "  term, vote, snapshot and the log's ends DAMAGED"),
+        ("DELETE FROM state", "  term, vote, snapshot and log bounds DAMAGED"),
         ("DELETE FROM identity", "/0000: identity DAMAGED"),
     ],
 )
@@ -329,7 +329,7 @@ def test_a_file_that_cannot_be_read_is_one_sentence(
     path.mkdir()
     assert main([command, str(data / ME)]) == 2
     captured = capsys.readouterr()
-    assert (captured.out, captured.err) == ("", f"{path}: it cannot be read: is a directory.\n")
+    assert (captured.out, captured.err) == ("", f"{path}: cannot be read: is a directory.\n")
 
 
 def test_nothing_is_changed_by_looking(data: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -345,14 +345,14 @@ def test_nothing_is_changed_by_looking(data: Path, capsys: pytest.CaptureFixture
 @pytest.mark.parametrize(
     ("name", "told"),
     [
-        ("nowhere", "nowhere: there is no such directory."),
+        ("nowhere", "nowhere: no such directory."),
         (
             "LOCK",
-            "LOCK is a file; name the directory of one replica, or the one above it, which was given",
+            "LOCK is a file; specify the directory of one replica, or its parent (RAFT_DATA)",
         ),
-        ("other", "other: no replica keeps anything there; name a directory that was given as RAFT_DATA."),
+        ("other", "other: no replica data found; specify the directory that was used as RAFT_DATA."),
         ("foreign", "foreign/raft.sqlite is the database of another program; "),
-        ("empty", "empty: the database cannot be read: no such table: identity; 'check' may say more."),
+        ("empty", "empty: the database cannot be read: no such table: identity; run 'check' for details."),
     ],
 )
 @pytest.mark.parametrize("command", ["log", "check"])

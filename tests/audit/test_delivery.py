@@ -54,7 +54,7 @@ def test_what_was_delivered_and_never_read_is_explained(tmp_path: Path) -> None:
     play(msgspec.structs.replace(TROUBLED, extra_events=slow), 1, trails=tmp_path)
     verdict = verify(read(tmp_path))
     assert verdict.code == HELD
-    assert any(remark.endswith("never read: its socket had no room") for remark in verdict.remarks)
+    assert any(remark.endswith("never read: its receive buffer was full") for remark in verdict.remarks)
 
 
 def changed(run: Path, directory: Path, change: Callable[[str], str], marks: str) -> Verdict:

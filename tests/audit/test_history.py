@@ -113,7 +113,7 @@ def test_replicas_whose_clocks_differ_have_no_common_history() -> None:
     get(facts, 1, "g1", "")
     found = facts.history()
     assert found.violations == ()
-    assert found.unchecked == ("The replicas' clocks differ by 0.060 s: what clients saw was not checked as a whole.",)
+    assert found.unchecked == ("The replicas' clocks differ by 0.060 s: linearizability was not checked.",)
 
 
 def test_replicas_of_one_machine_have_a_common_history_although_its_date_was_set_back() -> None:
@@ -133,7 +133,7 @@ def test_an_answer_that_nobody_asked_for() -> None:
     facts.answers(0, "ok", "g1", value="")
     found = facts.history().violations
     assert [each.rule for each in found] == [Rule.ANSWERED_ONCE]
-    assert found[0].sentence == "0000 answers ok to g1 of 0010, who never asked it"
+    assert found[0].sentence == "0000 answers ok to g1 of 0010, which was never requested"
 
 
 def test_a_second_answer() -> None:
@@ -172,7 +172,7 @@ def test_a_put_that_was_denied_and_applied_later() -> None:
     facts.applies(1, 1, entry(1, "p1"))
     found = facts.history().violations
     assert [each.rule for each in found] == [Rule.ANSWER_KEPT]
-    assert found[0].sentence == "0001 applies the put p1 of 0010, who was told that it has no effect"
+    assert found[0].sentence == "0001 applies the put p1 of 0010, which was rejected"
 
 
 def test_a_put_that_was_applied_and_denied_later() -> None:
@@ -234,7 +234,7 @@ def test_a_put_that_nobody_asked_for() -> None:
     facts.applies(0, 1, entry(1, "p1"))
     found = facts.history().violations
     assert [each.rule for each in found] == [Rule.ASKED_FOR]
-    assert found[0].sentence == "0000 applies the put p1 of 0010, who never asked for it"
+    assert found[0].sentence == "0000 applies the put p1 of 0010, which was never requested"
 
 
 def test_a_put_that_a_killed_replica_may_have_been_asked_for() -> None:
@@ -252,7 +252,7 @@ def test_a_put_that_a_replica_without_a_trail_may_have_been_asked_for() -> None:
     facts.applies(0, 1, entry(1, "p1", "one"))
     found = facts.history()
     assert found.violations == ()
-    assert found.unchecked == ("0003 left no trail: what its clients were answered was not checked.",)
+    assert found.unchecked == ("0003 left no trail: its replies to clients were not checked.",)
 
 
 def test_behind_a_gap_nothing_is_said_of_requests_that_may_be_in_it() -> None:
@@ -266,7 +266,7 @@ def test_behind_a_gap_nothing_is_said_of_requests_that_may_be_in_it() -> None:
     found = facts.history()
     assert found.violations == ()
     assert [sentence.partition(":")[0] for sentence in found.unchecked] == [
-        "Of 0000, it left out records that it could not write fast enough"
+        "For 0000, it dropped records that it could not write fast enough"
     ]
 
 
@@ -274,8 +274,7 @@ def test_a_damaged_request_is_a_gap() -> None:
     facts = Facts()
     facts.took(0, "consensus", "Inbound", {"requests": [{"type": "got"}]})
     assert facts.history().unchecked == (
-        "Of 0000, the record at 0000.jsonl:2 cannot be understood: what its clients were answered was not checked in "
-        "full.",
+        "For 0000, the record at 0000.jsonl:2 cannot be decoded: its replies to clients were not fully checked.",
     )
 
 

@@ -103,18 +103,18 @@ def test_whoever_is_met_first(bases: tuple[int, int, int]) -> None:
 
 def test_snapshots_of_the_same_log_say_the_same() -> None:
     cluster = Begun(bases=(5, 5, 5), told={1: instead(records(LOG, 5), "v/x", "1")})
-    assert cluster.said == ["in the snapshot of 0001 up to 5, the key x has another value"]
+    assert cluster.said == ["in the snapshot of 0001 up to 5, the key x has the wrong value"]
 
 
 def test_snapshots_do_not_contradict_one_another_in_terms() -> None:
     cluster = Begun(bases=(3, 5, 5), told={1: instead(records(LOG, 5), "t/0000000000000001", "2")})
     assert cluster.broken[0] == Rule.SNAPSHOT_IS_STATE
-    assert cluster.said[0] == "in the snapshot of 0001 up to 5, the terms are others"
+    assert cluster.said[0] == "in the snapshot of 0001 up to 5, the terms differ from the log"
 
 
 def test_a_snapshot_does_not_contradict_itself() -> None:
     cluster = Begun(bases=(5, 4, 3), told={0: without(records(LOG, 5), "t/0000000000000004")})
-    assert cluster.said[0] == "in the snapshot of 0000 up to 5, the terms are others"
+    assert cluster.said[0] == "in the snapshot of 0000 up to 5, the terms differ from the log"
 
 
 def test_the_same_entry_is_the_same_behind_snapshots_that_end_elsewhere() -> None:
@@ -157,11 +157,14 @@ def test_a_leader_has_what_was_committed_before_the_trails_begin() -> None:
 @pytest.mark.parametrize(
     ("told", "complaint"),
     [
-        ((("v/z", "4"), ("v/x", "again"), ("v/y", "5")), "the key x has another value"),
-        ((("v/z", "4"),), "the key y, written at 8, is not changed"),
-        ((("v/z", "4"), ("v/y", "5")), "the write at 7 is forgotten"),
-        ((("v/z", "4"), ("v/y", "5"), ("w/6", '[[6,"0010","a"]]')), "the writes w/6 are not those that were applied"),
-        ((("v/z", "4"), ("v/y", "5"), ("t/6", "3")), "the terms behind 5 are others"),
+        ((("v/z", "4"), ("v/x", "again"), ("v/y", "5")), "the key x has the wrong value"),
+        ((("v/z", "4"),), "the key y, written at 8, is not updated"),
+        ((("v/z", "4"), ("v/y", "5")), "the write at 7 is missing from the deduplication records"),
+        (
+            (("v/z", "4"), ("v/y", "5"), ("w/6", '[[6,"0010","a"]]')),
+            "the deduplication record w/6 does not match the applied writes",
+        ),
+        ((("v/z", "4"), ("v/y", "5"), ("t/6", "3")), "the terms after 5 differ from the log"),
     ],
 )
 def test_what_has_changed_since_is_judged(told: tuple[tuple[str, str | None], ...], complaint: str) -> None:

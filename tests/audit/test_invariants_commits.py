@@ -29,7 +29,7 @@ def test_all_replicas_apply_the_same() -> None:
     facts.applies(1, 1, entry(1), entry(1, "b"))
     found = facts.invariants().violations
     assert [each.rule for each in found] == [Rule.STATE_MACHINE_SAFETY]
-    assert found[0].sentence == "0001 applies another entry at 2 than was applied before"
+    assert found[0].sentence == "0001 applies a different entry at 2 than was applied before"
     assert found[0].places == ("0000.jsonl:10", "0001.jsonl:6")
 
 
@@ -61,7 +61,7 @@ def test_a_commit_needs_a_majority() -> None:
     facts.applies(0, 1, entry(1), entry(1, "a"))
     found = facts.invariants().violations
     assert [each.rule for each in found] == [Rule.COMMIT_BY_MAJORITY]
-    assert found[0].sentence == "0000 applies up to 2, an entry of term 1, which is stored by 0000, and needs 2"
+    assert found[0].sentence == "0000 applies up to 2, an entry of term 1, which is stored by 0000, but needs 2"
 
 
 def test_a_commit_of_what_nobody_wrote() -> None:
@@ -69,7 +69,7 @@ def test_a_commit_of_what_nobody_wrote() -> None:
     facts.applies(0, 1, entry(1))
     found = facts.invariants().violations
     assert [each.rule for each in found] == [Rule.COMMIT_BY_MAJORITY]
-    assert found[0].sentence == "0000 applies up to 1, an entry of term 1, which is stored by nobody, and needs 2"
+    assert found[0].sentence == "0000 applies up to 1, an entry of term 1, which is stored by no replica, but needs 2"
 
 
 def test_a_commit_of_what_nobody_wrote_in_that_term() -> None:

@@ -17,7 +17,7 @@ def test_a_vote_that_was_not_saved() -> None:
     facts.sends(1, "vote_reply", 0, "log_store", term=2, granted=True)
     found = facts.invariants().violations
     assert [each.rule for each in found] == [Rule.DURABLE_BEFORE_ANSWER]
-    assert found[0].sentence == "0001 gives 0000 its vote of term 2, and its storage holds term 2 and no vote"
+    assert found[0].sentence == "0001 gives 0000 its vote of term 2, but its storage holds term 2 and no vote"
 
 
 @pytest.mark.parametrize(("term", "vote"), [(1, 0), (2, 2)])
@@ -49,7 +49,7 @@ def test_a_candidate_votes_for_itself_before_it_asks() -> None:
     facts.sends(1, "request_vote", 0, term=1, last_log_index=0, last_log_term=0)
     found = facts.invariants().violations
     assert [each.rule for each in found] == [Rule.DURABLE_BEFORE_ANSWER]
-    assert found[0].sentence == "0001 asks 0000 for its vote of term 1, and its storage holds term 0 and no vote"
+    assert found[0].sentence == "0001 asks 0000 for its vote of term 1, but its storage holds term 0 and no vote"
 
 
 def test_a_candidate_that_has_voted_for_itself() -> None:
@@ -68,7 +68,7 @@ def test_entries_that_were_not_stored() -> None:
     acknowledges(facts, 1, 2, term=1)
     found = facts.invariants().violations
     assert [each.rule for each in found] == [Rule.DURABLE_BEFORE_ANSWER]
-    assert found[0].sentence == "0001 acknowledges entries up to 2 in term 1, and its storage holds them up to 1"
+    assert found[0].sentence == "0001 acknowledges entries up to 2 in term 1, but its storage holds them only up to 1"
 
 
 def test_entries_that_were_acknowledged_in_a_term_that_was_not_saved() -> None:

@@ -36,7 +36,7 @@ def test_behind_records_that_were_shed_a_log_is_not_known() -> None:
     facts.applies(1, 9, entry(1))
     found = facts.invariants()
     assert found.violations == ()
-    assert of(found) == ["Of 0001, it left out records that it could not write fast enough"]
+    assert of(found) == ["For 0001, it dropped records that it could not write fast enough"]
 
 
 def test_what_was_broken_before_the_gap_stays_broken() -> None:
@@ -77,7 +77,7 @@ def test_the_first_gap_is_told() -> None:
     facts = Facts()
     shed(facts, 1)
     facts.opened(1, part=3)
-    assert of(facts.invariants()) == ["Of 0001, it left out records that it could not write fast enough"]
+    assert of(facts.invariants()) == ["For 0001, it dropped records that it could not write fast enough"]
 
 
 def test_a_leader_with_a_gap_may_have_had_everything() -> None:
@@ -107,7 +107,7 @@ def test_a_trail_whose_beginning_is_missing() -> None:
     facts.applies(1, 7, entry(1))
     found = facts.invariants()
     assert found.violations == ()
-    assert of(found) == ["Of 0001, the beginning of its trail is missing"]
+    assert of(found) == ["For 0001, the beginning of its trail is missing"]
 
 
 def test_a_trail_with_a_part_missing() -> None:
@@ -116,7 +116,7 @@ def test_a_trail_with_a_part_missing() -> None:
     facts.applies(1, 7, entry(1))
     found = facts.invariants()
     assert found.violations == ()
-    assert of(found) == ["Of 0001, part 2 of its trail is missing"]
+    assert of(found) == ["For 0001, part 2 of its trail is missing"]
 
 
 def test_parts_that_follow_one_another_are_no_gap() -> None:
@@ -132,7 +132,7 @@ def test_a_trail_of_events_only() -> None:
     facts.says(1, "role.changed", role="leader", term=1)
     found = facts.invariants()
     assert [each.rule for each in found.violations] == [Rule.ELECTION_SAFETY]
-    assert of(found) == [f"Of 000{n}, its trail was written at level events, without messages" for n in range(3)]
+    assert of(found) == [f"For 000{n}, its trail was written at level events, without messages" for n in range(3)]
 
 
 def test_a_replica_without_a_trail() -> None:
@@ -146,7 +146,7 @@ def test_a_gap_that_the_reader_knows_of() -> None:
     facts.applies(1, 7, entry(1))
     found = facts.invariants({"0001": "a line is missing"})
     assert found.violations == ()
-    assert of(found) == ["Of 0001, a line is missing"]
+    assert of(found) == ["For 0001, a line is missing"]
 
 
 @pytest.mark.parametrize("value", [{"after": "seven"}, {}, []])
@@ -156,7 +156,7 @@ def test_a_damaged_record_is_a_gap(value: object) -> None:
     facts.applies(1, 7, entry(1))
     found = facts.invariants()
     assert found.violations == ()
-    assert of(found) == ["Of 0001, the record at 0001.jsonl:2 cannot be understood"]
+    assert of(found) == ["For 0001, the record at 0001.jsonl:2 cannot be decoded"]
 
 
 @pytest.mark.parametrize("term", ["one", None])

@@ -29,7 +29,7 @@ def test_one_index_and_term_name_one_entry() -> None:
     facts.appends(1, entry(1, "b"))
     found = facts.invariants().violations
     assert [each.rule for each in found] == [Rule.LOG_MATCHING]
-    assert found[0].sentence == "0001 writes another entry of term 1 at 2 than was written before"
+    assert found[0].sentence == "0001 writes a different entry of term 1 at 2 than was seen before"
     assert found[0].places == ("0000.jsonl:2", "0001.jsonl:3")
 
 
@@ -48,7 +48,7 @@ def test_one_index_and_term_name_one_predecessor() -> None:
     found = facts.invariants().violations
     assert [each.rule for each in found] == [Rule.LOG_MATCHING]
     assert found[0].sentence == (
-        "0001 writes the entry of term 3 at 2 behind one of term 2, which was behind one of term 1 before"
+        "0001 writes the entry of term 3 at 2 after one of term 2, but it previously followed one of term 1"
     )
 
 
@@ -117,7 +117,7 @@ def test_who_has_entered_the_term_of_a_commit_does_not_truncate_it_although_it_h
 
 
 def lagging() -> Facts:
-    """A replica follows the leader of term 3, and has applied what that one committed; its storage is in term 2."""
+    """A replica follows the leader of term 3, but has applied what that one committed; its storage is in term 2."""
     facts = of_a_later_term()
     facts.saves(2, 2)
     facts.says(2, "term.advanced", term=3, previous=2)

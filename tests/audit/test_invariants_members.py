@@ -53,7 +53,7 @@ def test_a_newcomer_does_not_vote_before() -> None:
     change(facts, *FOUNDERS, "0003 voter")
     found = facts.invariants().violations
     assert [each.rule for each in found] == [Rule.VOTES_BEHIND_THE_LOG]
-    assert found[0].sentence == "0000 gives 0003 a vote, which does not have the entry at 2 by which it came"
+    assert found[0].sentence == "0000 promotes 0003 to voter, although it lacks the entry at 2 that added it"
 
 
 def test_a_directory_is_one_member() -> None:
@@ -63,7 +63,7 @@ def test_a_directory_is_one_member() -> None:
     change(facts, *FOUNDERS, "0003 newcomer disk", "0004 newcomer disk")
     found = facts.invariants().violations
     assert [each.rule for each in found] == [Rule.ONE_NAME]
-    assert found[0].sentence == "0000 calls one directory 0003 and 0004"
+    assert found[0].sentence == "0000 gives one data directory the names 0003 and 0004"
 
 
 def test_a_name_is_given_once() -> None:

@@ -39,7 +39,7 @@ def test_an_incarnation_that_enters_is_another_witness_of_the_same_member() -> N
 
 def test_who_enters_is_clear_and_its_memory_is_lost_with_its_process() -> None:
     replica = witnesses().enter("0001", 1)
-    assert replica.is_clear
+    assert replica.is_fully_observed
     assert replica.is_volatile
 
 
@@ -48,12 +48,12 @@ def test_all_is_shown_when_all_members_have_entered() -> None:
     shown = []
     for name in CLUSTER:
         known.enter(name, 1)
-        shown.append(known.show_everything)
+        shown.append(known.are_fully_observed)
     assert shown == [False, False, True]
 
 
 def test_an_incarnation_enters_once() -> None:
     known = witnesses()
     known.enter("0001", 2)
-    with pytest.raises(AssertionError, match="enters once"):
+    with pytest.raises(AssertionError, match="registered only once"):
         known.enter("0001", 2)

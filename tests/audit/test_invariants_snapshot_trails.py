@@ -82,12 +82,18 @@ def test_a_right_snapshot_breaks_nothing(facts: Snapshots) -> None:
 @pytest.mark.parametrize(
     ("last", "changes", "first", "complaint"),
     [
-        (4, RECORDS, 1, "0000 takes a snapshot up to 4, and has applied 3"),
+        (4, RECORDS, 1, "0000 takes a snapshot up to 4, but has applied 3"),
         (3, RECORDS, 5, "0000 takes a snapshot up to 3, and keeps its log from 5 on; it began at 1"),
-        (3, (TERMS, WRITES), 1, "the key k, written at 3, is not changed"),
-        (3, (TERMS, ("v/k", "1"), WRITES), 1, "in the snapshot of 0000 up to 3, the key k has another value"),
-        (3, (VALUE, WRITES), 1, "in the snapshot of 0000 up to 3, the terms behind 0 are others"),
-        (3, (TERMS, VALUE), 1, "the write at 2 is forgotten; the write at 3 is forgotten"),
+        (3, (TERMS, WRITES), 1, "the key k, written at 3, is not updated"),
+        (3, (TERMS, ("v/k", "1"), WRITES), 1, "in the snapshot of 0000 up to 3, the key k has the wrong value"),
+        (3, (VALUE, WRITES), 1, "in the snapshot of 0000 up to 3, the terms after 0 differ from the log"),
+        (
+            3,
+            (TERMS, VALUE),
+            1,
+            "the write at 2 is missing from the deduplication records; "
+            "the write at 3 is missing from the deduplication records",
+        ),
     ],
 )
 def test_a_wrong_one_is_complained_of(
@@ -101,7 +107,7 @@ def test_a_wrong_one_is_complained_of(
 def test_one_that_goes_back_is_complained_of(facts: Snapshots) -> None:
     facts.snaps(0, 3, *RECORDS)
     facts.snaps(0, 2, ("v/k", "1"))
-    assert "0000 takes a snapshot up to 2, and had one up to 3" in facts.complaints
+    assert "0000 takes a snapshot up to 2, but already had one up to 3" in facts.complaints
 
 
 # --- what a leader sends, and a follower takes ---
@@ -141,14 +147,14 @@ def test_what_is_not_durable_is_not_acknowledged(facts: Snapshots, step: str) ->
 @pytest.mark.parametrize(
     ("records", "last", "term", "complaint"),
     [
-        ((TERMS, ("v/k", "1"), WRITES), 3, 1, "in the snapshot of 0002 up to 3, the key k has another value"),
+        ((TERMS, ("v/k", "1"), WRITES), 3, 1, "in the snapshot of 0002 up to 3, the key k has the wrong value"),
         (
             RECORDS,
             3,
             2,
-            "0002 installs a snapshot up to 3, of term 2, and the entry that is committed there is of term 1",
+            "0002 installs a snapshot up to 3, of term 2, but the committed entry there is of term 1",
         ),
-        (RECORDS, 4, 1, "0002 installs a snapshot up to 4, of term 1, and the log is committed up to 3"),
+        (RECORDS, 4, 1, "0002 installs a snapshot up to 4, of term 1, but the log is committed only up to 3"),
     ],
 )
 def test_another_snapshot_than_the_log_makes_is_noticed(
@@ -163,7 +169,7 @@ def test_a_part_is_no_snapshot_yet(facts: Snapshots) -> None:
     facts.takes_chunk(1, chunk(3, TERMS, done=False), told)
     assert facts.complaints == []
     facts.takes_chunk(1, chunk(3, VALUE, offset=1), told)
-    assert facts.complaints == ["0001 begins with a snapshot up to 3, and has applied 3"]
+    assert facts.complaints == ["0001 loads a snapshot up to 3, but has already applied 3"]
 
 
 def test_a_snapshot_is_sent_by_a_leader_only(facts: Snapshots) -> None:
@@ -217,7 +223,7 @@ def test_what_cannot_be_understood_makes_blind(facts: Snapshots, call: str) -> N
     facts.snaps(0, 3, TERMS)
     watching = facts.invariants()
     assert not watching.violations
-    assert any("cannot be understood" in sentence for sentence in watching.unchecked)
+    assert any("cannot be decoded" in sentence for sentence in watching.unchecked)
 
 
 names = st.sampled_from(["v/k", "v/", "t/0000000000000001", "t/0000000000000009", "t/x", "t/-1", "w/1", "w/", "x", ""])

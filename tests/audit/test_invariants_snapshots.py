@@ -56,7 +56,7 @@ def test_what_was_not_applied_is_not_included(cluster: Snapshotting) -> None:
     cluster.applies("0002", 1, LOG[:3])
     cluster.saves(4, name="0002")
     assert cluster.broken == [Rule.SNAPSHOT_COVERS]
-    assert cluster.said == "0002 takes a snapshot up to 4, and has applied 3"
+    assert cluster.said == "0002 takes a snapshot up to 4, but has applied 3"
 
 
 @pytest.mark.parametrize("first", [0, 5])
@@ -70,19 +70,32 @@ def test_the_log_goes_on_where_the_snapshot_ends_or_before_and_never_earlier_tha
 @pytest.mark.parametrize(
     ("told", "complaint"),
     [
-        (without(records(LOG, LAST), "v/y"), "the key y, written at 3, is not changed"),
-        (instead(records(LOG, LAST), "v/x", "1"), "the key x has another value"),
-        (instead(records(LOG, LAST), "v/x", "again"), "the key x has another value"),
-        ((*records(LOG, LAST), ("v/z", "1")), "the key z has another value"),
-        ((*records(LOG, LAST), ("v/y", None)), "the key y has another value"),
-        (without(records(LOG, LAST), SECOND_TERM), "the terms behind 0 are others"),
-        (instead(records(LOG, LAST), SECOND_TERM, "2"), "the terms behind 0 are others"),
-        (without(records(LOG, LAST), WRITES), "the write at 2 is forgotten; the write at 3 is forgotten"),
-        (instead(records(LOG, LAST), WRITES, '[[2,"0010","a"],[3,"0010","b"]]'), "the write at 5 is forgotten"),
-        ((*records(LOG, LAST), ("w/x", '[[4,"0010","a"]]')), "the writes w/x are not those that were applied"),
-        ((*records(LOG, LAST), ("w/x", '[[6,"0010","a"]]')), "the writes w/x are not those that were applied"),
-        ((*records(LOG, LAST), ("w/x", "none")), "the record w/x says nothing"),
-        ((*records(LOG, LAST), ("q/x", "")), "the record q/x says nothing"),
+        (without(records(LOG, LAST), "v/y"), "the key y, written at 3, is not updated"),
+        (instead(records(LOG, LAST), "v/x", "1"), "the key x has the wrong value"),
+        (instead(records(LOG, LAST), "v/x", "again"), "the key x has the wrong value"),
+        ((*records(LOG, LAST), ("v/z", "1")), "the key z has the wrong value"),
+        ((*records(LOG, LAST), ("v/y", None)), "the key y has the wrong value"),
+        (without(records(LOG, LAST), SECOND_TERM), "the terms after 0 differ from the log"),
+        (instead(records(LOG, LAST), SECOND_TERM, "2"), "the terms after 0 differ from the log"),
+        (
+            without(records(LOG, LAST), WRITES),
+            "the write at 2 is missing from the deduplication records; "
+            "the write at 3 is missing from the deduplication records",
+        ),
+        (
+            instead(records(LOG, LAST), WRITES, '[[2,"0010","a"],[3,"0010","b"]]'),
+            "the write at 5 is missing from the deduplication records",
+        ),
+        (
+            (*records(LOG, LAST), ("w/x", '[[4,"0010","a"]]')),
+            "the deduplication record w/x does not match the applied writes",
+        ),
+        (
+            (*records(LOG, LAST), ("w/x", '[[6,"0010","a"]]')),
+            "the deduplication record w/x does not match the applied writes",
+        ),
+        ((*records(LOG, LAST), ("w/x", "none")), "the record w/x is invalid"),
+        ((*records(LOG, LAST), ("q/x", "")), "the record q/x is invalid"),
     ],
 )
 def test_what_has_changed_is_said_and_nothing_else(
@@ -97,7 +110,7 @@ def test_writes_that_could_be_repeated_stay_in_the_snapshot(cluster: Snapshottin
     cluster.saves(4)
     cluster.saves(5, (*changes(LOG, 4, 5), (WRITES, None)), after=4)
     assert cluster.broken == [Rule.SNAPSHOT_IS_STATE]
-    assert cluster.said.endswith(f"the writes {WRITES} are forgotten")
+    assert cluster.said.endswith(f"the deduplication record {WRITES} is deleted too early")
 
 
 def test_writes_that_cannot_be_repeated_any_more_need_not(
@@ -121,10 +134,10 @@ def test_a_record_of_writes_that_nobody_knows_may_be_said_to_be_gone(cluster: Sn
 @pytest.mark.parametrize(
     ("told", "complaint"),
     [
-        (without(records(LOG, LAST), "v/y"), "there are 1 keys, and 2 were written"),
-        (instead(records(LOG, LAST), "v/y", "3"), "the key y has another value"),
-        (without(records(LOG, LAST), "t/0000000000000001"), "the terms behind 0 are others"),
-        (without(records(LOG, LAST), WRITES), "the write at 2 is forgotten"),
+        (without(records(LOG, LAST), "v/y"), "there are 1 keys, but 2 were written"),
+        (instead(records(LOG, LAST), "v/y", "3"), "the key y has the wrong value"),
+        (without(records(LOG, LAST), "t/0000000000000001"), "the terms after 0 differ from the log"),
+        (without(records(LOG, LAST), WRITES), "the write at 2 is missing from the deduplication records"),
     ],
 )
 def test_an_installed_snapshot_says_all(
@@ -144,7 +157,7 @@ def test_what_is_not_committed_is_not_installed() -> None:
     cluster = Snapshotting(LOG[:4])
     cluster.rules.snapshot_installed(cluster.replicas["0001"], 5, 3, records(LOG, 5), HERE)
     assert cluster.broken == [Rule.SNAPSHOT_COVERS]
-    assert cluster.said.endswith("and the log is committed up to 4")
+    assert cluster.said.endswith("but the log is committed only up to 4")
 
 
 def test_what_was_applied_is_not_taken_back_by_a_snapshot(cluster: Snapshotting) -> None:

@@ -73,12 +73,12 @@ def test_a_right_snapshot_may_still_hold_what_belonged_to_a_key_that_is_gone(clu
 @pytest.mark.parametrize(
     ("told", "complaint"),
     [
-        (without(changes(0, LAST), "k/0.0/a"), "the record k/0.0/a is not changed"),
-        (instead(changes(0, LAST), "k/0.0/a", "s2::one"), "the record k/0.0/a says something else"),
-        ((*changes(0, LAST), ("k/0.0/b", "s2::two")), "the record k/0.0/b says something else"),
-        ((*changes(0, LAST), ("k/0.0/c", "s2::two")), "the record k/0.0/c says something else"),
-        (without(changes(0, LAST), "m/0.0/6.0/x"), "the record m/0.0/6.0/x is not changed"),
-        (instead(changes(0, LAST), "m/0.0/6.0/x", "1"), "the record m/0.0/6.0/x says something else"),
+        (without(changes(0, LAST), "k/0.0/a"), "the record k/0.0/a is not updated"),
+        (instead(changes(0, LAST), "k/0.0/a", "s2::one"), "the record k/0.0/a has the wrong content"),
+        ((*changes(0, LAST), ("k/0.0/b", "s2::two")), "the record k/0.0/b has the wrong content"),
+        ((*changes(0, LAST), ("k/0.0/c", "s2::two")), "the record k/0.0/c has the wrong content"),
+        (without(changes(0, LAST), "m/0.0/6.0/x"), "the record m/0.0/6.0/x is not updated"),
+        (instead(changes(0, LAST), "m/0.0/6.0/x", "1"), "the record m/0.0/6.0/x has the wrong content"),
     ],
 )
 def test_what_has_changed_is_said_and_nothing_else(

@@ -35,14 +35,14 @@ def test_a_leader_needs_the_votes_of_a_majority() -> None:
     facts.wins(0, 1, voters=(1,))
     found = facts.invariants().violations
     assert [each.rule for each in found] == [Rule.ELECTED_BY_A_MAJORITY]
-    assert found[0].sentence == "0000 leads term 1 with the votes of 0000, 0001, and needs 3"
+    assert found[0].sentence == "0000 leads term 1 with the votes of 0000, 0001, but needs 3"
 
 
 def test_a_leader_without_any_vote() -> None:
     facts = Facts()
     facts.leads(0, 1)
     assert [each.sentence for each in facts.invariants().violations] == [
-        "0000 leads term 1 with the votes of nobody, and needs 2"
+        "0000 leads term 1 with the votes of no replica, but needs 2"
     ]
 
 

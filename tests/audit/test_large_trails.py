@@ -156,9 +156,9 @@ def test_verify_says_how_much_memory_it_needs_before_the_work(run, capsys, monke
     monkeypatch.setattr(memory, "KEPT_BYTES_MAX", 0)
     monkeypatch.setattr(memory, "_WARNING_BYTES", 0)
     assert main(["verify", str(run)]) == 0
-    assert capsys.readouterr().err == "verify needs some 0.1 GB of memory for this trail of 0.0 GB.\n"
+    assert capsys.readouterr().err == "verify needs about 0.1 GB of memory for this trail of 0.0 GB.\n"
     monkeypatch.setattr(memory, "free_bytes", lambda: 50_000_000)
     assert main(["verify", str(run)]) == 2
     captured = capsys.readouterr()
-    assert captured.err == "verify needs some 0.1 GB of memory for this trail of 0.0 GB, and 0.1 GB are free.\n"
+    assert captured.err == "verify needs about 0.1 GB of memory for this trail of 0.0 GB, but only 0.1 GB are free.\n"
     assert captured.out == ""

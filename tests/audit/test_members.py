@@ -100,4 +100,4 @@ def test_the_page_shows_who_has_no_vote_and_who_is_no_member_any_more(run: Path,
 def test_trails_of_another_cluster_are_still_told_apart(run: Path, capsys) -> None:
     node("0010", "0011").write(run)
     assert main(["summary", str(run)]) == 1
-    assert "(they name different replicas)" in capsys.readouterr().out
+    assert "(they list different replicas)" in capsys.readouterr().out

@@ -107,7 +107,7 @@ def test_other_names_are_not_those_of_trails(name: str) -> None:
 def test_an_unfinished_last_line_is_normal(tmp_path: Path) -> None:
     write(tmp_path, "0001.jsonl", encoded(trail_of(3))[:-30])
     trails = read(tmp_path)
-    assert notes(trails) == ["0001.jsonl:4: the last line is unfinished: the replica was killed while it was written."]
+    assert notes(trails) == ["0001.jsonl:4: the last line is incomplete: the replica was killed while writing it."]
     assert damage(trails) == []
     assert deliveries(trails) == [1, 2]
     assert trails.nodes[0].cut_off
@@ -124,9 +124,7 @@ def test_a_last_line_that_lacks_only_its_end_is_whole(tmp_path: Path) -> None:
 def test_one_changed_byte_is_damage_at_exactly_that_line_and_the_record_is_kept(tmp_path: Path) -> None:
     write(tmp_path, "0001.jsonl", encoded(trail_of(6)).replace(b'"at":0.3}', b'"at":0.4}'))
     trails = read(tmp_path)
-    assert damage(trails) == [
-        "0001.jsonl:4: the checksum does not fit: this line was changed, or lines before it are missing."
-    ]
+    assert damage(trails) == ["0001.jsonl:4: checksum mismatch: this line was changed, or lines before it are missing."]
     assert deliveries(trails) == [1, 2, 3, 4, 5, 6]
     assert trails.nodes[0].damaged == {3}
     assert trails.nodes[0].has_gaps
@@ -164,7 +162,7 @@ def test_a_missing_line_is_damage_where_it_is_missing(tmp_path: Path) -> None:
     del lines[3]
     write(tmp_path, "0001.jsonl", b"".join(lines))
     assert damage(read(tmp_path)) == [
-        "0001.jsonl:4: the checksum does not fit: this line was changed, or lines before it are missing.",
+        "0001.jsonl:4: checksum mismatch: this line was changed, or lines before it are missing.",
         "0001.jsonl:4: delivery 3 of consensus is missing before this line.",
     ]
 
@@ -184,7 +182,7 @@ def test_what_is_no_record_is_damage_and_reading_goes_on(tmp_path: Path, bad: by
     write(tmp_path, "0001.jsonl", b"".join(lines))
     trails = read(tmp_path)
     (sentence,) = damage(trails)
-    assert sentence.startswith("0001.jsonl:4: this line is no record: ")
+    assert sentence.startswith("0001.jsonl:4: invalid record: ")
     assert deliveries(trails) == [1, 2, 4, 5, 6]
     assert trails.nodes[0].has_gaps
 
@@ -194,8 +192,8 @@ def test_what_a_decoder_complains_of_stands_in_a_sentence(tmp_path: Path) -> Non
     lines[3], lines[4] = b"no json\n", b"[]\n"
     write(tmp_path, "0001.jsonl", b"".join(lines))
     malformed, other = damage(read(tmp_path))
-    assert malformed == "0001.jsonl:4: this line is no record: JSON is malformed: invalid character (byte 4)."
-    assert other.startswith("0001.jsonl:5: this line is no record: expected ")
+    assert malformed == "0001.jsonl:4: invalid record: JSON is malformed: invalid character (byte 4)."
+    assert other.startswith("0001.jsonl:5: invalid record: expected ")
 
 
 def test_of_very_many_damaged_lines_the_first_are_named_and_the_others_counted() -> None:
@@ -238,7 +236,7 @@ def test_what_the_replica_says_that_it_left_out_is_no_damage(tmp_path: Path) -> 
     write(tmp_path, "0001.jsonl", encoded(records))
     trails = read(tmp_path)
     assert damage(trails) == []
-    assert notes(trails) == ["0001.jsonl: the replica left out 5 records: it had more to write than it could."]
+    assert notes(trails) == ["0001.jsonl: the replica dropped 5 records that it could not write fast enough."]
     assert (trails.nodes[0].shed, trails.nodes[0].has_gaps) == (5, True)
 
 
@@ -269,7 +267,7 @@ def test_parts_that_were_deleted_to_bound_the_disk_are_no_damage(tmp_path: Path)
     write(tmp_path, "0001.part3.jsonl", later_part(3))
     trails = read(tmp_path)
     assert notes(trails) == [
-        "0001.part3.jsonl: part 2 before this file is missing; a replica that may keep few parts deletes these."
+        "0001.part3.jsonl: part 2 before this file is missing, probably deleted by trail rotation."
     ]
     assert damage(trails) == []
     assert trails.nodes[0].has_gaps
@@ -280,7 +278,7 @@ def test_a_missing_beginning_is_said(tmp_path: Path) -> None:
     write(tmp_path, "0001.part3.jsonl", encoded(later))
     trails = read(tmp_path)
     assert notes(trails) == [
-        "0001.part3.jsonl: the beginning (parts 1 to 2) is missing, so the replica cannot be run again from its start."
+        "0001.part3.jsonl: the beginning (parts 1 to 2) is missing, so the replica cannot be replayed."
     ]
     assert damage(trails) == []
     assert not trails.nodes[0].is_complete_from_start
@@ -291,13 +289,13 @@ def test_a_missing_replica_is_said(tmp_path: Path) -> None:
     chatter(tmp_path, seed=1, messages=10)
     (tmp_path / "0002.jsonl").unlink()
     assert [sentence.partition(": ")[2] for sentence in notes(read(tmp_path))] == [
-        "there is no trail of 0002, which was part of the cluster."
+        "no trail found for 0002, which was part of the cluster."
     ]
 
 
 def test_a_missing_incarnation_is_said(tmp_path: Path) -> None:
     write(tmp_path, "0001.3.jsonl", encoded(trail_of(1, incarnation=3)))
-    missing = "0001.3.jsonl: 0001 had run before, and 0001.2.jsonl, the trail of that, is missing."
+    missing = "0001.3.jsonl: 0001.2.jsonl, the trail of the previous run of 0001, is missing."
     assert missing in notes(read(tmp_path))
 
 

@@ -18,7 +18,7 @@ def test_an_empty_file_is_said_and_the_others_are_read(tmp_path: Path) -> None:
     chatter(tmp_path, seed=1, messages=10)
     write(tmp_path, "0002.jsonl", b"")
     trails = read(tmp_path)
-    assert notes(trails)[0] == "0002.jsonl: the file is empty: the replica ended before it wrote."
+    assert notes(trails)[0] == "0002.jsonl: the file is empty: the replica stopped before writing to it."
     assert [trail.name for trail in trails.nodes] == ["0001", "0003"]
 
 
@@ -26,7 +26,7 @@ def test_a_file_of_another_format_is_said_and_the_others_are_read(tmp_path: Path
     chatter(tmp_path, seed=1, messages=10)
     write(tmp_path, "0002.jsonl", encoded([{"record": "opened", "format": 2, "novel": True}]))
     trails = read(tmp_path)
-    assert damage(trails) == ["0002.jsonl: the trail is of format 2; this program reads format 1."]
+    assert damage(trails) == ["0002.jsonl: unsupported trail format 2; this version reads format 1."]
     assert [trail.name for trail in trails.nodes] == ["0001", "0003"]
 
 
@@ -34,7 +34,7 @@ def test_a_file_that_is_no_trail_inside_is_said_once(tmp_path: Path) -> None:
     chatter(tmp_path, seed=1, messages=10)
     write(tmp_path, "0002.jsonl", b"dear diary,\ntoday\n" * 100)
     trails = read(tmp_path)
-    assert damage(trails) == ["0002.jsonl: the file is no trail: no line of it is a record."]
+    assert damage(trails) == ["0002.jsonl: not a trail file: it contains no valid record."]
     assert [trail.name for trail in trails.nodes] == ["0001", "0003"]
 
 
@@ -50,8 +50,7 @@ def test_files_with_other_names_are_named_in_one_note(tmp_path: Path) -> None:
     for number in range(7):
         write(tmp_path, f"notes{number}.txt", b"")
     assert [sentence.partition(": ")[2] for sentence in notes(read(tmp_path))] == [
-        "not read, because no replica's trail is called so: "
-        "notes0.txt, notes1.txt, notes2.txt, notes3.txt, notes4.txt and 2 more."
+        "ignored files that are not trails: notes0.txt, notes1.txt, notes2.txt, notes3.txt, notes4.txt and 2 more."
     ]
 
 
@@ -78,7 +77,7 @@ def test_runs_of_different_clusters_are_told_apart(tmp_path: Path) -> None:
     run_of(tmp_path, ("0001", "0002", "0003"))
     run_of(tmp_path, ("00A1", "00A2", "00A3"))
     assert [sentence.partition(": ")[2] for sentence in damage(read(tmp_path))] == [
-        "trails of different runs are mixed (they name different replicas): "
+        "trails of different runs are mixed (they list different replicas): "
         "0001.jsonl, 0002.jsonl, 0003.jsonl belong together; 00A1.jsonl, 00A2.jsonl, 00A3.jsonl belong together."
     ]
 
@@ -88,7 +87,7 @@ def test_a_stray_trail_is_told_from_the_run(tmp_path: Path) -> None:
     run_of(tmp_path, ("0001", "0002", "0003"))
     (tmp_path / "0005.jsonl").unlink()
     sentence = damage(read(tmp_path))[0]
-    assert "0001.jsonl, 0002.jsonl, 0003.jsonl belong together; 0004.jsonl belongs to none of them." in sentence
+    assert "0001.jsonl, 0002.jsonl, 0003.jsonl belong together; 0004.jsonl matches no other trail." in sentence
 
 
 def test_runs_with_different_settings_are_told_apart(tmp_path: Path) -> None:
@@ -132,7 +131,7 @@ def test_replicas_that_were_all_stopped_and_started_again_are_one_run(tmp_path: 
     trails = read(tmp_path)
     assert damage(trails) == []
     assert notes(trails) == [
-        "0001.2.jsonl: all replicas had ended when 0001 was started again, and it remembers nothing of before."
+        "0001.2.jsonl: all replicas had stopped when 0001 was restarted, without its earlier state."
     ]
 
 
@@ -142,7 +141,7 @@ def test_a_replica_alone_that_was_started_again_is_one_run(tmp_path: Path) -> No
     write(tmp_path, "0001.2.jsonl", encoded(again))
     trails = read(tmp_path)
     assert damage(trails) == []
-    assert notes(trails) == ["0001.2.jsonl: all replicas had ended when 0001 was started again."]
+    assert notes(trails) == ["0001.2.jsonl: all replicas had stopped when 0001 was restarted."]
 
 
 def test_a_replica_that_was_started_again_among_others_belongs_to_the_run(tmp_path: Path) -> None:
@@ -167,43 +166,45 @@ def test_different_code_is_a_note(tmp_path: Path) -> None:
 
 
 def test_a_directory_that_does_not_exist(tmp_path: Path) -> None:
-    with pytest.raises(ReadError, match=r"nowhere: there is no such directory\.$"):
+    with pytest.raises(ReadError, match=r"nowhere: no such directory\.$"):
         read(tmp_path / "nowhere")
 
 
 def test_a_directory_that_is_a_file(tmp_path: Path) -> None:
     chatter(tmp_path, seed=1, messages=1)
-    with pytest.raises(ReadError, match=r"0001\.jsonl is a file; name the directory that holds all trails"):
+    with pytest.raises(ReadError, match=r"0001\.jsonl is a file; specify the directory that holds all trails"):
         read(tmp_path / "0001.jsonl")
 
 
 def test_a_data_directory_is_no_trail(tmp_path: Path) -> None:
     for directory in (kept(tmp_path), tmp_path):
-        with pytest.raises(ReadError, match=r"this directory, but what replicas keep: 'log' shows that\.$"):
+        with pytest.raises(
+            ReadError, match=r"this is a data directory, not a trail directory; use 'log' to show it\.$"
+        ):
             read(directory)
 
 
 def test_a_directory_without_a_trail(tmp_path: Path) -> None:
-    with pytest.raises(ReadError, match=r"there is no trail in this directory: no file like 0001\.jsonl\.$"):
+    with pytest.raises(ReadError, match=r"no trail found \(expected files such as 0001\.jsonl\)\.$"):
         read(tmp_path)
 
 
 def test_a_directory_above_that_of_a_trail(tmp_path: Path) -> None:
     (tmp_path / "run-1").mkdir()
     chatter(tmp_path / "run-1", seed=1, messages=1)
-    with pytest.raises(ReadError, match=r"there is one in .*/run-1; name that\.$"):
+    with pytest.raises(ReadError, match=r"did you mean .*/run-1\?$"):
         read(tmp_path)
 
 
 def test_only_trails_of_another_format(tmp_path: Path) -> None:
     write(tmp_path, "0001.jsonl", encoded([opened("0001", (), format=9)]))
-    with pytest.raises(ReadError, match=r"no trail in it can be read: 0001\.jsonl: the trail is of format 9; this"):
+    with pytest.raises(ReadError, match=r"no readable trail: 0001\.jsonl: unsupported trail format 9; this"):
         read(tmp_path)
 
 
 def test_only_empty_files(tmp_path: Path) -> None:
     write(tmp_path, "0001.jsonl", b"")
-    with pytest.raises(ReadError, match=r"no trail in it can be read: 0001\.jsonl: the file is empty"):
+    with pytest.raises(ReadError, match=r"no readable trail: 0001\.jsonl: the file is empty"):
         read(tmp_path)
 
 

@@ -35,6 +35,6 @@ def test_a_part_whose_last_line_was_taken_away_is_noticed_in_the_next(rotated: P
     path = rotated / part
     path.write_bytes(b"".join(path.read_bytes().splitlines(keepends=True)[:-1]))
     number = 2 if part == "0001.jsonl" else 3
-    sentence = f"the end of part {number - 1} is missing: this part went on from another last line."
+    sentence = f"the end of part {number - 1} is missing: this part continues from a different line."
     assert damages(rotated) == [f"0001.part{number}.jsonl:1: {sentence}"]
     assert read(rotated).nodes[0].has_gaps

@@ -118,7 +118,7 @@ def took(type_name: str, message: str) -> Took:
 @pytest.mark.parametrize(
     ("type_name", "message", "told"),
     [
-        ("Begin", '{"at":1.0}', "no actor takes a Begin"),
+        ("Begin", '{"at":1.0}', "unknown message class Begin"),
         ("Start", '{"at":"soon"}', "Expected `float`, got `str`"),
         ("Start", "{}", "missing required field `at`"),
         ("Inbound", '{"peers":[{"type":"append"}],"requests":[],"at":1.0}', "missing required field"),

@@ -57,5 +57,5 @@ def test_what_the_actor_raises_and_what_is_no_message_is_raised() -> None:
     stage = ActorStage("log_store", OPENED)
     with pytest.raises(AssertionError, match="without gaps"):
         stage.take("Append", '{"term":4,"after":9,"entries":[],"report":true}')
-    with pytest.raises(UndecodableError, match="no actor takes a Prepend"):
+    with pytest.raises(UndecodableError, match="unknown message class Prepend"):
         stage.take("Prepend", "{}")

@@ -224,8 +224,8 @@ def test_a_message_that_cannot_be_decoded_is_shown_as_that(tmp_path: Path, capsy
     replica.does(1.0, "consensus", 1, "datagrams", "send", type="novel")
     replica.write(tmp_path)
     lines = shown(capsys, tmp_path, "--kind", "took", "--kind", "did")
-    assert lines[0].endswith("Lament                  cannot be decoded: no actor takes a Lament")
-    assert "cannot be decoded: no replica sends novel so" in lines[1]
+    assert lines[0].endswith("Lament                  cannot be decoded: unknown message class Lament")
+    assert "cannot be decoded: invalid outgoing message of type novel" in lines[1]
 
 
 @pytest.mark.parametrize(

@@ -60,7 +60,7 @@ def test_a_damaged_line_is_a_problem_and_the_next_are_given(tmp_path: Path) -> N
 
 
 def test_a_directory_that_is_gone_is_said(tmp_path: Path) -> None:
-    with pytest.raises(ReadError, match="there is no such directory"):
+    with pytest.raises(ReadError, match="no such directory"):
         Follower(tmp_path / "gone").poll()
 
 

@@ -61,7 +61,7 @@ def test_a_run_that_obeys_verifies(run: Path, verify: Verify) -> None:
     assert int(counts[1].replace(",", "")) == len(recorded)
     traced = sum(line.startswith((b'{"record":"took"', b'{"record":"did"')) for line in recorded)
     assert int(counts[2].replace(",", "")) == traced
-    assert output.count("all as the trail says") == 3
+    assert output.count("all match the trail") == 3
     assert "BROKEN" not in output
 
 
@@ -92,7 +92,7 @@ def test_a_replica_that_was_killed_verifies_up_to_its_last_whole_line(run: Path,
     path.write_bytes(path.read_bytes()[:-300])
     code, output = verify(run)
     assert code == 0, output
-    assert re.search(r"^  0001  .* all as the trail says; killed: its last line is unfinished$", output, re.MULTILINE)
+    assert re.search(r"^  0001  .* all match the trail; killed: its last line is incomplete$", output, re.MULTILINE)
 
 
 def test_other_code_is_said_but_is_no_fault(run: Path, verify: Verify) -> None:
@@ -100,7 +100,7 @@ def test_other_code_is_said_but_is_no_fault(run: Path, verify: Verify) -> None:
     forge(path, lambda lines: [re.sub(rb'"code":"\w+"', b'"code":"0ld0c0de"', lines[0]), *lines[1:]])
     code, output = verify(run)
     assert code == 0
-    assert "Other code than this wrote the trails of 0002: a divergence may be a difference of code." in output
+    assert "The trails of 0002 were written by a different code version, which may cause divergences." in output
 
 
 # --- runs of which something is missing -------------------------------------------------------------------------
@@ -110,16 +110,16 @@ def test_a_missing_replica_leaves_something_unchecked(run: Path, verify: Verify)
     (run / "0002.jsonl").unlink()
     code, output = verify(run)
     assert code == 3
-    assert "not all checked: 0002 left no trail" in output
+    assert "not fully checked: 0002 left no trail" in output
     assert "Verdict: nothing wrong was found, but records are missing (" in output
 
 
 def test_a_replica_that_wrote_only_events_is_not_run_again(tmp_path: Path, verify: Verify) -> None:
     code, output = verify(elected(tmp_path, quiet=(NodeId("0001"),)))
     assert code == 3
-    not_run = "0 records of 0 actors replayed; not further: its trail is of level 'events', which records no messages"
+    not_run = "0 records of 0 actors replayed; stopped early: its trail is of level 'events', which records no messages"
     assert f"  0001  {not_run}" in output
-    assert "not all checked: Of 0001, its trail was written at level events, without messages" in output
+    assert "not fully checked: For 0001, its trail was written at level events, without messages" in output
 
 
 def test_a_cluster_that_wrote_only_events_proves_little(tmp_path: Path, verify: Verify) -> None:
@@ -138,7 +138,7 @@ def test_records_that_were_shed_leave_something_unchecked(run: Path, verify: Ver
     forge(run / "0001.jsonl", shed)
     code, output = verify(run)
     assert code == 3, output
-    assert "not further: records are missing from 0001.jsonl:201 on: the replica dropped them under load" in output
+    assert "stopped early: records are missing from 0001.jsonl:201 on: the replica dropped them under load" in output
 
 
 # --- runs in which something is wrong ---------------------------------------------------------------------------
@@ -199,7 +199,7 @@ def test_the_records_around_a_divergence_are_as_many_as_one_likes(run: Path, ver
 def test_fewer_than_no_records_are_one_sentence_and_exit_code_2(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["verify", str(run), "--around", "-3"]) == 2
     captured = capsys.readouterr()
-    assert (captured.out, captured.err) == ("", "--around -3: no fewer than 0 records can be shown around one.\n")
+    assert (captured.out, captured.err) == ("", "--around -3: the number of records must not be negative.\n")
 
 
 def test_divergences_of_other_replicas_are_named_too(run: Path, verify: Verify) -> None:
@@ -215,8 +215,8 @@ def test_damage_is_said_first(run: Path, verify: Verify) -> None:
     sealing.write(run / "0001.jsonl", lines)
     code, output = verify(run)
     assert code == 1
-    assert output.startswith("DAMAGED  0001.jsonl:100: the checksum does not fit")
-    assert "not further: the record at 0001.jsonl:100 is damaged" in output
+    assert output.startswith("DAMAGED  0001.jsonl:100: checksum mismatch")
+    assert "stopped early: the record at 0001.jsonl:100 is damaged" in output
 
 
 @pytest.mark.parametrize(
@@ -243,7 +243,7 @@ def test_a_directory_without_a_trail_is_a_sentence_and_exit_code_2(
     assert main(["verify", str(tmp_path)]) == 2
     captured = capsys.readouterr()
     assert captured.out == ""
-    assert captured.err == f"{tmp_path}: there is no trail in this directory: no file like 0001.jsonl.\n"
+    assert captured.err == f"{tmp_path}: no trail found (expected files such as 0001.jsonl).\n"
 
 
 # --- for machines -----------------------------------------------------------------------------------------------

@@ -96,8 +96,8 @@ def test_a_damaged_line_is_told_and_the_rest_is_shown(run: Path, capsys: pytest.
     (run / FILE).write_text("".join([*lines[:place], "{rubbish}\n", *lines[place + 1 : -1], lines[-1][:20]]))
     assert main(["timeline", str(run), "--mid", FIRST]) == 1
     said = capsys.readouterr()
-    assert f"damage: {FILE}:{place + 1}: this line is no event of a network." in said.err
-    assert "the last line is unfinished: the simulator was killed while it was written." in said.err
+    assert f"damage: {FILE}:{place + 1}: invalid network event." in said.err
+    assert "the last line is incomplete: the simulator was killed while writing it." in said.err
     assert "answer.repeated" in said.out
 
 
@@ -106,7 +106,10 @@ def test_what_looks_inside_replicas_says_that_it_cannot(
     run: Path, command: list[str], capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert main([command[0], str(run), *command[1:]]) == 2
-    assert f"{command[0]} looks inside replicas; these were seen from outside only" in capsys.readouterr().err
+    assert (
+        f"{command[0]} needs the replicas' own trails, but this directory has only the network's"
+        in capsys.readouterr().err
+    )
 
 
 def test_where_replicas_do_not_name_a_put_its_value_does(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

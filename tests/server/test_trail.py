@@ -41,4 +41,4 @@ def test_a_node_that_served_redis_clients_is_run_again_from_its_trail(tmp_path, 
         process.kill()
         process.wait()
     assert main(["verify", str(tmp_path / "node" / "trail")]) == 0
-    assert "all as the trail says" in capsys.readouterr().out
+    assert "all match the trail" in capsys.readouterr().out

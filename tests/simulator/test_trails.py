@@ -59,7 +59,7 @@ def test_a_program_that_leaves_no_trail_does_not_verify() -> None:
     report = run_job(job_of(FLOOR, verify=True), NullDisplay())
     assert not report.passed
     assert not trail_check(report).held
-    assert "there is no trail in this directory" in trail_check(report).detail
+    assert "this directory has only the network's trail" in trail_check(report).detail
 
 
 def test_a_run_that_is_not_verified_has_no_such_check() -> None:
@@ -68,7 +68,7 @@ def test_a_run_that_is_not_verified_has_no_such_check() -> None:
 
 
 def test_a_page_without_a_trail_is_one_sentence(tmp_path: Path) -> None:
-    with pytest.raises(ConfigError, match=r"^There is no page to be made: .*there is no trail"):
+    with pytest.raises(ConfigError, match=r"^There is no page to be made: .*no trail found"):
         show(tmp_path, tmp_path / "x.html", "nothing")
 
 

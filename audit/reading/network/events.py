@@ -39,10 +39,10 @@ def events_of(directory: Path, complain: Callable[[Problem], None] = ignore) -> 
                     complain(_unreadable(f"{FILE}:{number}", is_whole=line.endswith(b"\n")))
                 continue
             if number == 1 and isinstance(event, RunBegan) and event.format > FORMAT:
-                complain(damage(FILE, f"the network's trail is of format {event.format}; this program reads {FORMAT}."))
+                complain(damage(FILE, f"unsupported network trail format {event.format}; this version reads {FORMAT}."))
                 return
             if number == 1 and not isinstance(event, RunBegan):
-                complain(damage(f"{FILE}:1", "the file does not begin with what was played: its beginning is missing."))
+                complain(damage(f"{FILE}:1", "the beginning of the file is missing: no run header found."))
             yield Line(number, event)
     if damaged > _SHOWN:
         complain(damage(FILE, f"{damaged - _SHOWN} more lines of this file are damaged."))
@@ -50,5 +50,5 @@ def events_of(directory: Path, complain: Callable[[Problem], None] = ignore) -> 
 
 def _unreadable(place: str, *, is_whole: bool) -> Problem:
     if is_whole:
-        return damage(place, "this line is no event of a network.")
-    return note(place, "the last line is unfinished: the simulator was killed while it was written.")
+        return damage(place, "invalid network event.")
+    return note(place, "the last line is incomplete: the simulator was killed while writing it.")

@@ -49,7 +49,7 @@ class NetworkFollower:
             names = sorted(path.name for path in paths if path.name.endswith(PRINTED))
             news = [*self._events(), *(located for name in names for located in self._printed(name))]
         except OSError as error:
-            raise ReadError(f"{self._directory} cannot be read any more: {reason_of(error)}.") from None
+            raise ReadError(f"{self._directory} can no longer be read: {reason_of(error)}.") from None
         return [self._numbered(located) for located in sorted(news, key=lambda located: located.record.at)]
 
     def _numbered(self, located: Located) -> Located:
@@ -65,7 +65,7 @@ class NetworkFollower:
             try:
                 seen = _decode(line)
             except (msgspec.MsgspecError, ValueError, RecursionError):
-                self._problems.append(damage(f"{FILE}:{number}", "this line is no event of a network."))
+                self._problems.append(damage(f"{FILE}:{number}", "invalid network event."))
                 continue
             if not isinstance(seen, RunJudged):
                 for record in self._converter.convert(seen):

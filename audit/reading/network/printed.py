@@ -55,7 +55,9 @@ class Printed:
                 yield line
             elif text and not is_damaged:
                 is_damaged = True
-                self._problems.append(damage(f"{path.name}:{number}", "this line has no time, or no stream."))
+                self._problems.append(
+                    damage(f"{path.name}:{number}", "invalid line: expected a time and a stream name.")
+                )
 
 
 def printed_line(node: str, number: int, text: bytes) -> PrintedLine | None:

@@ -131,5 +131,5 @@ def network_in(directory: Path, *, is_alone: bool) -> NetworkTrail | None:
         for line in events_of(directory, trail.problems.append):
             trail.look(line.event)
     except OSError as error:
-        trail.problems.append(damage(FILE, f"it cannot be read: {reason_of(error)}."))
+        trail.problems.append(damage(FILE, f"the file cannot be read: {reason_of(error)}."))
     return trail

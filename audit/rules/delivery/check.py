@@ -106,12 +106,12 @@ class DeliveryCheck:
         """
         for mine, seen in zip_longest(by_replica, by_network):
             if mine is not None and seen is not None:
-                self._report(f"{node} sent a datagram of which the network tells otherwise", mine, seen)
+                self._report(f"{node} sent a datagram that the network recorded differently", mine, seen)
             elif mine is not None:
-                self._report(f"{node} sent a datagram at {mine.at_s:.3f} s, of which the network knows nothing", mine)
+                self._report(f"{node} sent a datagram at {mine.at_s:.3f} s that the network did not record", mine)
             elif seen is not None:
                 what = f"the network carried a datagram of {node} at {seen.at_s:.3f} s"
-                self._report(f"{what}, of which the trail of that knows nothing", seen)
+                self._report(f"{what} that is not in the sender's trail", seen)
 
     def _check_received(self, node: str, taken: Sequence[Sighting], delivered: Sequence[Sighting]) -> None:
         """Report receipts without a matching delivery, unless corrupted in transit, and unexplained unread
@@ -121,13 +121,13 @@ class DeliveryCheck:
         for mine in sorted(taken, key=lambda each: each.reason != DAMAGED):
             seen = unread.popleft() if unread else None
             if mine.reason != DAMAGED or seen is None:
-                self._report(f"{node} took a datagram at {mine.at_s:.3f} s that was never delivered so", mine, seen)
+                self._report(f"{node} received a datagram at {mine.at_s:.3f} s that matches no delivery", mine, seen)
         for seen in unread:
             if seen.reason:
                 self._unread[node][seen.reason] += 1
             else:
-                what = f"{node} never took a datagram that was delivered to it at {seen.at_s:.3f} s"
-                self._report(f"{what}, although it had room and went on", seen)
+                what = f"{node} never read a datagram that was delivered to it at {seen.at_s:.3f} s"
+                self._report(f"{what}, although it had buffer space and kept running", seen)
 
     def _report(self, sentence: str, *sightings: Sighting | None) -> None:
         places = (None if each is None else each.place for each in sightings)

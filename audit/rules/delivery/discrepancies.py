@@ -30,8 +30,8 @@ FLIGHT_S: Final = 0.001
 DAMAGED: Final = "damaged"
 """Reason given for a received datagram that matches no send because its checksum is wrong."""
 
-_AT_ITS_END: Final = "its process ended, or stood still until then"
-_BUFFER_FULL: Final = "its socket had no room"
+_AT_ITS_END: Final = "its process ended, or was stalled until its end"
+_BUFFER_FULL: Final = "its receive buffer was full"
 
 Side: TypeAlias = tuple[str, bool]
 """A replica's name, and True for the datagrams that it sent or False for those that it received."""

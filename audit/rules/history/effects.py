@@ -130,9 +130,7 @@ class Effects:
         name = name_of(write.client, write.MID)
         if name in self._denied and self._requests.times_asked(name) == 1:
             denied, is_doubtful = self._denied.pop(name)
-            sentence = (
-                f"{replica.node} applies the put {write.MID} of {write.client}, who was told that it has no effect"
-            )
+            sentence = f"{replica.node} applies the put {write.MID} of {write.client}, which was rejected"
             self._report_denied_write(write.client, sentence, denied, here, is_doubtful=is_doubtful)
         if index > self._last_index:
             self._take_effect(index, name)
@@ -159,7 +157,7 @@ class Effects:
             return
         self._requests.unseen(write)
         if self._replicas.are_fully_observed and name not in self._brought:
-            sentence = f"{replica.node} applies the put {write.MID} of {write.client}, who never asked for it"
+            sentence = f"{replica.node} applies the put {write.MID} of {write.client}, which was never requested"
             self._violations.report(Rule.ASKED_FOR, sentence, here)
 
     # --- acknowledged puts -------------------------------------------------------------------------------------

@@ -63,11 +63,9 @@ class History:
     @property
     def unchecked(self) -> tuple[str, ...]:
         """Sentences that state what could not be checked, and why."""
-        silent = (
-            f"{name} left no trail: what its clients were answered was not checked." for name in self._replicas.silent
-        )
+        silent = (f"{name} left no trail: its replies to clients were not checked." for name in self._replicas.silent)
         gap_reason = (
-            f"Of {replica.name}, {replica.gap_reason}: what its clients were answered was not checked in full."
+            f"For {replica.name}, {replica.gap_reason}: its replies to clients were not fully checked."
             for replica in self._replicas
             if replica.gap_reason is not None
         )
@@ -93,7 +91,7 @@ class History:
             else:
                 replica.open(record)
         except msgspec.MsgspecError:
-            replica.mark_gap(f"the record at {located.place} cannot be understood")
+            replica.mark_gap(f"the record at {located.place} cannot be decoded")
 
     def _took(self, replica: ObservedProcess, record: Took, here: Located) -> None:
         if record.actor == "consensus":
@@ -136,7 +134,7 @@ class History:
             return
         sentence = f"{replica.node} answers {answer.type} to {answer.MID} of {answer.dst}, "
         if request is None or request.answered_in is None:
-            self._violations.report(Rule.ANSWERED_ONCE, f"{sentence}who never asked it", here)
+            self._violations.report(Rule.ANSWERED_ONCE, f"{sentence}which was never requested", here)
         else:
             before = self._lines.place(request.answered_in)
             sentence += f"which it has answered {request.answer} before"
@@ -166,7 +164,7 @@ class History:
         self._effects.conclude()
         spread_s = clock_spread_s(offsets_of(self._lives()))
         if spread_s > ONE_MACHINE_MAX_S:
-            sentence = f"The replicas' clocks differ by {spread_s:.3f} s: what clients saw was not checked as a whole."
+            sentence = f"The replicas' clocks differ by {spread_s:.3f} s: linearizability was not checked."
             self._unchecked.append(sentence)
             return
         found = check(self.operations(), zero_s=self._requests.began_at)

@@ -107,7 +107,7 @@ class Commits:
         """Check that a snapshot loaded by the state machine is ahead of everything it has applied (Raft §7)."""
         last = replica.last_applied
         if last is not None and last_included <= last:
-            sentence = f"{replica.node} begins with a snapshot up to {last_included}, and has applied {last}"
+            sentence = f"{replica.node} loads a snapshot up to {last_included}, but has already applied {last}"
             self._violations.report(Rule.APPLIED_IN_ORDER, sentence, here)
         replica.last_applied = last_included if replica.gap_reason is None else None
         replica.taken.add(last_included)
@@ -144,7 +144,7 @@ class Commits:
     def _same(self, replica: Replica, index: int, entry: LogEntry, here: Place) -> None:
         stands = self._place(index)
         if stands >= 0 and self._fingerprints[stands] != hash(entry):
-            sentence = f"{replica.node} applies another entry at {index} than was applied before"
+            sentence = f"{replica.node} applies a different entry at {index} than was applied before"
             place = self._places.place(self._lines[stands])
             self._violations.report(Rule.STATE_MACHINE_SAFETY, sentence, place, here)
 
@@ -159,7 +159,7 @@ class Commits:
         self._lines.append(self._places.number(here))
         written = self._ledger.known(index, entry.term)
         if written is not None and written.fingerprint != fingerprint:
-            sentence = f"{replica.node} applies another entry of term {entry.term} at {index} than was written"
+            sentence = f"{replica.node} applies a different entry of term {entry.term} at {index} than was written"
             self._violations.report(Rule.STATE_MACHINE_SAFETY, sentence, written.place, here)
 
     def _by_majority(self, replica: Replica, here: Place) -> None:
@@ -176,7 +176,7 @@ class Commits:
             return
         sentence = (
             f"{replica.node} applies up to {index}, an entry of term {term}, which is stored by "
-            f"{', '.join(sorted(holders)) or 'nobody'}, and needs {memberships[0].majority}"
+            f"{', '.join(sorted(holders)) or 'no replica'}, but needs {memberships[0].majority}"
         )
         if said is None or said[0] == index:  # no further change can follow an uncommitted one
             self._violations.report(Rule.COMMIT_BY_MAJORITY, sentence, here)

@@ -41,10 +41,10 @@ class Durability:
         if term < accepted.term:
             self._report(replica, action, term, voted_for, here)
         elif accepted.match_index > replica.durable_index:
-            sentence = f"{replica.node} {action}, and its storage holds them up to {replica.durable_index}"
+            sentence = f"{replica.node} {action}, but its storage holds them only up to {replica.durable_index}"
             self._violations.report(Rule.DURABLE_BEFORE_ANSWER, sentence, here)
 
     def _report(self, replica: Replica, action: str, term: int, voted_for: str | None, here: Place) -> None:
         vote = "no vote" if voted_for is None else f"a vote for {voted_for}"
-        sentence = f"{replica.node} {action}, and its storage holds term {term} and {vote}"
+        sentence = f"{replica.node} {action}, but its storage holds term {term} and {vote}"
         self._violations.report(Rule.DURABLE_BEFORE_ANSWER, sentence, here)

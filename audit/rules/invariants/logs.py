@@ -44,19 +44,19 @@ class Logs:
             if known is not None:
                 self._differs(replica, log.last_index, entry, before, known, here)
             if term < before:
-                sentence = f"{replica.node} writes an entry of term {term} at {log.last_index}, behind one of {before}"
+                sentence = f"{replica.node} writes an entry of term {term} at {log.last_index}, after one of {before}"
                 self._violations.report(Rule.TERMS_ALONG_A_LOG, sentence, here)
 
     def restored(self, replica: Replica, first: int, entries: tuple[LogEntry, ...], here: Place) -> None:
         """Check the entries that a replica loads at startup, from index `first`. Its snapshot may overlap them."""
         included = replica.log.last_index + 1 - first
         if included < 0:
-            sentence = f"{replica.node} comes back with a log that goes on at {first} behind {replica.log.last_index}"
+            sentence = f"{replica.node} restarts with a gap in its log between {replica.log.last_index} and {first}"
             self._violations.report(Rule.RESTORED, sentence, here)
         for index, entry in enumerate(entries[: max(included, 0)], start=first):
             known = self._ledger.known(index, entry.term)
             if entry.term != replica.log.term_at(index) or (known is not None and known.fingerprint != hash(entry)):
-                sentence = f"{replica.node} comes back with another entry at {index} than its snapshot includes"
+                sentence = f"{replica.node} restarts with a different entry at {index} than its snapshot includes"
                 self._violations.report(Rule.RESTORED, sentence, here)
         self.appended(replica, entries[max(included, 0) :], here)
 
@@ -64,11 +64,11 @@ class Logs:
         self, replica: Replica, index: int, entry: LogEntry, previous_term: int, known: Known, here: Place
     ) -> None:
         if known.fingerprint != hash(entry):
-            sentence = f"{replica.node} writes another entry of term {entry.term} at {index} than was written before"
+            sentence = f"{replica.node} writes a different entry of term {entry.term} at {index} than was seen before"
         else:
             sentence = (
-                f"{replica.node} writes the entry of term {entry.term} at {index} behind one of term {previous_term}, "
-                f"which was behind one of term {known.previous_term} before"
+                f"{replica.node} writes the entry of term {entry.term} at {index} after one of term {previous_term}, "
+                f"but it previously followed one of term {known.previous_term}"
             )
         self._violations.report(Rule.LOG_MATCHING, sentence, known.place, here)
 
@@ -81,7 +81,7 @@ class Logs:
         and may lag: a truncation in an older term may have been decided before the replica applied anything.
         """
         if replica.is_leading:
-            sentence = f"{replica.node} truncates its log behind {after} while it leads term {replica.leadership.term}"
+            sentence = f"{replica.node} truncates its log after {after} while it leads term {replica.leadership.term}"
             self._violations.report(Rule.LEADER_APPEND_ONLY, sentence, here)
         term, committed = replica.log.term_at(after + 1), self._commits.log
         if term == 0 or term != committed.term_at(after + 1):
@@ -90,5 +90,5 @@ class Logs:
         is_applied = applied is not None and after < applied and own_term >= replica.applied_in
         if is_applied or self._commits.is_committed_in(own_term, after + 1):
             last = committed.last_index
-            sentence = f"{replica.node} truncates its log behind {after}, and the log is committed up to {last}"
+            sentence = f"{replica.node} truncates its log after {after}, but the log is committed up to {last}"
             self._violations.report(Rule.COMMITTED_STAYS, sentence, here)

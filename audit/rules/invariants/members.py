@@ -53,15 +53,15 @@ class Members:
         for newcomer in sorted(new.voters - old.voters & old.names):
             self._votes(replica, newcomer, here)
         if new.version < old.version:
-            sentence = f"{replica.node} has the data fall to version {new.version or 'the first'} from {old.version}"
+            sentence = f"{replica.node} lowers the data version from {old.version} to {new.version or 'the first'}"
             self._violations.report(Rule.VERSION_GROWS, sentence, here)
         if stands_at and not self._is_stored(stands_at, replica.log.term_at(stands_at), old):
-            sentence = f"{replica.node} changes the members at {index}, and the change at {stands_at} is not committed"
+            sentence = f"{replica.node} changes the members at {index}, but the change at {stands_at} is not committed"
             self._violations.report(Rule.MEMBERS_AFTER_COMMITS, sentence, here)
         term = replica.leadership.term
         first = next((first for first, begun in replica.log.runs(0, index) if begun == term), index)
         if first == index or not self._is_stored(first, term, old):
-            sentence = f"{replica.node} changes the members at {index}, and no entry of term {term} is committed"
+            sentence = f"{replica.node} changes the members at {index}, but no entry of term {term} is committed"
             self._violations.report(Rule.MEMBERS_AFTER_COMMITS, sentence, here)
 
     def _name(self, replica: Replica, old: Membership, new: Membership, here: Place) -> None:
@@ -70,10 +70,10 @@ class Members:
         if new.next < old.next:
             again.append(f"{new.next:04X}")  # the name that the next new member would get
         if again:
-            sentence = f"{replica.node} gives the name {again[0]} to a new member, and there was one before"
+            sentence = f"{replica.node} reuses the name {again[0]} for a new member"
             self._violations.report(Rule.NAMES_ONCE, sentence, here)
         if new.doubles:
-            sentence = f"{replica.node} calls one directory {' and '.join(sorted(new.doubles))}"
+            sentence = f"{replica.node} gives one data directory the names {' and '.join(sorted(new.doubles))}"
             self._violations.report(Rule.ONE_NAME, sentence, here)
 
     def _votes(self, replica: Replica, newcomer: str, here: Place) -> None:
@@ -86,7 +86,7 @@ class Members:
             each.node == newcomer and (each.holds(since, term) or each.may_hold_unseen) for each in self._replicas
         ):
             sentence = (
-                f"{replica.node} gives {newcomer} a vote, which does not have the entry at {since} by which it came"
+                f"{replica.node} promotes {newcomer} to voter, although it lacks the entry at {since} that added it"
             )
             self._violations.report(Rule.VOTES_BEHIND_THE_LOG, sentence, here)
 
@@ -97,4 +97,4 @@ class Members:
 
 
 def _listed(membership: Membership) -> str:
-    return ", ".join(sorted(membership.voters)) or "nobody"
+    return ", ".join(sorted(membership.voters)) or "(none)"

@@ -44,14 +44,12 @@ class Invariants:
         and why.
         """
         silent = (
-            f"{name} left no trail: what it did was not checked, and wherever a majority was needed it was believed to "
-            "be part of it."
+            f"{name} left no trail: its actions were not checked, and it was assumed to be part of every majority."
             for name in self._replicas.silent
         )
         gap_reason = (
-            f"Of {replica.name}, {replica.gap_reason}: from there on its log, what it promised, and what it had "
-            "when it was "
-            "elected were not checked, and wherever a majority was needed it was believed to be part of it."
+            f"For {replica.name}, {replica.gap_reason}: from there on its log, the durability of its replies and its "
+            "log at election were not checked, and it was assumed to be part of every majority."
             for replica in self._replicas
             if replica.gap_reason is not None
         )
@@ -75,7 +73,7 @@ class Invariants:
             else:
                 replica.open(record)
         except msgspec.MsgspecError:
-            replica.mark_gap(f"the record at {located.place} cannot be understood")
+            replica.mark_gap(f"the record at {located.place} cannot be decoded")
 
     # --- deliveries --------------------------------------------------------------------------------------------
 

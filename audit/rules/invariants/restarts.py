@@ -58,8 +58,8 @@ class Restarts:
         term, vote = before.durable_state
         if state.term < term or (state.term == term and vote not in {None, state.voted_for}):
             sentence = (
-                f"{before.node} comes back in term {state.term} with {_vote(state.voted_for)}, "
-                f"and had made term {term} and {_vote(vote)} durable"
+                f"{before.node} restarts in term {state.term} with {_vote(state.voted_for)}, "
+                f"but had made term {term} and {_vote(vote)} durable"
             )
             self._violations.report(Rule.RESTORED, sentence, here)
 
@@ -67,14 +67,14 @@ class Restarts:
         index = before.durable_index
         if replica.log.last_index < index or replica.log.term_at(index) != before.log.term_at(index):
             sentence = (
-                f"{before.node} comes back with a log of {replica.log.last_index} entries, "
-                f"and had made {index} durable, the last of term {before.log.term_at(index)}"
+                f"{before.node} restarts with a log of {replica.log.last_index} entries, "
+                f"but had made {index} durable, the last of term {before.log.term_at(index)}"
             )
             self._violations.report(Rule.RESTORED, sentence, here)
         if replica.snapshot_index < before.durable_snapshot_index:
             sentence = (
-                f"{before.node} comes back with a snapshot up to {replica.snapshot_index}, "
-                f"and had made one up to {before.durable_snapshot_index} durable"
+                f"{before.node} restarts with a snapshot up to {replica.snapshot_index}, "
+                f"but had made one up to {before.durable_snapshot_index} durable"
             )
             self._violations.report(Rule.RESTORED, sentence, here)
 

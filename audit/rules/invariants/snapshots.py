@@ -37,9 +37,9 @@ class Snapshots:
         action = f"{replica.node} takes a snapshot up to {last}"
         applied = replica.last_applied
         if last <= replica.snapshot_index:
-            self._covers(f"{action}, and had one up to {replica.snapshot_index}", here)
+            self._covers(f"{action}, but already had one up to {replica.snapshot_index}", here)
         if applied is not None and last > applied:
-            self._covers(f"{action}, and has applied {applied}", here)
+            self._covers(f"{action}, but has applied {applied}", here)
         if not replica.first_index <= first <= last + 1:
             self._covers(f"{action}, and keeps its log from {first} on; it began at {replica.first_index}", here)
         read = parse_records(changes)
@@ -55,13 +55,13 @@ class Snapshots:
         action = f"{replica.node} installs a snapshot up to {last}, of term {term}"
         applied = replica.last_applied
         if applied is not None and last <= applied and last not in replica.taken:
-            self._covers(f"{action}, and has applied {applied}", here)
+            self._covers(f"{action}, but has applied {applied}", here)
         replica.taken.discard(last)
         self._whole(replica, last, term, action, records, here, is_believed=self._commits.may_be_hidden)
 
     def restored(self, replica: Replica, last: int, term: int, records: Iterable[Change], here: Place) -> None:
         """Check the complete snapshot that a process loaded at startup."""
-        action = f"{replica.node} comes back with a snapshot up to {last}"
+        action = f"{replica.node} restarts with a snapshot up to {last}"
         is_believed = self._commits.may_be_hidden or self._commits.is_first(replica)
         self._whole(replica, last, term, action, records, here, is_believed=is_believed)
 
@@ -85,11 +85,11 @@ class Snapshots:
         elif last <= self._model.last_index:
             if term != self._commits.log.term_at(last):
                 committed = self._commits.log.term_at(last)
-                self._covers(f"{action}, and the entry that is committed there is of term {committed}", here)
+                self._covers(f"{action}, but the committed entry there is of term {committed}", here)
             if self._model.knows(last):
                 self._report(replica, last, self._faults_of_all(last, read), here)
         elif self._commits.are_all_shown:
-            self._covers(f"{action}, and the log is committed up to {self._model.last_index}", here)
+            self._covers(f"{action}, but the log is committed only up to {self._model.last_index}", here)
         replica.snapshot_replaced(last, term, read)
 
     def _begin(self, replica: Replica, last: int, term: int, read: SnapshotContent, here: Place) -> None:
@@ -99,7 +99,7 @@ class Snapshots:
         known = self._commits.log
         new = LogTerms.of(last, read.terms)
         if read.invalid or new.term_at(last) != term or new.first_difference(known, known.last_index) is not None:
-            self._report(replica, last, iter(["the terms are others"]), here)
+            self._report(replica, last, iter(["the terms differ from the log"]), here)
             return
         self._commits.begin(last, read)
 
@@ -124,22 +124,22 @@ class Snapshots:
         written = {self._model.key_at(index): index for index in sorted(self._model.writes_between(before, last))}
         for key, index in written.items():
             if key is not None and key not in read.values:
-                yield f"the key {key}, written at {index}, is not changed"
+                yield f"the key {key}, written at {index}, is not updated"
         for name in sorted(self._model.records.changed(before, last) - read.records.keys()):
-            yield f"the record {name} is not changed"
+            yield f"the record {name} is not updated"
         yield from self._faults_of_terms(before, last, read)
         known = set[int]().union(*read.writes.values())
         yield from self._forgotten(max(before, last - DEDUPLICATION_WINDOW), last, known)
         for name in read.gone:
             if name in replica.writes and replica.writes[name] + DEDUPLICATION_WINDOW > last:
-                yield f"the writes {name} are forgotten"
+                yield f"the deduplication record {name} is deleted too early"
 
     def _faults_of_all(self, last: int, read: SnapshotContent) -> Iterator[str]:
         """Yield the faults of a full snapshot: missing records and wrong records."""
         yield from self._untrue(last, read)
         keys = self._model.count_keys(last)
         if keys != len(read.values):
-            yield f"there are {len(read.values)} keys, and {keys} were written"
+            yield f"there are {len(read.values)} keys, but {keys} were written"
         for name in self._model.records.there(last):
             if name not in read.records:
                 yield f"the record {name} is missing"
@@ -148,21 +148,21 @@ class Snapshots:
 
     def _untrue(self, last: int, read: SnapshotContent) -> Iterator[str]:
         for name in read.invalid:
-            yield f"the record {name} says nothing"
+            yield f"the record {name} is invalid"
         for key, value in read.values.items():
             if value is None or not self._model.has_value(key, value, last):
-                yield f"the key {key} has another value"
+                yield f"the key {key} has the wrong value"
         for name, content in read.records.items():
             if not self._model.records.has(name, content, last):
-                yield f"the record {name} says something else"
+                yield f"the record {name} has the wrong content"
         for name, writes in read.writes.items():
             if any(index > last or not self._model.has_write(index, write) for index, write in writes.items()):
-                yield f"the writes {name} are not those that were applied"
+                yield f"the deduplication record {name} does not match the applied writes"
 
     def _faults_of_terms(self, after: int, last: int, read: SnapshotContent) -> Iterator[str]:
         if dict(self._commits.log.runs(after, last)) != read.terms:
-            yield f"the terms behind {after} are others"
+            yield f"the terms after {after} differ from the log"
 
     def _forgotten(self, after: int, last: int, known: set[int]) -> Iterator[str]:
         for index in sorted(self._model.writes_between(after, last) - known):
-            yield f"the write at {index} is forgotten"
+            yield f"the write at {index} is missing from the deduplication records"

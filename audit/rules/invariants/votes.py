@@ -94,7 +94,7 @@ class Votes:
         self._forgetful.add(replica.name)
         sentence = (
             f"{replica.node} votes in term {term} as its incarnation {replica.incarnation}, "
-            "although the votes of the one before went with its memory"
+            "although the previous incarnation's votes were lost with its memory"
         )
         self._violations.report(Rule.AMNESIA, sentence, here)
 
@@ -102,7 +102,7 @@ class Votes:
         """Report a vote by a replica that voted with another disk before, and has therefore lost its earlier votes."""
         first = self._disks.setdefault(replica.node, disk)
         if first != disk:
-            sentence = f"{replica.node} votes in term {term} with disk {disk}, and has voted with disk {first} before"
+            sentence = f"{replica.node} votes in term {term} with disk {disk}, but has voted with disk {first} before"
             self._violations.report(Rule.AMNESIA, sentence, here)
 
     def _elected(self, replica: Replica, term: int, here: Place) -> None:
@@ -118,8 +118,8 @@ class Votes:
             return
         may_be_needed = replica.memberships.is_taking_vote_of(replica.node, replica.last_applied or 0)
         if replica.node not in membership.voters and not may_be_needed:
-            self._violations.report(Rule.LEADER_VOTES, f"{replica.node} leads term {term}, and has no vote", here)
+            self._violations.report(Rule.LEADER_VOTES, f"{replica.node} leads term {term}, but is not a voter", here)
         if len(voters) + len(unseen & membership.voters) < membership.majority:
-            names = ", ".join(sorted(voters)) or "nobody"
-            sentence = f"{replica.node} leads term {term} with the votes of {names}, and needs {membership.majority}"
+            names = ", ".join(sorted(voters)) or "no replica"
+            sentence = f"{replica.node} leads term {term} with the votes of {names}, but needs {membership.majority}"
             self._violations.report(Rule.ELECTED_BY_A_MAJORITY, sentence, here)

@@ -67,7 +67,7 @@ class ObservedProcess:
     def note(self, event: Event) -> None:
         """Mark a gap if the event reports that the replica dropped records."""
         if event.event == "trail.shed":
-            self.mark_gap("it left out records that it could not write fast enough")
+            self.mark_gap("it dropped records that it could not write fast enough")
 
 
 W = TypeVar("W", bound=ObservedProcess)
@@ -126,7 +126,7 @@ class ObservedProcesses(Generic[W]):
         """Register a process that is observed directly, as in a simulation, rather than through a trail."""
         made = self._make(node, incarnation)
         if made.name in self._by_name:
-            raise AssertionError("an incarnation enters once")
+            raise AssertionError("an incarnation can be registered only once")
         self._by_name[made.name] = made
         return made
 
