@@ -8,7 +8,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from benchmarks.support.command_line import benchmark_parser
-from kvstore.executor import Batch
+from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.session.node_port import QuietNode
 from kvstore.session.session import Session
@@ -27,7 +27,7 @@ REQUEST = {
 def pipelined(request: bytes) -> tuple[float, float]:
     """Return the CPU microseconds per pipelined request spent in the session and in the batch executor."""
     data = b"".join(request % (number % 10_000) for number in range(REQUESTS))
-    session, batch = Session(id=1, node=QuietNode()), Batch(Keyspace(), index=1, now_ms=1)
+    session, batch = Session(id=1, node=QuietNode()), BatchExecutor(Keyspace(), index=1, now_ms=1)
     began, working = time.process_time(), 0.0
     for start in range(0, len(data), RECEIVED_BYTES):
         session.receive(data[start : start + RECEIVED_BYTES])
@@ -69,7 +69,7 @@ def main() -> None:
     print(f"{KEYS:,} keys: {(resident_bytes() - before) / KEYS:.0f} bytes each, {keyspace.bytes / KEYS:.0f} accounted")
     for words in (("GET", "user:0000001"), ("SCAN", "1"), ("SCAN", "1", "COUNT", "1000"), ("FLUSHALL",)):
         call = Call(db=0, protocol=2, arguments=words)
-        longest = longest_ms(lambda call=call: Batch(keyspace, index=1, now_ms=1).execute(call))  # type: ignore[misc]
+        longest = longest_ms(lambda call=call: BatchExecutor(keyspace, index=1, now_ms=1).execute(call))  # type: ignore[misc]
         print(f"{' '.join(words):20} {longest:.2f} ms at most")
 
 

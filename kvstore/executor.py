@@ -10,11 +10,11 @@ from weakref import ref
 
 from kvstore.commands import transactions
 from kvstore.commands.acl_users import DEFAULT, DIGEST_CALL, digest_reply
-from kvstore.commands.permissions import Rights, is_rule, rights_of
+from kvstore.commands.permissions import Permissions, is_rule, permissions_of
 from kvstore.commands.table import find, quoted
-from kvstore.execution.blocking import Waits
-from kvstore.execution.context import CallsOfScripts, State
-from kvstore.execution.errors import FULL, Refusal, TooLarge, whole, wrong_number
+from kvstore.execution.blocking import BlockedCommand
+from kvstore.execution.context import ExecutionContext, ScriptCallsFactory
+from kvstore.execution.errors import OUT_OF_MEMORY, CommandError, TooLargeError, parse_integer, wrong_arity
 from kvstore.execution.notifications import events, messages
 from kvstore.execution.spec import Command
 from kvstore.keyspace.keyspace import Keyspace
@@ -41,7 +41,7 @@ class ScriptCalls:
         only_reads: bool,
         check: Callable[[Command, tuple[str, ...]], None] | None = None,
     ) -> None:
-        """`check` raises `Refusal` for a command that the script's user may not call."""
+        """`check` raises `CommandError` for a command that the script's user may not call."""
         self._check: Final = check
         self._execute: Final = execute
         self._db = db
@@ -52,12 +52,12 @@ class ScriptCalls:
         try:
             command = _allowed(arguments)
             if self._only_reads and "write" in command.flags:
-                raise Refusal(_ONLY_READS)  # noqa: TRY301 - refused like all else
+                raise CommandError(_ONLY_READS)  # noqa: TRY301 - refused like all else
             if command.run is None:
                 if self._check is not None:
                     self._check(command, arguments)
                 return self._answered_here(command, arguments)
-        except Refusal as refusal:
+        except CommandError as refusal:
             return replies.error(str(refusal))
         return self._execute(Call(db=self._db, protocol=protocol, arguments=arguments))
 
@@ -69,26 +69,26 @@ class ScriptCalls:
             case ("ping", 2) | ("echo", _):
                 return replies.bulk(arguments[1])
             case "ping", _:
-                raise wrong_number("ping")
+                raise wrong_arity("ping")
             case "select", _:
-                db = whole(arguments[1])
+                db = parse_integer(arguments[1])
                 if not 0 <= db < DATABASES:
-                    raise Refusal("ERR DB index is out of range")
+                    raise CommandError("ERR DB index is out of range")
                 self._db = db
                 return OK
             case _:
-                raise Refusal(_NOT_ALLOWED)
+                raise CommandError(_NOT_ALLOWED)
 
 
 def _allowed(arguments: tuple[str, ...]) -> Command:
     try:
         command = find(arguments)
-    except Refusal as refusal:
+    except CommandError as refusal:
         if str(refusal).startswith("ERR wrong number"):
-            raise Refusal("ERR Wrong number of args calling Redis command from script") from None
-        raise Refusal(f"ERR Unknown Redis command '{quoted(arguments[0])}' called from script") from None
+            raise CommandError("ERR Wrong number of args calling Redis command from script") from None
+        raise CommandError(f"ERR Unknown Redis command '{quoted(arguments[0])}' called from script") from None
     if "noscript" in command.flags:
-        raise Refusal(_NOT_ALLOWED)
+        raise CommandError(_NOT_ALLOWED)
     return command
 
 
@@ -103,7 +103,7 @@ class Failure:
     error: Exception
 
 
-class Batch:
+class BatchExecutor:
     """The commands of one log entry, on top of all that is committed.
 
     `index` is that of the entry, `now_ms` the leader's cluster time, in milliseconds since 1970. While records
@@ -124,20 +124,20 @@ class Batch:
         usable: Usable = Usable(),  # noqa: B008  # it cannot be changed
         uncertainty_ms: int = 0,
     ) -> None:
-        self._state = State(keyspace, index=index, now_ms=now_ms, seed=seed, uncertainty_ms=uncertainty_ms)
+        self._state = ExecutionContext(keyspace, index=index, now_ms=now_ms, seed=seed, uncertainty_ms=uncertainty_ms)
         self._state.calls = _calls_of(ref(self))
         self._state.is_rule = is_rule
         self._users = keyspace.users
         self._are_users_changed = False
         """Whether the last call may have changed the users."""
-        self._rights: Rights | None = None
+        self._rights: Permissions | None = None
         """What whoever asks may, unless that is everything; also in transactions and scripts."""
         self._full = memory_max is not None and keyspace.bytes > memory_max
         self._usable: Final = usable
         self.needs = FIRST
         """The version of the data that the changes are of."""
         self.failures: list[Failure] = []
-        self.waits: Waits | None = None
+        self.blocked: BlockedCommand | None = None
         """What the last call waits for; nothing, when that was only a part of it, for then it may not wait."""
 
     @property
@@ -170,21 +170,21 @@ class Batch:
     def execute(self, call: Call) -> str:
         """Work out one command on top of those before it; its answer is what the client gets, a character a byte."""
         self._state.begin()
-        self.waits = None
+        self.blocked = None
         if self._are_users_changed:
             self._users, self._are_users_changed = self._state.users(), False
         if call.arguments == DIGEST_CALL.arguments:
             return digest_reply(self._users)
         try:
-            self._rights = rights_of(call.user or DEFAULT, self._users) if self._users or call.user else None
+            self._rights = permissions_of(call.user or DEFAULT, self._users) if self._users or call.user else None
             if call.transaction is not None:
                 return self._execute_all(call, call.transaction)
             answer = self._execute(call)
-            waits = self._state.waits
-            if waits is not None and waits.asked is call.arguments:
-                self.waits = waits
+            waits = self._state.blocked
+            if waits is not None and waits.arguments is call.arguments:
+                self.blocked = waits
             return answer  # noqa: TRY300 - what was answered
-        except (TooLarge, Refusal) as refusal:
+        except (TooLargeError, CommandError) as refusal:
             self._state.abandon()
             return replies.error(str(refusal))
         except Exception as error:  # noqa: BLE001 - a bug in one command must not stop a replica
@@ -202,16 +202,16 @@ class Batch:
                 self._check(command, call)
             assert command.run is not None, f"{command.name} is answered by the node that is asked"
             answer, changes = command.run(state, call.arguments)
-        except Refusal as refusal:
+        except CommandError as refusal:
             return replies.error(str(refusal))
         if changes:
             if command.needs > FIRST:
                 self.needs = max(self.needs, command.needs)
-            if command.is_for_log and command.name.startswith("acl|"):
+            if command.may_write and command.name.startswith("acl|"):
                 self._are_users_changed = True
             state.change(changes)
             if state.events:
-                state.say(messages(events(call.arguments, changes), state.events))
+                state.publish(messages(events(call.arguments, changes), state.events))
         return answer
 
     def _check(self, command: Command, call: Call) -> None:
@@ -219,22 +219,22 @@ class Batch:
         if self._rights is not None:
             self._rights.check(command, call.arguments)
         if self._full and "denyoom" in command.flags:
-            raise Refusal(FULL)
+            raise CommandError(OUT_OF_MEMORY)
         if command.needs > self._usable.version:
-            raise Refusal(TOO_NEW.format(command.name, self._usable.obstacle))
+            raise CommandError(TOO_NEW.format(command.name, self._usable.obstacle))
 
     def _execute_all(self, call: Call, transaction: Transaction) -> str:
         """All of it or nothing: also when there is no room, and when a command has a bug."""
         if self._full and any(
             "denyoom" in find(each.arguments).flags for each in transaction.calls if type(each) is Call
         ):
-            return replies.error(f"EXECABORT Transaction discarded because of: {FULL}")
+            return replies.error(f"EXECABORT Transaction discarded because of: {OUT_OF_MEMORY}")
         state = self._state
         state.use(call.db, call.protocol)
-        return transactions.work_out(state, transaction, self._execute)
+        return transactions.execute_transaction(state, transaction, self._execute)
 
 
-def _calls_of(batch: "ref[Batch]") -> CallsOfScripts:
+def _calls_of(batch: "ref[BatchExecutor]") -> ScriptCallsFactory:
     """The way from scripts to its commands; did a batch refer to itself, only the garbage collector would free it."""
 
     def calls(db: int, /, *, only_reads: bool) -> ScriptCalls:

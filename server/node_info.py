@@ -75,7 +75,7 @@ class Facts:
             "replication": {"role": "master", "connected_slaves": 0},
             RAFT: self._raft(),
             "keyspace": {
-                f"db{database.db}": f"keys={database.count},expires={database.deadlines.count},avg_ttl=0"
+                f"db{database.db}": f"keys={database.count},expires={database.expiry_index.count},avg_ttl=0"
                 for database in map(keyspace.database, range(DATABASES))
                 if database.count
             },

@@ -11,7 +11,7 @@ from kvstore.commands.changes import (
     CURSOR_BLOCK_MS_MAX,
     RENAMED_MEMBERS_MAX,
 )
-from kvstore.commands.script_cache import KNOWN_BYTES_MAX, KNOWN_MAX
+from kvstore.commands.script_cache import SCRIPTS_BYTES_MAX, SCRIPTS_MAX
 from kvstore.commands.table import GROUPS
 from kvstore.keyspace.records import DATABASES, KEY_BYTES_MAX, VALUE_BYTES_MAX
 from kvstore.lua.engine import MEMORY_BYTES_MAX, SECONDS_MAX, STEPS_MAX, TEXT_BYTES_MAX
@@ -336,8 +336,8 @@ def text() -> str:
         "steps of a script: instructions of Lua, and 1,000 for each command": STEPS_MAX,
         "seconds of CPU time of a script": SECONDS_MAX,
         "bytes of memory that a script may use": MEMORY_BYTES_MAX,
-        "scripts that are known": KNOWN_MAX,
-        "bytes of all of them": KNOWN_BYTES_MAX,
+        "scripts that are known": SCRIPTS_MAX,
+        "bytes of all of them": SCRIPTS_BYTES_MAX,
     }
     return _TEXT.format(
         old=OLD_MAX_S,

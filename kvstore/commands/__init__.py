@@ -9,8 +9,8 @@ batch.changes  # (("k/0.0/visits", "s17::1"),), which is what the entry says; ()
 batch.failures  # bugs, to be audited
 
 keyspace.apply(batch.changes)  # on every replica, when the entry is committed, before the next batch begins
-keyspace.overdue(now_ms, 1000)  # names whose records the leader removes by changes `(name, None)`
-keyspace.take_left_over(1000)  # names that the snapshot on disk need not have any more
+keyspace.expired(now_ms, 1000)  # names whose records the leader removes by changes `(name, None)`
+keyspace.take_garbage(1000)  # names that the snapshot on disk need not have any more
 ```
 
 `table.py` says which commands there are, `records.py` what the records mean.

@@ -14,8 +14,8 @@ from functools import lru_cache
 from hashlib import sha256
 from typing import Final
 
-from kvstore.execution.context import State
-from kvstore.execution.errors import Refusal
+from kvstore.execution.context import ExecutionContext
+from kvstore.execution.errors import CommandError
 from kvstore.execution.glob import tokens
 from kvstore.keyspace.records import USER
 from kvstore.resp import replies
@@ -53,7 +53,7 @@ class User:
     """One of them; `passwords` are SHA-256, as in Redis, and `rules` say in order what may be called."""
 
     is_on: bool = False
-    needs_none: bool = False
+    is_nopass: bool = False
     """Whether any password will do."""
     passwords: tuple[str, ...] = ()
     keys: tuple[str, ...] = ()
@@ -79,7 +79,7 @@ class User:
         return tuple(each.removeprefix("%RW") for each in self.keys)
 
     def _words(self, keys: Iterable[str]) -> str:
-        flags = ("on" if self.is_on else "off", *(("nopass",) if self.needs_none else ()))
+        flags = ("on" if self.is_on else "off", *(("nopass",) if self.is_nopass else ()))
         passwords = (f"#{each}" for each in self.passwords)
         channels = ("&*",) if self.channels == ("&*",) else ("resetchannels", *self.channels)
         return " ".join((*flags, *passwords, *keys, *channels, *self.rules))
@@ -115,7 +115,7 @@ def password_hash(password: str) -> str:
 
 
 def _changed(user: User, rule: str) -> User:
-    """With one more rule; `Refusal` with the reason why there is none such."""
+    """With one more rule; `CommandError` with the reason why there is none such."""
     fixed = _FIXED.get(rule.lower())
     if fixed is not None:
         return fixed(user)
@@ -132,14 +132,14 @@ def _changed(user: User, rule: str) -> User:
             kept = tuple(each for each in user.rules if each[1:] != same and not each[1:].startswith(f"{same}|"))
             return replace(user, rules=(*kept, rule))
         case _:
-            raise Refusal("Syntax error")
+            raise CommandError("Syntax error")
 
 
 _FIXED: Final[Mapping[str, Callable[[User], User]]] = {
     "on": lambda user: replace(user, is_on=True),
     "off": lambda user: replace(user, is_on=False),
-    "nopass": lambda user: replace(user, needs_none=True, passwords=()),
-    "resetpass": lambda user: replace(user, needs_none=False, passwords=()),
+    "nopass": lambda user: replace(user, is_nopass=True, passwords=()),
+    "resetpass": lambda user: replace(user, is_nopass=False, passwords=()),
     "allkeys": lambda user: replace(user, keys=("~*",)),
     "~*": lambda user: replace(user, keys=("~*",)),
     "resetkeys": lambda user: replace(user, keys=()),
@@ -161,23 +161,23 @@ _FIXED: Final[Mapping[str, Callable[[User], User]]] = {
 def _with_password(user: User, rule: str) -> User:
     said = rule[1:] if rule[0] in "#!" else password_hash(rule[1:])
     if not _HASH.fullmatch(said):
-        raise Refusal(
+        raise CommandError(
             "The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters"
         )
     others = tuple(each for each in user.passwords if each != said)
     if rule[0] in ">#":
-        return replace(user, needs_none=False, passwords=(*others, said))
+        return replace(user, is_nopass=False, passwords=(*others, said))
     if others == user.passwords:
-        raise Refusal("The password you are trying to remove from the user does not exist")
+        raise CommandError("The password you are trying to remove from the user does not exist")
     return replace(user, passwords=others)
 
 
 def _with_keys(user: User, rule: str) -> User:
     found = _PATTERN.fullmatch(rule)
     if found is None or re.search(r"\s", _stored(rule)):
-        raise Refusal("Syntax error")
+        raise CommandError("Syntax error")
     if user.keys == ("~*",):
-        raise Refusal(_AFTER_ALL)
+        raise CommandError(_AFTER_ALL)
     glob, access = found["glob"], (found["access"] or "").upper()
     same = next((each for each in user.keys if each.partition("~")[2] == glob), None)
     if same is not None:
@@ -201,37 +201,37 @@ def _without_password(rules: Iterable[str], before: User) -> tuple[str, ...]:
 # --- commands --------------------------------------------------------------------------------------------------------
 
 
-def _known(state: State) -> dict[str, str]:
+def _known(state: ExecutionContext) -> dict[str, str]:
     """What each user may, by name; in order."""
     return dict(sorted({DEFAULT: _EVERYTHING, **state.users()}.items()))
 
 
-def setuser(state: State, arguments: tuple[str, ...]) -> tuple[str, list[Change]]:
+def setuser(state: ExecutionContext, arguments: tuple[str, ...]) -> tuple[str, list[Change]]:
     """ACL SETUSER name [rule ...]: all of the rules, or none."""
     name, rules = arguments[2], arguments[3:]
     if not name or re.search(r"[\s\0/]", name, re.ASCII):
-        raise Refusal("ERR Usernames can't contain spaces or null characters")
+        raise CommandError("ERR Usernames can't contain spaces or null characters")
     known = _known(state)
     if name not in known and len(known) >= USERS_MAX:
-        raise Refusal(f"ERR there are {USERS_MAX} users, and no more can be")
+        raise CommandError(f"ERR there are {USERS_MAX} users, and no more can be")
     before = user_from(known[name]) if name in known else User()
     user = replace(before, passwords=before.real_passwords)
     for rule in rules:
         try:
             if rule[:1] in {"+", "-"} and not _is_command_rule(state, rule.lower()):
-                raise Refusal("Unknown command or category name in ACL")  # noqa: TRY301 - refused like all else
+                raise CommandError("Unknown command or category name in ACL")  # noqa: TRY301 - refused like all else
             user = _changed(user, rule)
-        except Refusal as refusal:
-            raise Refusal(f"ERR Error in ACL SETUSER modifier '{rule}': {refusal}") from None
-    if name == DEFAULT and not user.passwords and not user.needs_none:
+        except CommandError as refusal:
+            raise CommandError(f"ERR Error in ACL SETUSER modifier '{rule}': {refusal}") from None
+    if name == DEFAULT and not user.passwords and not user.is_nopass:
         user = replace(user, passwords=_without_password(rules, before))
     content = str(user)
     if len(content) > RULES_CHARACTERS_MAX:
-        raise Refusal(f"ERR the rules of a user have at most {RULES_CHARACTERS_MAX} characters")
+        raise CommandError(f"ERR the rules of a user have at most {RULES_CHARACTERS_MAX} characters")
     return replies.OK, [(USER + name, content)]
 
 
-def _is_command_rule(state: State, rule: str) -> bool:
+def _is_command_rule(state: ExecutionContext, rule: str) -> bool:
     """Whether a rule names a command or category, or allows a command for one first argument, as `+select|0` does."""
     command, _, first = rule[1:].partition("|")
     if rule[0] == "+" and re.fullmatch(r"[^\s\0|]+", first, re.ASCII) and not command.startswith("@"):
@@ -241,22 +241,22 @@ def _is_command_rule(state: State, rule: str) -> bool:
     return state.is_rule(rule[1:])
 
 
-def deluser(state: State, arguments: tuple[str, ...]) -> tuple[str, list[Change]]:
+def deluser(state: ExecutionContext, arguments: tuple[str, ...]) -> tuple[str, list[Change]]:
     """ACL DELUSER name [name ...]."""
     if DEFAULT in arguments[2:]:
-        raise Refusal("ERR The 'default' user cannot be removed")
+        raise CommandError("ERR The 'default' user cannot be removed")
     known = state.users()
     gone = [name for name in dict.fromkeys(arguments[2:]) if name in known]
     return replies.integer(len(gone)), [(USER + name, None) for name in gone]
 
 
-def getuser(state: State, arguments: tuple[str, ...]) -> tuple[str, tuple[Change, ...]]:
+def getuser(state: ExecutionContext, arguments: tuple[str, ...]) -> tuple[str, tuple[Change, ...]]:
     """ACL GETUSER name."""
     content = _known(state).get(arguments[2])
     if content is None:
         return replies.null(state.protocol), ()
     user = user_from(content)
-    flags = ("on" if user.is_on else "off", *(("nopass",) if user.needs_none else ()))
+    flags = ("on" if user.is_on else "off", *(("nopass",) if user.is_nopass else ()))
     said = {
         "flags": replies.unordered([replies.bulk(flag) for flag in flags], state.protocol),
         "passwords": _texts(user.real_passwords),
@@ -268,12 +268,12 @@ def getuser(state: State, arguments: tuple[str, ...]) -> tuple[str, tuple[Change
     return replies.mapping([(replies.bulk(key), value) for key, value in said.items()], state.protocol), ()
 
 
-def listed(state: State, arguments: tuple[str, ...]) -> tuple[str, tuple[Change, ...]]:  # noqa: ARG001 - as all
+def listed(state: ExecutionContext, arguments: tuple[str, ...]) -> tuple[str, tuple[Change, ...]]:  # noqa: ARG001 - as all
     """ACL LIST."""
     return _texts(f"user {name} {user_from(content).described()}" for name, content in _known(state).items()), ()
 
 
-def names(state: State, arguments: tuple[str, ...]) -> tuple[str, tuple[Change, ...]]:  # noqa: ARG001 - as all
+def names(state: ExecutionContext, arguments: tuple[str, ...]) -> tuple[str, tuple[Change, ...]]:  # noqa: ARG001 - as all
     """ACL USERS."""
     return _texts(_known(state)), ()
 

@@ -7,74 +7,76 @@ from typing import Final
 
 from kvstore.commands import lists, sorted_sets
 from kvstore.execution import blocking, collections
-from kvstore.execution.blocking import Waits
-from kvstore.execution.context import State
-from kvstore.execution.spec import UNCHANGED, Command, Keys, Outcome
+from kvstore.execution.blocking import BlockedCommand
+from kvstore.execution.context import ExecutionContext
+from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.keyspace.records import LIST, SORTED_SET
 from kvstore.resp import replies
-from kvstore.resp.text import folded
+from kvstore.resp.text import ascii_lower
 
 _FOR_EVER: Final = "0"
 
 
-def _waits(state: State, waits: Waits) -> Outcome:
-    state.waits = waits
+def _waits(state: ExecutionContext, waits: BlockedCommand) -> Outcome:
+    state.blocked = waits
     return replies.null_array(state.protocol), UNCHANGED
 
 
-def pop(state: State, arguments: tuple[str, ...]) -> Outcome:
+def pop(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """BLPOP key [key ...] timeout, and BRPOP."""
     name, *keys, timeout = arguments
     blocking.milliseconds(timeout)
     for key in keys:
         there = collections.look(state, key, LIST)
         if there.value is not None:
-            words, changes = lists.taken(there, 1, is_left=folded(name) == "blpop")
+            words, changes = lists.taken(there, 1, is_left=ascii_lower(name) == "blpop")
             return replies.array([replies.bulk(key), replies.bulk(words[0])]), changes
-    return _waits(state, Waits(arguments, tuple(keys), LIST, (name,), (_FOR_EVER,)))
+    return _waits(state, BlockedCommand(arguments, tuple(keys), LIST, (name,), (_FOR_EVER,)))
 
 
-def zpop(state: State, arguments: tuple[str, ...]) -> Outcome:
+def zpop(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """BZPOPMIN key [key ...] timeout, and BZPOPMAX."""
     name, *keys, timeout = arguments
     blocking.milliseconds(timeout)
     for key in keys:
         there = collections.look(state, key, SORTED_SET)
         if there.value is not None:
-            pairs, changes = sorted_sets.taken(there, 1, is_greatest=folded(name) == "bzpopmax")
+            pairs, changes = sorted_sets.taken(there, 1, is_greatest=ascii_lower(name) == "bzpopmax")
             return replies.array([replies.bulk(key), *sorted_sets.told(pairs[0], state.protocol)]), changes
-    return _waits(state, Waits(arguments, tuple(keys), SORTED_SET, (name,), (_FOR_EVER,)))
+    return _waits(state, BlockedCommand(arguments, tuple(keys), SORTED_SET, (name,), (_FOR_EVER,)))
 
 
-def move(state: State, arguments: tuple[str, ...]) -> Outcome:
+def move(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """BLMOVE source destination LEFT | RIGHT LEFT | RIGHT timeout, and BRPOPLPUSH source destination timeout."""
     name, source, *rest, timeout = arguments
     lists.both_sides(rest[1:])
     blocking.milliseconds(timeout)
     if collections.look(state, source, LIST).value is not None:
         return lists.move(state, arguments[:-1])
-    _waits(state, Waits(arguments, (source,), LIST, (name,), (*rest, _FOR_EVER)))
+    _waits(state, BlockedCommand(arguments, (source,), LIST, (name,), (*rest, _FOR_EVER)))
     return replies.null(state.protocol), UNCHANGED
 
 
-def mpop(state: State, arguments: tuple[str, ...]) -> Outcome:
+def mpop(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """BLMPOP timeout numkeys key [key ...] LEFT | RIGHT [COUNT count], and BZMPOP with MIN | MAX."""
     name, timeout, *rest = arguments
-    is_list = folded(name) == "blmpop"
+    is_list = ascii_lower(name) == "blmpop"
     keys, where, count = collections.parse_mpop(tuple(rest), lists.ENDS if is_list else sorted_sets.ENDS)
     blocking.milliseconds(timeout)
     answer, changes = (lists.lmpop if is_list else sorted_sets.zmpop)(state, (name, *rest))
     if answer != replies.null_array(state.protocol):
         return answer, changes
     again = (where, "COUNT", str(count))
-    return _waits(state, Waits(arguments, keys, LIST if is_list else SORTED_SET, (name, _FOR_EVER, "1"), again))
+    return _waits(
+        state, BlockedCommand(arguments, keys, LIST if is_list else SORTED_SET, (name, _FOR_EVER, "1"), again)
+    )
 
 
 _WAITS: Final = "blocking"
-_TAKE: Final = (Keys("RW access delete"),)
-_MOVE: Final = (*_TAKE, Keys("RW insert", first=2))
-_TAKE_FROM_ALL: Final = (Keys("RW access delete", last=-2),)
-_TAKE_COUNTED_SECOND: Final = (Keys("RW access delete", first=2, are_counted=True),)
+_TAKE: Final = (KeySpec("RW access delete"),)
+_MOVE: Final = (*_TAKE, KeySpec("RW insert", first=2))
+_TAKE_FROM_ALL: Final = (KeySpec("RW access delete", last=-2),)
+_TAKE_COUNTED_SECOND: Final = (KeySpec("RW access delete", first=2, are_counted=True),)
 _BLOCKING: Final = "write blocking"
 _MOVING: Final = "write denyoom blocking"
 _BLOCKING_FAST: Final = "write blocking fast"

@@ -3,9 +3,9 @@
 import re
 from typing import Final, NamedTuple
 
-from kvstore.execution.errors import SYNTAX, Refusal, whole
-from kvstore.keyspace.scan_cursor import PLACES
-from kvstore.resp.text import folded
+from kvstore.execution.errors import SYNTAX, CommandError, parse_integer
+from kvstore.keyspace.scan_cursor import SCAN_POSITIONS
+from kvstore.resp.text import ascii_lower
 from messages.ids import Term
 from messages.store import Cursor
 
@@ -35,45 +35,45 @@ _CURSOR: Final = re.compile(
 )
 
 
-class Wish(NamedTuple):
+class ChangesOptions(NamedTuple):
     """The parsed arguments. `since` is the last entry that the client knows; None stands for the newest one."""
 
     since: int | None
     prefix: str
-    waits_ms: int | None
+    block_ms: int | None
     """How long to wait for a change; 0: without limit; None: not at all."""
     cursor: Cursor | None = None
     """The rest of the client's position; None if the reply is to hold a plain index."""
 
 
-def wish_of(arguments: tuple[str, ...]) -> Wish:
+def parse_changes(arguments: tuple[str, ...]) -> ChangesOptions:
     """CHANGES <index | $ | INITIAL | cursor> [PREFIX prefix] [BLOCK milliseconds] [WITHCURSOR]."""
     since, cursor = _position(arguments[1])
-    prefix, waits_ms = "", None
+    prefix, block_ms = "", None
     options = iter(arguments[2:])
-    for name in map(folded, options):
+    for name in map(ascii_lower, options):
         if name == "withcursor":
             cursor = cursor or Cursor()
         elif name == "prefix" and (value := next(options, None)) is not None:
             prefix = value
         elif name == "block" and (value := next(options, None)) is not None:
-            waits_ms = _positive(value)
+            block_ms = _positive(value)
         else:
-            raise Refusal(SYNTAX)
-    if cursor is not None and waits_ms is not None:
-        waits_ms = min(waits_ms or CURSOR_BLOCK_MS_MAX, CURSOR_BLOCK_MS_MAX)
-    return Wish(since, prefix, waits_ms, cursor)
+            raise CommandError(SYNTAX)
+    if cursor is not None and block_ms is not None:
+        block_ms = min(block_ms or CURSOR_BLOCK_MS_MAX, CURSOR_BLOCK_MS_MAX)
+    return ChangesOptions(since, prefix, block_ms, cursor)
 
 
 def _position(text: str) -> tuple[int | None, Cursor | None]:
     if text == FROM_NOW_ON:
         return None, None
-    if folded(text) == "initial":
-        return None, Cursor(pending=((0, PLACES),))
+    if ascii_lower(text) == "initial":
+        return None, Cursor(pending=((0, SCAN_POSITIONS),))
     if "-" not in text[1:]:
         return _positive(text), None
     if (parsed := parse_cursor(text)) is None:
-        raise Refusal("ERR invalid cursor")
+        raise CommandError("ERR invalid cursor")
     return parsed
 
 
@@ -85,7 +85,11 @@ def parse_cursor(text: str) -> tuple[int, Cursor] | None:
     ranges = (each.split(".") for each in (found["pending"] or "").split("-")[1:])
     pending = tuple((int(start, 16), int(end, 16)) for start, end in ranges)
     member = int(found["member"] or "0", 16)
-    if member >= PLACES or int(found["term"]) >= 2**63 or not all(start < end <= PLACES for start, end in pending):
+    if (
+        member >= SCAN_POSITIONS
+        or int(found["term"]) >= 2**63
+        or not all(start < end <= SCAN_POSITIONS for start, end in pending)
+    ):
         return None
     cursor = Cursor(cluster=found["cluster"], term=Term(int(found["term"])), pending=pending, member=member)
     return int(found["index"]), cursor
@@ -100,7 +104,7 @@ def format_cursor(index: int, cursor: Cursor) -> str:
 
 
 def _positive(text: str) -> int:
-    number = whole(text)
+    number = parse_integer(text)
     if not 0 <= number <= INDEX_MAX:
-        raise Refusal("ERR value is out of range, must be positive")
+        raise CommandError("ERR value is out of range, must be positive")
     return number

@@ -6,12 +6,12 @@ When a key is to end, as clients say it: `EX 60`, `PXAT 1767225600000`, `PERSIST
 from dataclasses import dataclass
 from typing import Final
 
-from kvstore.execution.context import State
-from kvstore.execution.errors import SYNTAX, Refusal, whole
+from kvstore.execution.context import ExecutionContext
+from kvstore.execution.errors import SYNTAX, CommandError, parse_integer
 from kvstore.execution.spec import UNCHANGED, Outcome
 from kvstore.keyspace.records import Value
 from kvstore.resp import replies
-from kvstore.resp.text import INTEGER_MAX, folded
+from kvstore.resp.text import INTEGER_MAX, ascii_lower
 
 _UNITS: Final = {"ex": (1000, True), "px": (1, True), "exat": (1000, False), "pxat": (1, False)}
 """Milliseconds, and whether they are counted from now."""
@@ -31,30 +31,30 @@ def read(arguments: tuple[str, ...], allowed: frozenset[str]) -> Options:
     words, unit, amount = set[str](), "", ""
     at = 0
     while at < len(arguments):
-        word = folded(arguments[at])
+        word = ascii_lower(arguments[at])
         if word in _UNITS and at + 1 < len(arguments) and unit in {"", word}:
             unit, amount = word, arguments[at + 1]
             at += 1
         elif word in allowed:
             words.add(word)
         else:
-            raise Refusal(SYNTAX)
+            raise CommandError(SYNTAX)
         at += 1
     if len(words & {"keepttl", "persist"}) + bool(unit) > 1 or {"nx", "xx"} <= words:
-        raise Refusal(SYNTAX)
+        raise CommandError(SYNTAX)
     return Options(words=frozenset(words), unit=unit, amount=amount)
 
 
-def deadline(state: State, unit: str, amount: str, command: str) -> int:
+def deadline(state: ExecutionContext, unit: str, amount: str, command: str) -> int:
     """The end in milliseconds since 1970; it must not be before now when it is counted from there."""
-    number = whole(amount)
+    number = parse_integer(amount)
     end = moment(state, unit, number, command)
     if number <= 0:
         raise invalid(command)
     return end
 
 
-def moment(state: State, unit: str, number: int, command: str) -> int:
+def moment(state: ExecutionContext, unit: str, number: int, command: str) -> int:
     """The same for any number: an end that is over already removes the key."""
     factor, from_now = _UNITS[unit]
     end = number * factor + (state.now_ms if from_now else 0)
@@ -65,9 +65,9 @@ def moment(state: State, unit: str, number: int, command: str) -> int:
     return end
 
 
-def invalid(command: str) -> Refusal:
+def invalid(command: str) -> CommandError:
     """No key can end then."""
-    return Refusal(f"ERR invalid expire time in '{command}' command")
+    return CommandError(f"ERR invalid expire time in '{command}' command")
 
 
 _UNIT_OF_COMMAND: Final = {"expire": "ex", "pexpire": "px", "expireat": "exat", "pexpireat": "pxat"}
@@ -76,32 +76,32 @@ _NOT_THERE: Final = -2
 _WITHOUT_END: Final = -1
 
 
-def expire(state: State, arguments: tuple[str, ...]) -> Outcome:
+def expire(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """EXPIRE key seconds [NX | XX | GT | LT], and its three other forms."""
     name, key, amount, *rest = arguments
     conditions = _conditions(rest)
-    end = moment(state, _UNIT_OF_COMMAND[folded(name)], whole(amount), folded(name))
+    end = moment(state, _UNIT_OF_COMMAND[ascii_lower(name)], parse_integer(amount), ascii_lower(name))
     value = state.value(key)
     if value is None or not _may_end(value, end, conditions):
         return ":0\r\n", UNCHANGED
-    return ":1\r\n", (state.keep(key, value, deadline_ms=end),)
+    return ":1\r\n", (state.keep(key, value, expires_at_ms=end),)
 
 
 def _conditions(words: list[str]) -> frozenset[str]:
     for word in words:
-        if folded(word) not in _CONDITIONS:
-            raise Refusal(f"ERR Unsupported option {word}")
-    conditions = frozenset(map(folded, words))
+        if ascii_lower(word) not in _CONDITIONS:
+            raise CommandError(f"ERR Unsupported option {word}")
+    conditions = frozenset(map(ascii_lower, words))
     if "nx" in conditions and len(conditions) > 1:
-        raise Refusal("ERR NX and XX, GT or LT options at the same time are not compatible")
+        raise CommandError("ERR NX and XX, GT or LT options at the same time are not compatible")
     if {"gt", "lt"} <= conditions:
-        raise Refusal("ERR GT and LT options at the same time are not compatible")
+        raise CommandError("ERR GT and LT options at the same time are not compatible")
     return conditions
 
 
 def _may_end(value: Value, end: int, conditions: frozenset[str]) -> bool:
     """A key without an end ends later than any other."""
-    now = value.deadline_ms
+    now = value.expires_at_ms
     return not (
         ("nx" in conditions and now is not None)
         or ("xx" in conditions and now is None)
@@ -110,42 +110,42 @@ def _may_end(value: Value, end: int, conditions: frozenset[str]) -> bool:
     )
 
 
-def persist(state: State, arguments: tuple[str, ...]) -> Outcome:
+def persist(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """PERSIST key."""
     value = state.value(arguments[1])
-    if value is None or value.deadline_ms is None:
+    if value is None or value.expires_at_ms is None:
         return ":0\r\n", UNCHANGED
-    return ":1\r\n", (state.keep(arguments[1], value, deadline_ms=None),)
+    return ":1\r\n", (state.keep(arguments[1], value, expires_at_ms=None),)
 
 
-def pexpiretime(state: State, arguments: tuple[str, ...]) -> Outcome:
+def pexpiretime(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """PEXPIRETIME key."""
     return replies.integer(_end(state, arguments[1])), UNCHANGED
 
 
-def expiretime(state: State, arguments: tuple[str, ...]) -> Outcome:
+def expiretime(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """EXPIRETIME key."""
     return replies.integer(_seconds(_end(state, arguments[1]))), UNCHANGED
 
 
-def pttl(state: State, arguments: tuple[str, ...]) -> Outcome:
+def pttl(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """PTTL key."""
     return replies.integer(_left(state, arguments[1])), UNCHANGED
 
 
-def ttl(state: State, arguments: tuple[str, ...]) -> Outcome:
+def ttl(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """TTL key."""
     return replies.integer(_seconds(_left(state, arguments[1]))), UNCHANGED
 
 
-def _end(state: State, key: str) -> int:
+def _end(state: ExecutionContext, key: str) -> int:
     value = state.value(key)
     if value is None:
         return _NOT_THERE
-    return _WITHOUT_END if value.deadline_ms is None else value.deadline_ms
+    return _WITHOUT_END if value.expires_at_ms is None else value.expires_at_ms
 
 
-def _left(state: State, key: str) -> int:
+def _left(state: ExecutionContext, key: str) -> int:
     end = _end(state, key)
     return end if end < 0 else end - state.now_ms
 

@@ -8,26 +8,26 @@ from typing import Final
 
 from kvstore.commands import random_members, scan
 from kvstore.execution import collections, errors, long_double
-from kvstore.execution.context import State
-from kvstore.execution.errors import Refusal, whole, wrong_number
-from kvstore.execution.spec import UNCHANGED, Command, Keys, Outcome
+from kvstore.execution.context import ExecutionContext
+from kvstore.execution.errors import CommandError, parse_integer, wrong_arity
+from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.keyspace.records import HASH
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
-from kvstore.resp.text import INTEGER_MAX, INTEGER_MIN, folded, integer
+from kvstore.resp.text import INTEGER_MAX, INTEGER_MIN, ascii_lower, integer
 
 
-def hset(state: State, arguments: tuple[str, ...]) -> Outcome:
+def hset(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """HSET key field value [field value ...]: how many fields are new; HMSET does not say."""
     name, key, *words = arguments
     if len(words) % 2:
-        raise wrong_number(folded(name))
+        raise wrong_arity(ascii_lower(name))
     there, new = collections.look(state, key, HASH), dict(zip(words[::2], words[1::2], strict=True))
     added = sum(there.members.get(field) is None for field in new)
-    return OK if folded(name) == "hmset" else replies.integer(added), there.change(new)
+    return OK if ascii_lower(name) == "hmset" else replies.integer(added), there.change(new)
 
 
-def hsetnx(state: State, arguments: tuple[str, ...]) -> Outcome:
+def hsetnx(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """HSETNX key field value."""
     _, key, field, text = arguments
     there = collections.look(state, key, HASH)
@@ -36,20 +36,20 @@ def hsetnx(state: State, arguments: tuple[str, ...]) -> Outcome:
     return ":1\r\n", there.change({field: text})
 
 
-def hget(state: State, arguments: tuple[str, ...]) -> Outcome:
+def hget(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """HGET key field."""
     _, key, field = arguments
     return replies.bulk_or_null(collections.under(state, key, HASH).get(field), state.protocol), UNCHANGED
 
 
-def hmget(state: State, arguments: tuple[str, ...]) -> Outcome:
+def hmget(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """HMGET key field [field ...]."""
     _, key, *fields = arguments
     there = collections.under(state, key, HASH)
     return errors.array(replies.bulk_or_null(there.get(field), state.protocol) for field in fields), UNCHANGED
 
 
-def hgetall(state: State, arguments: tuple[str, ...]) -> Outcome:
+def hgetall(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """HGETALL key."""
     there = collections.under(state, arguments[1], HASH)
     parts = errors.bounded(_each(there.items()))
@@ -60,54 +60,54 @@ def _each(pairs: Iterable[tuple[str, str]]) -> Iterable[str]:
     return (replies.bulk(word) for pair in pairs for word in pair)
 
 
-def hkeys(state: State, arguments: tuple[str, ...]) -> Outcome:
+def hkeys(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """HKEYS key."""
     return errors.array(map(replies.bulk, collections.under(state, arguments[1], HASH))), UNCHANGED
 
 
-def hvals(state: State, arguments: tuple[str, ...]) -> Outcome:
+def hvals(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """HVALS key: in the order of HKEYS."""
     there = collections.under(state, arguments[1], HASH)
     return errors.array(replies.bulk(text) for _, text in there.items()), UNCHANGED
 
 
-def hdel(state: State, arguments: tuple[str, ...]) -> Outcome:
+def hdel(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """HDEL key field [field ...]."""
     _, key, *fields = arguments
     return collections.without(state, key, HASH, fields)
 
 
-def hexists(state: State, arguments: tuple[str, ...]) -> Outcome:
+def hexists(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """HEXISTS key field."""
     _, key, field = arguments
     return replies.integer(int(collections.under(state, key, HASH).get(field) is not None)), UNCHANGED
 
 
-def hlen(state: State, arguments: tuple[str, ...]) -> Outcome:
+def hlen(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """HLEN key."""
     return replies.integer(collections.under(state, arguments[1], HASH).count), UNCHANGED
 
 
-def hstrlen(state: State, arguments: tuple[str, ...]) -> Outcome:
+def hstrlen(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """HSTRLEN key field."""
     _, key, field = arguments
     return replies.integer(len(collections.under(state, key, HASH).get(field) or "")), UNCHANGED
 
 
-def hincrby(state: State, arguments: tuple[str, ...]) -> Outcome:
+def hincrby(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """HINCRBY key field increment."""
     _, key, field, amount = arguments
-    increment, there = whole(amount), collections.look(state, key, HASH)
+    increment, there = parse_integer(amount), collections.look(state, key, HASH)
     text = there.members.get(field)
     old = 0 if text is None else integer(text)
     if old is None:
-        raise Refusal("ERR hash value is not an integer")
+        raise CommandError("ERR hash value is not an integer")
     if not INTEGER_MIN <= old + increment <= INTEGER_MAX:
-        raise Refusal("ERR increment or decrement would overflow")
+        raise CommandError("ERR increment or decrement would overflow")
     return replies.integer(old + increment), there.change({field: str(old + increment)})
 
 
-def hincrbyfloat(state: State, arguments: tuple[str, ...]) -> Outcome:
+def hincrbyfloat(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """HINCRBYFLOAT key field increment."""
     _, key, field, increment = arguments
     long_double.check(increment)
@@ -116,12 +116,12 @@ def hincrbyfloat(state: State, arguments: tuple[str, ...]) -> Outcome:
     return replies.bulk(text), there.change({field: text})
 
 
-_READ: Final = (Keys("RO access"),)
-_LOOK: Final = (Keys("RO"),)
-_PUT: Final = (Keys("RW update"),)
-_ADD: Final = (Keys("RW insert"),)
-_CHANGE: Final = (Keys("RW access update"),)
-_DELETE: Final = (Keys("RW delete"),)
+_READ: Final = (KeySpec("RO access"),)
+_LOOK: Final = (KeySpec("RO"),)
+_PUT: Final = (KeySpec("RW update"),)
+_ADD: Final = (KeySpec("RW insert"),)
+_CHANGE: Final = (KeySpec("RW access update"),)
+_DELETE: Final = (KeySpec("RW delete"),)
 
 HASHES: Final = (
     Command("hdel", -3, "write fast", "2.0.0", "Remove fields", hdel, _DELETE),

@@ -6,12 +6,12 @@ from typing import Final
 
 from kvstore.commands.redis_names import REDIS_CATEGORIES
 from kvstore.commands.table import COMMANDS, GROUPS
-from kvstore.execution.errors import SYNTAX, Refusal
+from kvstore.execution.errors import SYNTAX, CommandError
 from kvstore.execution.glob import matcher
-from kvstore.execution.spec import Command, Keys
+from kvstore.execution.spec import Command, KeySpec
 from kvstore.resp import replies
 from kvstore.resp.replies import Protocol
-from kvstore.resp.text import folded, integer
+from kvstore.resp.text import ascii_lower, integer
 
 _FROM_FLAGS: Final = {"readonly": ("read",), "write": ("write",), "admin": ("admin", "dangerous")}
 _FROM_GROUP: Final = {"generic": "keyspace", "server": "", "transactions": "transaction", "sorted-set": "sortedset"}
@@ -39,7 +39,7 @@ def docs(names: Collection[str], protocol: Protocol) -> str:
 def listed(filters: tuple[str, ...]) -> str:
     """COMMAND LIST [FILTERBY MODULE name | ACLCAT category | PATTERN pattern]."""
     everything = list(with_subcommands(COMMANDS.values()))
-    match [folded(word) for word in filters]:
+    match [ascii_lower(word) for word in filters]:
         case []:
             found = everything
         case ["filterby", "module", _]:
@@ -50,7 +50,7 @@ def listed(filters: tuple[str, ...]) -> str:
             matches = matcher(pattern)
             found = [command for command in everything if matches(command.name)]
         case _:
-            raise Refusal(SYNTAX)
+            raise CommandError(SYNTAX)
     return replies.array([replies.bulk(command.name) for command in found])
 
 
@@ -61,9 +61,9 @@ def category(named: tuple[str, ...]) -> str:
         return replies.array(
             [replies.bulk(each) for each in sorted({c for one in everything for c in categories(one)})]
         )
-    found = [command.name for command in everything if folded(named[0]) in categories(command)]
-    if not found and folded(named[0]) not in REDIS_CATEGORIES:
-        raise Refusal(f"ERR Unknown category '{named[0]}'")
+    found = [command.name for command in everything if ascii_lower(named[0]) in categories(command)]
+    if not found and ascii_lower(named[0]) not in REDIS_CATEGORIES:
+        raise CommandError(f"ERR Unknown category '{named[0]}'")
     return replies.array([replies.bulk(name) for name in found])
 
 
@@ -71,18 +71,18 @@ def getkeys(call: tuple[str, ...]) -> str:
     """COMMAND GETKEYS name argument ..."""
     command = _named(call[0])
     if command is None:
-        raise Refusal("ERR Invalid command specified")
+        raise CommandError("ERR Invalid command specified")
     if not command.keys:
-        raise Refusal("ERR The command has no key arguments")
+        raise CommandError("ERR The command has no key arguments")
     if not command.takes(len(call)):
-        raise Refusal("ERR Invalid number of arguments specified for command")
+        raise CommandError("ERR Invalid number of arguments specified for command")
     places = [at for keys in command.keys for at in key_places(keys, call)]
     if not places and "no_mandatory_keys" not in command.flags:
-        raise Refusal("ERR Invalid arguments specified for command")
+        raise CommandError("ERR Invalid arguments specified for command")
     return replies.array([replies.bulk(call[at]) for at in places])
 
 
-def key_places(keys: Keys, call: tuple[str, ...]) -> range:
+def key_places(keys: KeySpec, call: tuple[str, ...]) -> range:
     """Where in a call they are."""
     if keys.are_counted:
         count = integer(call[keys.first]) or 0
@@ -105,7 +105,7 @@ def _group(command: Command) -> str:
 
 def _named(name: str) -> Command | None:
     """A command, or a subcommand behind its command's name and `|`."""
-    wanted = folded(name)
+    wanted = ascii_lower(name)
     command = COMMANDS.get(wanted.partition("|")[0])
     return next((each for each in with_subcommands([command] if command else []) if each.name == wanted), None)
 
@@ -141,7 +141,7 @@ def _info(command: Command, protocol: Protocol) -> str:
     )
 
 
-def _keys(keys: Keys, protocol: Protocol) -> str:
+def _keys(keys: KeySpec, protocol: Protocol) -> str:
     """Where the keys are (`begin_search`, `find_keys`), and what becomes of them."""
 
     def spec(type_: str, **numbers: int) -> str:

@@ -12,35 +12,35 @@ from typing import Final
 
 from kvstore.commands import expire, scan
 from kvstore.execution import collections, errors
-from kvstore.execution.context import State
-from kvstore.execution.errors import SYNTAX, Refusal, whole
+from kvstore.execution.context import ExecutionContext
+from kvstore.execution.errors import SYNTAX, CommandError, parse_integer
 from kvstore.execution.glob import matcher
-from kvstore.execution.spec import UNCHANGED, Command, Keys, Outcome
-from kvstore.keyspace.collection_view import Collection
+from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
+from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.records import DATABASES, HASH, LIST, SET, SORTED_SET, STRING, Value
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
-from kvstore.resp.text import folded, integer
+from kvstore.resp.text import ascii_lower, integer
 from messages.snapshot import Change
 
 
-def delete(state: State, arguments: tuple[str, ...]) -> Outcome:
+def delete(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """DEL key [key ...]; the same for UNLINK."""
     there = [key for key in dict.fromkeys(arguments[1:]) if state.has(key)]
     return replies.integer(len(there)), [state.remove(key) for key in there]
 
 
-def exists(state: State, arguments: tuple[str, ...]) -> Outcome:
+def exists(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """EXISTS key [key ...]; a key that is named twice counts twice."""
     return replies.integer(sum(map(state.has, arguments[1:]))), UNCHANGED
 
 
-def type_(state: State, arguments: tuple[str, ...]) -> Outcome:
+def type_(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """TYPE key."""
     return replies.simple(state.type_of(arguments[1]) or "none"), UNCHANGED
 
 
-def keys(state: State, arguments: tuple[str, ...]) -> Outcome:
+def keys(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """KEYS pattern."""
     matches = matcher(arguments[1])
     return errors.array(replies.bulk(key) for key, _ in state.all_keys() if matches(key)), UNCHANGED
@@ -54,71 +54,71 @@ _LISTED_MAX = 64
 """Hashes of so many fields, and so long texts, are lists to it; and sets of so many integers are kept in order."""
 
 
-def rename(state: State, arguments: tuple[str, ...]) -> Outcome:
+def rename(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """RENAME key newkey."""
     _, key, new = arguments
     return OK, _moved(state, _there(state, key), key, new)
 
 
-def renamenx(state: State, arguments: tuple[str, ...]) -> Outcome:
+def renamenx(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """RENAMENX key newkey."""
     _, key, new = arguments
     value = _there(state, key)
     return (":0\r\n", UNCHANGED) if state.has(new) else (":1\r\n", _moved(state, value, key, new))
 
 
-def _there(state: State, key: str) -> Value:
+def _there(state: ExecutionContext, key: str) -> Value:
     value = state.value(key)
     if value is None:
-        raise Refusal("ERR no such key")
+        raise CommandError("ERR no such key")
     return value
 
 
-def _moved(state: State, value: Value, key: str, new: str) -> tuple[Change, ...]:
+def _moved(state: ExecutionContext, value: Value, key: str, new: str) -> tuple[Change, ...]:
     if key == new:
         return UNCHANGED
-    return state.remove(key), state.keep(new, value, deadline_ms=value.deadline_ms)
+    return state.remove(key), state.keep(new, value, expires_at_ms=value.expires_at_ms)
 
 
-def copy(state: State, arguments: tuple[str, ...]) -> Outcome:
+def copy(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """COPY source destination [DB destination-db] [REPLACE]."""
     _, key, new, *rest = arguments
     db, replace = _copy_options(state, rest)
     if key == new and db == state.db:
-        raise Refusal("ERR source and destination objects are the same")
+        raise CommandError("ERR source and destination objects are the same")
     value = state.value(key)
     there = state.collection(value.data) if value is not None and value.type != STRING else None
     state.use(db, state.protocol)
     if value is None or (state.has(new) and not replace):
         return ":0\r\n", UNCHANGED
     if there is None:
-        return ":1\r\n", (state.keep(new, value, deadline_ms=value.deadline_ms),)
-    return ":1\r\n", collections.replace(state, new, value.type, dict(there.items()), value.deadline_ms)
+        return ":1\r\n", (state.keep(new, value, expires_at_ms=value.expires_at_ms),)
+    return ":1\r\n", collections.replace(state, new, value.type, dict(there.items()), value.expires_at_ms)
 
 
-def _copy_options(state: State, options: list[str]) -> tuple[int, bool]:
+def _copy_options(state: ExecutionContext, options: list[str]) -> tuple[int, bool]:
     db, replace = state.db, False
     while options:
-        match folded(options[0]):
+        match ascii_lower(options[0]):
             case "replace":
                 replace = True
                 options = options[1:]
             case "db" if len(options) > 1:
-                db = whole(options[1])
+                db = parse_integer(options[1])
                 if not 0 <= db < DATABASES:
-                    raise Refusal("ERR DB index is out of range")
+                    raise CommandError("ERR DB index is out of range")
                 options = options[2:]
             case _:
-                raise Refusal(SYNTAX)
+                raise CommandError(SYNTAX)
     return db, replace
 
 
-def randomkey(state: State, arguments: tuple[str, ...]) -> Outcome:  # noqa: ARG001 - as all commands
+def randomkey(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:  # noqa: ARG001 - as all commands
     """RANDOMKEY."""
-    return replies.bulk_or_null(state.any_key(), state.protocol), UNCHANGED
+    return replies.bulk_or_null(state.random_key(), state.protocol), UNCHANGED
 
 
-def encoding(state: State, arguments: tuple[str, ...]) -> Outcome:
+def encoding(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """OBJECT ENCODING key: what Redis would say of a value that was just set."""
     value = state.value(arguments[2])
     if value is None:
@@ -135,15 +135,15 @@ def _encoding_of_text(text: str) -> str:
     return "embstr" if len(text) <= _SHORT else "raw"
 
 
-def _is_list(there: Collection, count: int = _FEW) -> bool:
+def _is_list(there: CollectionView, count: int = _FEW) -> bool:
     return there.count <= count and all(len(max(item, key=len)) <= _LISTED_MAX for item in there.items())
 
 
-def _are_integers(there: Collection) -> bool:
+def _are_integers(there: CollectionView) -> bool:
     return there.count <= _FEW and all(integer(member) is not None for member in there)
 
 
-_KEPT: Final[Mapping[str, tuple[str, Callable[[Collection], bool], str]]] = {
+_KEPT: Final[Mapping[str, tuple[str, Callable[[CollectionView], bool], str]]] = {
     HASH: ("listpack", _is_list, "hashtable"),
     SET: ("intset", _are_integers, "hashtable"),
     SORTED_SET: ("listpack", lambda there: _is_list(there, _FEW_SORTED), "skiplist"),
@@ -152,44 +152,44 @@ _KEPT: Final[Mapping[str, tuple[str, Callable[[Collection], bool], str]]] = {
 """How Redis keeps what is small, what it takes for that, and how it keeps all else."""
 
 
-def dbsize(state: State, arguments: tuple[str, ...]) -> Outcome:  # noqa: ARG001 - as all commands
+def dbsize(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:  # noqa: ARG001 - as all commands
     """DBSIZE."""
     return replies.integer(state.count()), UNCHANGED
 
 
-def flushdb(state: State, arguments: tuple[str, ...]) -> Outcome:
+def flushdb(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """FLUSHDB [ASYNC | SYNC]; it makes no difference, for nothing is ever waited for."""
     _check_mode(arguments)
     return OK, state.empty(state.db)
 
 
-def flushall(state: State, arguments: tuple[str, ...]) -> Outcome:
+def flushall(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """FLUSHALL [ASYNC | SYNC]."""
     _check_mode(arguments)
     return OK, [change for db in range(DATABASES) for change in state.empty(db)]
 
 
 def _check_mode(arguments: tuple[str, ...]) -> None:
-    if len(arguments) > 2 or not {folded(mode) for mode in arguments[1:]} <= {"async", "sync"}:
-        raise Refusal(SYNTAX)
+    if len(arguments) > 2 or not {ascii_lower(mode) for mode in arguments[1:]} <= {"async", "sync"}:
+        raise CommandError(SYNTAX)
 
 
-def time(state: State, arguments: tuple[str, ...]) -> Outcome:  # noqa: ARG001 - as all commands
+def time(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:  # noqa: ARG001 - as all commands
     """TIME: seconds, and microseconds behind them, which end with the millisecond."""
     seconds, milliseconds = divmod(state.now_ms, 1000)
     return replies.array([replies.bulk(str(seconds)), replies.bulk(str(milliseconds * 1000))]), UNCHANGED
 
 
-_READ: Final = (Keys("RO access"),)
-_LOOK: Final = (Keys("RO"),)
-_SECOND: Final = (Keys("RO", first=2),)
-_LOOK_ALL: Final = (Keys("RO", last=-1),)
-_DELETE_ALL: Final = (Keys("RM delete", last=-1),)
-_END: Final = (Keys("RW update"),)
-_MOVE: Final = (Keys("RW access delete"), Keys("OW update", first=2))
-_MOVE_TO_NEW: Final = (Keys("RW access delete"), Keys("OW insert", first=2))
+_READ: Final = (KeySpec("RO access"),)
+_LOOK: Final = (KeySpec("RO"),)
+_SECOND: Final = (KeySpec("RO", first=2),)
+_LOOK_ALL: Final = (KeySpec("RO", last=-1),)
+_DELETE_ALL: Final = (KeySpec("RM delete", last=-1),)
+_END: Final = (KeySpec("RW update"),)
+_MOVE: Final = (KeySpec("RW access delete"), KeySpec("OW update", first=2))
+_MOVE_TO_NEW: Final = (KeySpec("RW access delete"), KeySpec("OW insert", first=2))
 _FLUSH: Final = "keyspace dangerous"
-_COPY: Final = (Keys("RO access"), Keys("OW update", first=2))
+_COPY: Final = (KeySpec("RO access"), KeySpec("OW update", first=2))
 
 _OBJECT: Final = (Command("object|encoding", 3, "readonly", "2.2.3", "How Redis would keep it", encoding, _SECOND),)
 

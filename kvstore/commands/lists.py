@@ -15,16 +15,16 @@ from itertools import islice
 from typing import Final
 
 from kvstore.execution import collections, errors
-from kvstore.execution.collections import Holding, parse_mpop
-from kvstore.execution.context import State
-from kvstore.execution.errors import SYNTAX, Refusal, positive, whole, wrong_number
+from kvstore.execution.collections import CollectionHandle, parse_mpop
+from kvstore.execution.context import ExecutionContext
+from kvstore.execution.errors import SYNTAX, CommandError, parse_integer, positive, wrong_arity
 from kvstore.execution.ranges import numbers
-from kvstore.execution.spec import UNCHANGED, Command, Keys, Outcome
-from kvstore.keyspace.collection_view import Collection
+from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
+from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.records import LIST
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
-from kvstore.resp.text import INTEGER_MAX, folded, integer
+from kvstore.resp.text import INTEGER_MAX, ascii_lower, integer
 from messages.snapshot import Change
 
 _HEAD: Final = 16
@@ -71,18 +71,18 @@ _AT_ONCE: Final = 500
 ENDS: Final = ("left", "right")
 
 
-def elements(there: Collection, names: Iterable[str]) -> Iterator[str]:
+def elements(there: CollectionView, names: Iterable[str]) -> Iterator[str]:
     """What stands under these names, which are there."""
     return (there.get(name) or "" for name in names)
 
 
-def ends(there: Collection, count: int, *, is_left: bool) -> list[str]:
+def ends(there: CollectionView, count: int, *, is_left: bool) -> list[str]:
     """The names of so many elements at one end, the outermost first."""
     size = there.count
     return there.order.between(0, count) if is_left else there.order.between(size - min(count, size), size)[::-1]
 
 
-def added(there: Collection, words: Sequence[str], *, is_left: bool) -> dict[str, str]:
+def added(there: CollectionView, words: Sequence[str], *, is_left: bool) -> dict[str, str]:
     """Elements at one end, by their new names, each behind the one before it."""
     outermost = ends(there, 1, is_left=is_left)
     by = -1 if is_left else 1
@@ -90,36 +90,36 @@ def added(there: Collection, words: Sequence[str], *, is_left: bool) -> dict[str
     return {step(start, by * number): word for number, word in enumerate(words)}
 
 
-def push(state: State, arguments: tuple[str, ...]) -> Outcome:
+def push(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """LPUSH key element [element ...], and RPUSH; LPUSHX and RPUSHX, if there is such a key."""
     name, key, *words = arguments
     there = collections.look(state, key, LIST)
-    if there.value is None and folded(name).endswith("x"):
+    if there.value is None and ascii_lower(name).endswith("x"):
         return ":0\r\n", UNCHANGED
-    new = added(there.members, words, is_left=folded(name).startswith("l"))
+    new = added(there.members, words, is_left=ascii_lower(name).startswith("l"))
     return replies.integer(there.members.count + len(new)), there.change(new)
 
 
-def taken(there: Holding, count: int, *, is_left: bool) -> tuple[list[str], Sequence[Change]]:
+def taken(there: CollectionHandle, count: int, *, is_left: bool) -> tuple[list[str], Sequence[Change]]:
     """So many elements from one end, the outermost first, and what changes with them."""
     names = ends(there.members, count, is_left=is_left)
     return list(elements(there.members, names)), tuple(there.less(names))
 
 
-def pop(state: State, arguments: tuple[str, ...]) -> Outcome:
+def pop(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """LPOP key [count], and RPOP."""
     name, key, *options = arguments
     if len(options) > 1:
-        raise wrong_number(folded(name))
+        raise wrong_arity(ascii_lower(name))
     count = positive(options[0]) if options else 1
     there = collections.look(state, key, LIST)
     if there.value is None:
         return (replies.null_array if options else replies.null)(state.protocol), UNCHANGED
-    words, changes = taken(there, count, is_left=folded(name) == "lpop")
+    words, changes = taken(there, count, is_left=ascii_lower(name) == "lpop")
     return errors.array(map(replies.bulk, words)) if options else replies.bulk(words[0]), changes
 
 
-def lmpop(state: State, arguments: tuple[str, ...]) -> Outcome:
+def lmpop(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """LMPOP numkeys key [key ...] LEFT | RIGHT [COUNT count]: out of the first that is there."""
     keys, where, count = parse_mpop(arguments[1:], ENDS)
     for key in keys:
@@ -130,24 +130,24 @@ def lmpop(state: State, arguments: tuple[str, ...]) -> Outcome:
     return replies.null_array(state.protocol), UNCHANGED
 
 
-def llen(state: State, arguments: tuple[str, ...]) -> Outcome:
+def llen(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """LLEN key."""
     return replies.integer(collections.under(state, arguments[1], LIST).count), UNCHANGED
 
 
-def lrange(state: State, arguments: tuple[str, ...]) -> Outcome:
+def lrange(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """LRANGE key start stop."""
     _, key, start, stop = arguments
-    first, last = whole(start), whole(stop)
+    first, last = parse_integer(start), parse_integer(stop)
     there = collections.under(state, key, LIST)
     names = there.order.between(*numbers(first, last, there.count))
     return errors.array(map(replies.bulk, elements(there, names))), UNCHANGED
 
 
-def ltrim(state: State, arguments: tuple[str, ...]) -> Outcome:
+def ltrim(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """LTRIM key start stop."""
     _, key, start, stop = arguments
-    first, last = whole(start), whole(stop)
+    first, last = parse_integer(start), parse_integer(stop)
     there = collections.look(state, key, LIST)
     order, count = there.members.order, there.members.count
     first, end = numbers(first, last, count)
@@ -155,33 +155,33 @@ def ltrim(state: State, arguments: tuple[str, ...]) -> Outcome:
     return OK, there.less(gone)
 
 
-def _at(there: Collection, index: int) -> str | None:
+def _at(there: CollectionView, index: int) -> str | None:
     """The name of the element with that number; negative ones count from the end."""
     number = index + there.count if index < 0 else index
     return there.order.between(number, number + 1)[0] if 0 <= number < there.count else None
 
 
-def lindex(state: State, arguments: tuple[str, ...]) -> Outcome:
+def lindex(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """LINDEX key index."""
     _, key, index = arguments
     there = collections.under(state, key, LIST)
-    name = _at(there, whole(index)) if there.count else None
+    name = _at(there, parse_integer(index)) if there.count else None
     return replies.bulk_or_null(None if name is None else there.get(name), state.protocol), UNCHANGED
 
 
-def lset(state: State, arguments: tuple[str, ...]) -> Outcome:
+def lset(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """LSET key index element."""
     _, key, index, word = arguments
     there = collections.look(state, key, LIST)
     if there.value is None:
-        raise Refusal("ERR no such key")
-    name = _at(there.members, whole(index))
+        raise CommandError("ERR no such key")
+    name = _at(there.members, parse_integer(index))
     if name is None:
-        raise Refusal("ERR index out of range")
+        raise CommandError("ERR index out of range")
     return OK, there.change({name: word})
 
 
-def found(there: Collection, word: str, *, is_backwards: bool, looks: int) -> Iterator[tuple[int, str]]:
+def found(there: CollectionView, word: str, *, is_backwards: bool, looks: int) -> Iterator[tuple[int, str]]:
     """Where a word is, by number and name, among so many elements from one end; they are looked at some at a time."""
     count = there.count
     for start in range(0, min(count, looks), _AT_ONCE):
@@ -195,15 +195,15 @@ def found(there: Collection, word: str, *, is_backwards: bool, looks: int) -> It
                 yield count - 1 - number if is_backwards else number, name
 
 
-def linsert(state: State, arguments: tuple[str, ...]) -> Outcome:
+def linsert(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """LINSERT key BEFORE | AFTER pivot element."""
     _, key, where, pivot, word = arguments
-    if folded(where) not in {"before", "after"}:
-        raise Refusal(SYNTAX)
+    if ascii_lower(where) not in {"before", "after"}:
+        raise CommandError(SYNTAX)
     there = collections.look(state, key, LIST)
     if there.value is None:
         return ":0\r\n", UNCHANGED
-    members, is_before = there.members, folded(where) == "before"
+    members, is_before = there.members, ascii_lower(where) == "before"
     number, name = next(found(members, pivot, is_backwards=False, looks=members.count), (-1, ""))
     if number < 0:
         return ":-1\r\n", UNCHANGED
@@ -215,17 +215,17 @@ def linsert(state: State, arguments: tuple[str, ...]) -> Outcome:
     return replies.integer(members.count + 1), there.change({new: word})
 
 
-def lrem(state: State, arguments: tuple[str, ...]) -> Outcome:
+def lrem(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """LREM key count element: so many from the beginning, or, if it is negative, from the end; 0: all."""
     _, key, amount, word = arguments
-    count = whole(amount)
+    count = parse_integer(amount)
     there = collections.look(state, key, LIST)
     all_found = found(there.members, word, is_backwards=count < 0, looks=there.members.count)
     gone = [name for _, (_, name) in zip(range(abs(count) or there.members.count), all_found, strict=False)]
     return replies.integer(len(gone)), there.less(gone)
 
 
-def move(state: State, arguments: tuple[str, ...]) -> Outcome:
+def move(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """LMOVE source destination LEFT | RIGHT LEFT | RIGHT, and RPOPLPUSH source destination."""
     _, source, destination, *words = arguments
     from_left, to_left = both_sides(words)
@@ -245,9 +245,9 @@ def both_sides(words: Sequence[str]) -> tuple[bool, bool]:
     """Whether an element is taken from the left, and put to the left."""
     if not words:
         return False, True
-    if any(folded(word) not in ENDS for word in words):
-        raise Refusal(SYNTAX)
-    return folded(words[0]) == "left", folded(words[1]) == "left"
+    if any(ascii_lower(word) not in ENDS for word in words):
+        raise CommandError(SYNTAX)
+    return ascii_lower(words[0]) == "left", ascii_lower(words[1]) == "left"
 
 
 _ZERO: Final = (
@@ -256,12 +256,12 @@ _ZERO: Final = (
 )
 
 
-def lpos(state: State, arguments: tuple[str, ...]) -> Outcome:
+def lpos(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """LPOS key element [RANK rank] [COUNT matches] [MAXLEN length]: where it is; a count of 0 is all, a length, too."""
     _, key, word, *options = arguments
     rank, count, looks = 1, -1, 0
     for name, value in zip(options[::2], (*options[1::2], None), strict=False):
-        match folded(name):
+        match ascii_lower(name):
             case "rank" if value is not None:
                 rank = _rank(value)
             case "count" if value is not None:
@@ -269,7 +269,7 @@ def lpos(state: State, arguments: tuple[str, ...]) -> Outcome:
             case "maxlen" if value is not None:
                 looks = _positive(value, "MAXLEN")
             case _:
-                raise Refusal(SYNTAX)
+                raise CommandError(SYNTAX)
     there = collections.under(state, key, LIST)
     matches = (at for at, _ in found(there, word, is_backwards=rank < 0, looks=looks or there.count))
     some = islice(matches, abs(rank) - 1, None)
@@ -280,29 +280,29 @@ def lpos(state: State, arguments: tuple[str, ...]) -> Outcome:
 
 
 def _rank(text: str) -> int:
-    rank = whole(text)
+    rank = parse_integer(text)
     if rank < -INTEGER_MAX:
         return -1  # C has no positive number for it, and takes the first match
     if not rank:
-        raise Refusal(_ZERO)
+        raise CommandError(_ZERO)
     return rank
 
 
 def _positive(text: str, name: str) -> int:
     number = integer(text)
     if number is None or number < 0:
-        raise Refusal(f"ERR {name} can't be negative")
+        raise CommandError(f"ERR {name} can't be negative")
     return number
 
 
-_READ: Final = (Keys("RO access"),)
-_LOOK: Final = (Keys("RO"),)
-_ADD: Final = (Keys("RW insert"),)
-_PUT: Final = (Keys("RW update"),)
-_DELETE: Final = (Keys("RW delete"),)
-_TAKE: Final = (Keys("RW access delete"),)
-_TAKE_COUNTED: Final = (Keys("RW access delete", are_counted=True),)
-_MOVE: Final = (*_TAKE, Keys("RW insert", first=2))
+_READ: Final = (KeySpec("RO access"),)
+_LOOK: Final = (KeySpec("RO"),)
+_ADD: Final = (KeySpec("RW insert"),)
+_PUT: Final = (KeySpec("RW update"),)
+_DELETE: Final = (KeySpec("RW delete"),)
+_TAKE: Final = (KeySpec("RW access delete"),)
+_TAKE_COUNTED: Final = (KeySpec("RW access delete", are_counted=True),)
+_MOVE: Final = (*_TAKE, KeySpec("RW insert", first=2))
 
 
 LISTS: Final = (

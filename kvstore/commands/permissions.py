@@ -5,16 +5,16 @@ from functools import lru_cache
 from typing import Final
 
 from kvstore.commands.acl_users import DEFAULT, user_from
-from kvstore.commands.changes import wish_of
+from kvstore.commands.changes import parse_changes
 from kvstore.commands.introspection import categories, key_places, with_subcommands
 from kvstore.commands.redis_names import REDIS_CATEGORIES, REDIS_COMMANDS
 from kvstore.commands.table import COMMANDS
-from kvstore.execution.errors import Refusal
+from kvstore.execution.errors import CommandError
 from kvstore.execution.glob import matcher
-from kvstore.execution.spec import Command, Keys
-from kvstore.resp.text import folded
+from kvstore.execution.spec import Command, KeySpec
+from kvstore.resp.text import ascii_lower
 
-NOT_KNOWN: Final = "NOAUTH Authentication required."
+NO_AUTH: Final = "NOAUTH Authentication required."
 _NO_KEY: Final = "NOPERM this user has no permissions to access one of the keys used as arguments"
 _NO_CHANNEL: Final = "NOPERM this user has no permissions to access one of the channels used as arguments"
 _CHANNELS: Final = {"publish": slice(1, 2), "subscribe": slice(1, None), "psubscribe": slice(1, None)}
@@ -34,7 +34,7 @@ def is_rule(named: str) -> bool:
     return named in _ALL or named in REDIS_COMMANDS
 
 
-class Rights:
+class Permissions:
     """Of one user, as its record says them."""
 
     def __init__(self, content: str) -> None:
@@ -49,28 +49,28 @@ class Rights:
         self._channels: Final = {each[1:]: matcher(each[1:]) for each in user.channels}
 
     @property
-    def are_all(self) -> bool:
+    def is_unrestricted(self) -> bool:
         """Whether no command and no key is forbidden."""
         return self._any_key and self._commands.issuperset(_ALL)
 
     def check(self, command: Command, arguments: tuple[str, ...]) -> None:
-        """Raise `Refusal` for what this user may not."""
+        """Raise `CommandError` for what this user may not."""
         if (
             command.name not in self._commands
             and "no_auth" not in command.flags
-            and (len(arguments) < 2 or f"{command.name}|{folded(arguments[1])}" not in self._commands)
+            and (len(arguments) < 2 or f"{command.name}|{ascii_lower(arguments[1])}" not in self._commands)
         ):
-            raise Refusal(f"NOPERM this user has no permissions to run the '{command.name}' command")
+            raise CommandError(f"NOPERM this user has no permissions to run the '{command.name}' command")
         if command.name == "changes" and not self._any_key:
-            prefix = wish_of(arguments).prefix
+            prefix = parse_changes(arguments).prefix
             if not any(prefix.startswith(start) for start in self._read_from):
-                raise Refusal(_NO_KEY)
+                raise CommandError(_NO_KEY)
         if not self._any_key and not all(
             self._allows(arguments[place], _access(command, keys, arguments))
             for keys in command.keys
             for place in key_places(keys, arguments)
         ):
-            raise Refusal(_NO_KEY)
+            raise CommandError(_NO_KEY)
         if command.name in _CHANNELS and "*" not in self._channels:
             self._check_channels(arguments[_CHANNELS[command.name]], are_patterns=command.name == "psubscribe")
 
@@ -79,7 +79,7 @@ class Rights:
         for name in names:
             fits = name in self._channels if are_patterns else _fits(tuple(self._channels.values()), name)
             if not fits:
-                raise Refusal(_NO_CHANNEL)
+                raise CommandError(_NO_CHANNEL)
 
     def _allows(self, key: str, does: set[str]) -> bool:
         reads, writes = "access" in does, bool(does & _CHANGES)
@@ -90,10 +90,10 @@ class Rights:
         )
 
 
-def _access(command: Command, keys: Keys, arguments: tuple[str, ...]) -> set[str]:
+def _access(command: Command, keys: KeySpec, arguments: tuple[str, ...]) -> set[str]:
     """What a call does to its keys; SET reads the old value only with the option GET."""
     does = set(keys.access.split())
-    if command.name == "set" and "get" not in map(folded, arguments[3:]):
+    if command.name == "set" and "get" not in map(ascii_lower, arguments[3:]):
         does.discard("access")
     return does
 
@@ -136,14 +136,14 @@ def _allowed(rules: tuple[str, ...]) -> set[str]:
     return allowed
 
 
-_rights: Final = lru_cache(maxsize=1024)(Rights)
+_rights: Final = lru_cache(maxsize=1024)(Permissions)
 
 
-def rights_of(name: str, users: Mapping[str, str]) -> Rights | None:
-    """What the user `name` may; None when that is everything. Raises `Refusal` when there is no such user any more."""
+def permissions_of(name: str, users: Mapping[str, str]) -> Permissions | None:
+    """What the user `name` may; None when that is everything. Raises `CommandError` when there is no such user any more."""
     content = users.get(name)
     if content is None:
         if name == DEFAULT:
             return None
-        raise Refusal(NOT_KNOWN)
+        raise CommandError(NO_AUTH)
     return _rights(content)

@@ -4,24 +4,24 @@ from collections.abc import Callable
 from typing import Final
 
 from kvstore.execution import collections, errors, scores
-from kvstore.execution.context import State
-from kvstore.execution.errors import SYNTAX, Refusal, TooLarge, positive, whole
+from kvstore.execution.context import ExecutionContext
+from kvstore.execution.errors import SYNTAX, CommandError, TooLargeError, parse_integer, positive
 from kvstore.execution.spec import UNCHANGED, Outcome
-from kvstore.keyspace.collection_view import Collection
+from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.records import HASH, SET, SORTED_SET
 from kvstore.resp import replies
 from kvstore.resp.replies import Protocol
-from kvstore.resp.text import INTEGER_MAX, folded
+from kvstore.resp.text import INTEGER_MAX, ascii_lower
 from messages.sizes import PART_BYTES_MAX
 
 _LEAST_BYTES: Final = len(replies.bulk(""))
 
 
-def srandmember(state: State, arguments: tuple[str, ...]) -> Outcome:
+def srandmember(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """SRANDMEMBER key [count]; a negative count asks for so many, of which some may be the same."""
     _, key, *options = arguments
     if len(options) > 1:
-        raise Refusal(SYNTAX)
+        raise CommandError(SYNTAX)
     count = _count(options[0]) if options else None
     there = collections.under(state, key, SET)
     if count is None:
@@ -29,28 +29,28 @@ def srandmember(state: State, arguments: tuple[str, ...]) -> Outcome:
     return errors.array(map(replies.bulk, _some(state, there, count))), UNCHANGED
 
 
-def hrandfield(state: State, arguments: tuple[str, ...]) -> Outcome:
+def hrandfield(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """HRANDFIELD key [count [WITHVALUES]]."""
     return _with_contents(state, arguments, HASH, "withvalues", lambda text, _: replies.bulk(text))
 
 
-def zrandmember(state: State, arguments: tuple[str, ...]) -> Outcome:
+def zrandmember(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """ZRANDMEMBER key [count [WITHSCORES]]."""
     return _with_contents(state, arguments, SORTED_SET, "withscores", scores.answer)
 
 
 def _with_contents(
-    state: State, arguments: tuple[str, ...], type_: str, option: str, told: Callable[[str, Protocol], str]
+    state: ExecutionContext, arguments: tuple[str, ...], type_: str, option: str, told: Callable[[str, Protocol], str]
 ) -> Outcome:
     """Members, and, where `option` asks for it, what each holds, as it is `told`."""
     _, key, *options = arguments
     if not options:
         return _one(state, collections.under(state, key, type_)), UNCHANGED
     count = _count(options[0])
-    if [folded(word) for word in options[1:]] not in ([], [option]):
-        raise Refusal(SYNTAX)
+    if [ascii_lower(word) for word in options[1:]] not in ([], [option]):
+        raise CommandError(SYNTAX)
     if options[1:] and abs(count) > INTEGER_MAX // 2:
-        raise Refusal("ERR value is out of range")
+        raise CommandError("ERR value is out of range")
     there = collections.under(state, key, type_)
     names = _some(state, there, count)
     if not options[1:]:
@@ -62,30 +62,30 @@ def _with_contents(
 
 
 def _count(text: str) -> int:
-    count = whole(text)
+    count = parse_integer(text)
     if count < -INTEGER_MAX:
-        raise Refusal(f"ERR value is out of range, value must between {-INTEGER_MAX} and {INTEGER_MAX}")
+        raise CommandError(f"ERR value is out of range, value must between {-INTEGER_MAX} and {INTEGER_MAX}")
     return count
 
 
-def _one(state: State, there: Collection) -> str:
+def _one(state: ExecutionContext, there: CollectionView) -> str:
     return replies.bulk(there.draw(state.random)) if there.count else replies.null(state.protocol)
 
 
-def _some(state: State, there: Collection, count: int) -> list[str]:
+def _some(state: ExecutionContext, there: CollectionView, count: int) -> list[str]:
     """So many different ones, or, when it is negative, one after the other, whatever was drawn before."""
     if count >= 0 or not there.count:
         return there.sample(state.random, max(count, 0))
     if -count * _LEAST_BYTES > PART_BYTES_MAX:
-        raise TooLarge(f"ERR the answer has more than {PART_BYTES_MAX} bytes, so nothing was done: ask for less")
+        raise TooLargeError(f"ERR the answer has more than {PART_BYTES_MAX} bytes, so nothing was done: ask for less")
     return there.draws(state.random, -count)
 
 
-def spop(state: State, arguments: tuple[str, ...]) -> Outcome:
+def spop(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """SPOP key [count]: members that are removed."""
     _, key, *options = arguments
     if len(options) > 1:
-        raise Refusal(SYNTAX)
+        raise CommandError(SYNTAX)
     count = positive(options[0]) if options else 1
     there = collections.look(state, key, SET)
     if not options and not there.members.count:

@@ -2,13 +2,13 @@
 
 from typing import Final, NamedTuple
 
-from kvstore.execution.context import State
-from kvstore.execution.errors import Refusal
+from kvstore.execution.context import ExecutionContext
+from kvstore.execution.errors import CommandError
 from kvstore.keyspace.records import SCRIPT
 from messages.snapshot import Change
 
-KNOWN_MAX: Final = 1000
-KNOWN_BYTES_MAX: Final = 4_000_000
+SCRIPTS_MAX: Final = 1000
+SCRIPTS_BYTES_MAX: Final = 4_000_000
 
 _LOADED: Final = "l"
 _RUN: Final = "r"
@@ -27,27 +27,27 @@ def _read(content: str) -> _Known:
     return _Known(how=head[0], entry=int(head[1:]), text=text)
 
 
-def text_of(state: State, digest: str) -> str | None:
+def text_of(state: ExecutionContext, digest: str) -> str | None:
     """The script with that digest, if it is known."""
     content = state.record(SCRIPT + digest)
     return None if content is None else _read(content).text
 
 
-def load(state: State, digest: str, text: str) -> list[Change]:
+def load(state: ExecutionContext, digest: str, text: str) -> list[Change]:
     """Know a script until SCRIPT FLUSH; refuse it when there is no room."""
     content = state.record(SCRIPT + digest)
     if content is not None and _read(content).how == _LOADED:
         return []
     room = _made_room(state, digest, text)
     if room is None:
-        raise Refusal(
-            f"ERR {KNOWN_MAX} scripts, or {KNOWN_BYTES_MAX} bytes of them, are loaded, and no more can be: "
+        raise CommandError(
+            f"ERR {SCRIPTS_MAX} scripts, or {SCRIPTS_BYTES_MAX} bytes of them, are loaded, and no more can be: "
             "SCRIPT FLUSH forgets them all"
         )
     return [*room, (SCRIPT + digest, f"{_LOADED}{state.index}:{text}")]
 
 
-def note(state: State, digest: str, text: str) -> list[Change]:
+def note(state: ExecutionContext, digest: str, text: str) -> list[Change]:
     """Know a script that was run, while there is room: the oldest of these make it, and those that were loaded stay."""
     if state.record(SCRIPT + digest) is not None:
         return []
@@ -55,22 +55,22 @@ def note(state: State, digest: str, text: str) -> list[Change]:
     return [] if room is None else [*room, (SCRIPT + digest, f"{_RUN}{state.index}:{text}")]
 
 
-def _made_room(state: State, digest: str, text: str) -> list[Change] | None:
+def _made_room(state: ExecutionContext, digest: str, text: str) -> list[Change] | None:
     """Which scripts to forget for this one; None when that does not help."""
     known = {name: content for name, content in state.scripts().items() if name != SCRIPT + digest}
     count, size = len(known) + 1, len(text) + sum(map(len, known.values()))
-    if count <= KNOWN_MAX and size <= KNOWN_BYTES_MAX:
+    if count <= SCRIPTS_MAX and size <= SCRIPTS_BYTES_MAX:
         return []
     forgotten: list[Change] = []
     for name, content in sorted(known.items(), key=lambda each: (_read(each[1]).entry, each[0])):
         if _read(content).how == _RUN:
             forgotten.append((name, None))
             count, size = count - 1, size - len(content)
-            if count <= KNOWN_MAX and size <= KNOWN_BYTES_MAX:
+            if count <= SCRIPTS_MAX and size <= SCRIPTS_BYTES_MAX:
                 return forgotten
     return None
 
 
-def flush(state: State) -> list[Change]:
+def flush(state: ExecutionContext) -> list[Change]:
     """Know none any more."""
     return [(name, None) for name in state.scripts()]

@@ -8,13 +8,13 @@ The rows of the commands on scripts.
 from typing import Final
 
 from kvstore.commands import script_cache
-from kvstore.execution.context import State
-from kvstore.execution.errors import Refusal, whole
-from kvstore.execution.spec import REDIS_VERSION, Command, Keys, Outcome
-from kvstore.lua.engine import MEMORY_BYTES_MAX, SECONDS_MAX, STEPS_MAX, TEXT_BYTES_MAX, Ended, engine, sha1hex
+from kvstore.execution.context import ExecutionContext
+from kvstore.execution.errors import CommandError, parse_integer
+from kvstore.execution.spec import REDIS_VERSION, Command, KeySpec, Outcome
+from kvstore.lua.engine import MEMORY_BYTES_MAX, SECONDS_MAX, STEPS_MAX, TEXT_BYTES_MAX, ScriptResult, engine, sha1hex
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
-from kvstore.resp.text import folded
+from kvstore.resp.text import ascii_lower
 
 _FLAGS: Final = frozenset({"no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"})
 
@@ -25,17 +25,17 @@ def flags_of(text: str) -> frozenset[str] | None:
         return None
     line, end, _ = text.partition("\n")
     if not end:
-        raise Refusal("ERR Invalid script shebang")
+        raise CommandError("ERR Invalid script shebang")
     engine, *options = line.split() or [line]
     if engine != "#!lua":
-        raise Refusal(f"ERR Unexpected engine in script shebang: {engine}")
+        raise CommandError(f"ERR Unexpected engine in script shebang: {engine}")
     flags = frozenset[str]()
     for option in options:
         if not option.startswith("flags="):
-            raise Refusal(f"ERR Unknown lua shebang option: {option}")
+            raise CommandError(f"ERR Unknown lua shebang option: {option}")
         for flag in option.removeprefix("flags=").split(","):
             if flag not in _FLAGS:
-                raise Refusal(f"ERR Unexpected flag in script shebang: {flag}")
+                raise CommandError(f"ERR Unexpected flag in script shebang: {flag}")
             flags |= {flag}
     return flags
 
@@ -55,7 +55,7 @@ _ENDED: Final = {
 }
 
 
-def evaluate(state: State, arguments: tuple[str, ...]) -> Outcome:
+def evaluate(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """EVAL script numkeys [key ...] [argument ...], and EVAL_RO."""
     count = _count(arguments)
     digest, text = sha1hex(arguments[1]), arguments[1]
@@ -64,80 +64,80 @@ def evaluate(state: State, arguments: tuple[str, ...]) -> Outcome:
     return _run(state, digest, text, arguments, count), noted
 
 
-def evaluate_known(state: State, arguments: tuple[str, ...]) -> Outcome:
+def evaluate_known(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """EVALSHA sha1 numkeys [key ...] [argument ...], and EVALSHA_RO."""
-    digest = folded(arguments[1])
+    digest = ascii_lower(arguments[1])
     if len(digest) != _DIGEST_LENGTH:
-        raise Refusal(_NOT_KNOWN)
+        raise CommandError(_NOT_KNOWN)
     count = _count(arguments)
     text = script_cache.text_of(state, digest)
     if text is None:
-        raise Refusal(_NOT_KNOWN)
+        raise CommandError(_NOT_KNOWN)
     _compile(digest, text)
     return _run(state, digest, text, arguments, count), ()
 
 
-def load(state: State, arguments: tuple[str, ...]) -> Outcome:
+def load(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """SCRIPT LOAD script."""
     digest, text = sha1hex(arguments[2]), arguments[2]
     _compile(digest, text)
     return replies.bulk(digest), script_cache.load(state, digest, text)
 
 
-def exists(state: State, arguments: tuple[str, ...]) -> Outcome:
+def exists(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """SCRIPT EXISTS sha1 [sha1 ...]."""
-    known = [script_cache.text_of(state, folded(digest)) is not None for digest in arguments[2:]]
+    known = [script_cache.text_of(state, ascii_lower(digest)) is not None for digest in arguments[2:]]
     return replies.array([replies.integer(int(each)) for each in known]), ()
 
 
-def flush(state: State, arguments: tuple[str, ...]) -> Outcome:
+def flush(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """SCRIPT FLUSH [ASYNC | SYNC]; it makes no difference."""
-    if len(arguments) > 3 or not {folded(mode) for mode in arguments[2:]} <= {"async", "sync"}:
-        raise Refusal("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
+    if len(arguments) > 3 or not {ascii_lower(mode) for mode in arguments[2:]} <= {"async", "sync"}:
+        raise CommandError("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
     return OK, script_cache.flush(state)
 
 
 def _count(arguments: tuple[str, ...]) -> int:
     """How many of the arguments are keys."""
-    count = whole(arguments[2])
+    count = parse_integer(arguments[2])
     if count > len(arguments) - 3:
-        raise Refusal("ERR Number of keys can't be greater than number of args")
+        raise CommandError("ERR Number of keys can't be greater than number of args")
     if count < 0:
-        raise Refusal("ERR Number of keys can't be negative")
+        raise CommandError("ERR Number of keys can't be negative")
     return count
 
 
 def _compile(digest: str, text: str) -> None:
     flags_of(text)
     if len(text) > TEXT_BYTES_MAX:
-        raise Refusal(f"ERR a script has at most {TEXT_BYTES_MAX} bytes")
+        raise CommandError(f"ERR a script has at most {TEXT_BYTES_MAX} bytes")
     problem = engine(REDIS_VERSION).compile(digest, body_of(text))
     if problem is not None:
-        raise Refusal(f"ERR Error compiling script (new function): {problem}")
+        raise CommandError(f"ERR Error compiling script (new function): {problem}")
 
 
-def _run(state: State, digest: str, text: str, arguments: tuple[str, ...], count: int) -> str:
+def _run(state: ExecutionContext, digest: str, text: str, arguments: tuple[str, ...], count: int) -> str:
     """The answer; when that is an error, nothing has changed."""
-    flags, only_reads = flags_of(text), folded(arguments[0]).endswith("_ro")
+    flags, only_reads = flags_of(text), ascii_lower(arguments[0]).endswith("_ro")
     if flags is not None and only_reads and "no-writes" not in flags:
-        raise Refusal("ERR Can not execute a script with write flag using *_ro command.")
+        raise CommandError("ERR Can not execute a script with write flag using *_ro command.")
     only_reads = only_reads or (flags is not None and "no-writes" in flags)
     keys, rest = arguments[3 : 3 + count], arguments[3 + count :]
     db, protocol, before = state.db, state.protocol, state.saved()
 
-    def ended(*, is_roomy: bool) -> Ended:
+    def ended(*, full_memory: bool) -> ScriptResult:
         calls = state.calls(db, only_reads=only_reads)
         return engine(REDIS_VERSION).run(
-            digest, keys, rest, work_out=calls, protocol=protocol, seed=state.now_ms, is_roomy=is_roomy
+            digest, keys, rest, execute_command=calls, protocol=protocol, seed=state.now_ms, full_memory=full_memory
         )
 
     is_whole = False
     try:
-        found = ended(is_roomy=False)
+        found = ended(full_memory=False)
         state.steps += found.steps
         if found.stopped == "memory":
             state.restore(before)
-            found = ended(is_roomy=True)
+            found = ended(full_memory=True)
             state.steps += found.steps
         answer = found.answer or replies.error(_ENDED[found.stopped or "steps"])
         is_whole = answer[0] != "-"
@@ -149,18 +149,18 @@ def _run(state: State, digest: str, text: str, arguments: tuple[str, ...], count
 
 
 _EVAL_FLAGS: Final = "noscript stale skip_monitor no_mandatory_keys movablekeys"
-_ANY: Final = (Keys("RW access update", first=2, are_counted=True),)
-_READ: Final = (Keys("RO access", first=2, are_counted=True),)
+_ANY: Final = (KeySpec("RW access update", first=2, are_counted=True),)
+_READ: Final = (KeySpec("RO access", first=2, are_counted=True),)
 
 _SCRIPT: Final = (
     Command("script|exists", -3, "noscript", "2.6.0", "Which of these scripts are known", exists),
-    Command("script|flush", -2, "noscript", "2.6.0", "Know no scripts any more", flush, is_for_log=True),
-    Command("script|load", 3, "noscript stale", "2.6.0", "Know a script by its SHA-1", load, is_for_log=True),
+    Command("script|flush", -2, "noscript", "2.6.0", "Know no scripts any more", flush, may_write=True),
+    Command("script|load", 3, "noscript stale", "2.6.0", "Know a script by its SHA-1", load, may_write=True),
 )
 
 SCRIPTS: Final = (
-    Command("eval", -3, _EVAL_FLAGS, "2.6.0", "Run a script in Lua", evaluate, _ANY, is_for_log=True),
-    Command("evalsha", -3, _EVAL_FLAGS, "2.6.0", "Run a script that is known", evaluate_known, _ANY, is_for_log=True),
+    Command("eval", -3, _EVAL_FLAGS, "2.6.0", "Run a script in Lua", evaluate, _ANY, may_write=True),
+    Command("evalsha", -3, _EVAL_FLAGS, "2.6.0", "Run a script that is known", evaluate_known, _ANY, may_write=True),
     Command(
         "eval_ro",
         -3,
@@ -169,7 +169,7 @@ SCRIPTS: Final = (
         "EVAL, which only reads",
         evaluate,
         _READ,
-        is_for_log=True,
+        may_write=True,
     ),
     Command(
         "evalsha_ro",
@@ -179,7 +179,7 @@ SCRIPTS: Final = (
         "EVALSHA, which only reads",
         evaluate_known,
         _READ,
-        is_for_log=True,
+        may_write=True,
     ),
     Command("script", -2, "", "2.6.0", "What concerns scripts that are known", subcommands=_SCRIPT),
 )

@@ -8,28 +8,30 @@ PUBLISH: a message goes through the log like a change, and so to every node, in 
 from typing import Final
 
 from kvstore.commands import acl_users, transactions
-from kvstore.execution.context import State
-from kvstore.execution.errors import Refusal, wrong_number
+from kvstore.execution.context import ExecutionContext
+from kvstore.execution.errors import CommandError, wrong_arity
 from kvstore.execution.notifications import EVENTS, flags_of
-from kvstore.execution.spec import UNCHANGED, Command, Keys, Outcome
+from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.keyspace.records import SETTING
 from kvstore.resp.replies import OK
-from kvstore.resp.text import folded
+from kvstore.resp.text import ascii_lower
 from messages.call import OLD_MAX_S
 
 
-def config_set(state: State, arguments: tuple[str, ...]) -> Outcome:
+def config_set(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """CONFIG SET notify-keyspace-events flags."""
     _, _, *words = arguments
     if len(words) % 2:
-        raise wrong_number("config|set")
+        raise wrong_arity("config|set")
     flags = state.record(EVENTS) or ""
     for name, value in zip(words[::2], words[1::2], strict=True):
-        if SETTING + folded(name) != EVENTS:
-            raise Refusal(f"ERR CONFIG SET failed (possibly related to argument '{name}') - it cannot be changed here")
+        if SETTING + ascii_lower(name) != EVENTS:
+            raise CommandError(
+                f"ERR CONFIG SET failed (possibly related to argument '{name}') - it cannot be changed here"
+            )
         found = flags_of(value)
         if found is None:
-            raise Refusal(
+            raise CommandError(
                 f"ERR CONFIG SET failed (possibly related to argument '{name}') - "
                 "Invalid event class character. Use 'Ag$lshzxeKEtmdn'."
             )
@@ -37,14 +39,14 @@ def config_set(state: State, arguments: tuple[str, ...]) -> Outcome:
     return OK, [(EVENTS, flags or None)] if flags != (state.record(EVENTS) or "") else UNCHANGED
 
 
-def publish(state: State, arguments: tuple[str, ...]) -> Outcome:
+def publish(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """PUBLISH channel message; the node that is asked knows how many of its clients listen."""
     _, channel, text = arguments
-    state.say([(channel, text)])
+    state.publish([(channel, text)])
     return ":0\r\n", UNCHANGED
 
 
-_LOOK_ALL: Final = (Keys("RO", last=-1),)
+_LOOK_ALL: Final = (KeySpec("RO", last=-1),)
 _FREE: Final = "noscript loading stale fast no_auth allow_busy"
 _OWN: Final = "noscript loading stale"
 _QUICK: Final = "loading stale fast"
@@ -62,11 +64,11 @@ _CLIENT: Final = (
 
 _ACL: Final = (
     Command("acl|cat", -2, _OWN, "6.0.0", "Categories of commands, or the commands of one"),
-    Command("acl|deluser", -3, _ADMIN, "6.0.0", "Remove users", acl_users.deluser, is_for_log=True),
+    Command("acl|deluser", -3, _ADMIN, "6.0.0", "Remove users", acl_users.deluser, may_write=True),
     Command("acl|getuser", 3, _ADMIN, "6.0.0", "What a user may", acl_users.getuser),
     Command("acl|list", 2, _ADMIN, "6.0.0", "What all users may, as rules", acl_users.listed),
     Command(
-        "acl|setuser", -3, _ADMIN, "6.0.0", "Make a user, or change what it may", acl_users.setuser, is_for_log=True
+        "acl|setuser", -3, _ADMIN, "6.0.0", "Make a user, or change what it may", acl_users.setuser, may_write=True
     ),
     Command("acl|users", 2, _ADMIN, "6.0.0", "The names of all users", acl_users.names),
     Command("acl|whoami", 2, _OWN, "6.0.0", "The user of this connection"),
@@ -105,7 +107,7 @@ _PUBSUB: Final = (
 
 PUBSUB: Final = (
     Command("psubscribe", -2, _LISTENING, "2.0.0", "Listen to all channels that match a pattern"),
-    Command("publish", 3, f"{_TOLD} fast", "2.0.0", "Say something there", publish, is_for_log=True),
+    Command("publish", 3, f"{_TOLD} fast", "2.0.0", "Say something there", publish, may_write=True),
     Command("pubsub", -2, "", "2.8.0", "What concerns channels", subcommands=_PUBSUB),
     Command("punsubscribe", -1, _LISTENING, "2.0.0", "Listen to a pattern no more"),
     Command("subscribe", -2, _LISTENING, "2.0.0", "Listen to channels"),
@@ -121,7 +123,7 @@ _CONFIG: Final = (
         "2.0.0",
         "Which keyspace events are told",
         config_set,
-        is_for_log=True,
+        may_write=True,
     ),
 )
 

@@ -11,19 +11,19 @@ from typing import Final, TypeAlias
 
 from kvstore.commands import random_members, scan
 from kvstore.execution import collections, errors
-from kvstore.execution.context import State
-from kvstore.execution.errors import SYNTAX, Refusal
-from kvstore.execution.spec import UNCHANGED, Command, Keys, Outcome
-from kvstore.keyspace.collection_view import Collection
+from kvstore.execution.context import ExecutionContext
+from kvstore.execution.errors import SYNTAX, CommandError
+from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
+from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.records import SET
 from kvstore.resp import replies
-from kvstore.resp.text import folded, integer
+from kvstore.resp.text import ascii_lower, integer
 
 THERE = ""
 """What a member holds: nothing, but it is there."""
 
 
-def sadd(state: State, arguments: tuple[str, ...]) -> Outcome:
+def sadd(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """SADD key member [member ...]: how many are new."""
     _, key, *members = arguments
     there = collections.look(state, key, SET)
@@ -31,37 +31,37 @@ def sadd(state: State, arguments: tuple[str, ...]) -> Outcome:
     return replies.integer(len(new)), there.change(new) if new else UNCHANGED
 
 
-def srem(state: State, arguments: tuple[str, ...]) -> Outcome:
+def srem(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """SREM key member [member ...]."""
     _, key, *members = arguments
     return collections.without(state, key, SET, members)
 
 
-def sismember(state: State, arguments: tuple[str, ...]) -> Outcome:
+def sismember(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """SISMEMBER key member."""
     _, key, member = arguments
     return replies.integer(int(collections.under(state, key, SET).get(member) is not None)), UNCHANGED
 
 
-def smismember(state: State, arguments: tuple[str, ...]) -> Outcome:
+def smismember(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """SMISMEMBER key member [member ...]."""
     _, key, *members = arguments
     there = collections.under(state, key, SET)
     return replies.array([replies.integer(int(there.get(member) is not None)) for member in members]), UNCHANGED
 
 
-def smembers(state: State, arguments: tuple[str, ...]) -> Outcome:
+def smembers(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """SMEMBERS key."""
     there = collections.under(state, arguments[1], SET)
     return replies.unordered(errors.bounded(map(replies.bulk, there)), state.protocol), UNCHANGED
 
 
-def scard(state: State, arguments: tuple[str, ...]) -> Outcome:
+def scard(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """SCARD key."""
     return replies.integer(collections.under(state, arguments[1], SET).count), UNCHANGED
 
 
-def smove(state: State, arguments: tuple[str, ...]) -> Outcome:
+def smove(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """SMOVE source destination member."""
     _, source, destination, member = arguments
     if not state.has(source):
@@ -75,39 +75,39 @@ def smove(state: State, arguments: tuple[str, ...]) -> Outcome:
     return ":1\r\n", [*there.change({member: None}), *added]
 
 
-_Combine: TypeAlias = Callable[[list[Collection]], Iterable[str]]
+_Combine: TypeAlias = Callable[[list[CollectionView]], Iterable[str]]
 
 
-def _in_all(sets: list[Collection]) -> Iterator[str]:
+def _in_all(sets: list[CollectionView]) -> Iterator[str]:
     """It takes as long as the smallest one is large."""
     first, *others = sorted(sets, key=lambda each: each.count)
     return (member for member in first if all(other.get(member) is not None for other in others))
 
 
-def _in_any(sets: list[Collection]) -> Iterable[str]:
+def _in_any(sets: list[CollectionView]) -> Iterable[str]:
     return dict.fromkeys(member for each in sets for member in each)
 
 
-def _in_first_alone(sets: list[Collection]) -> Iterator[str]:
+def _in_first_alone(sets: list[CollectionView]) -> Iterator[str]:
     first, *others = sets
     return (member for member in first if all(other.get(member) is None for other in others))
 
 
-def _sets(state: State, keys: Iterable[str]) -> list[Collection]:
+def _sets(state: ExecutionContext, keys: Iterable[str]) -> list[CollectionView]:
     """All are looked at, for each may be of another type."""
     return [collections.under(state, key, SET) for key in keys]
 
 
-def _answered(combine: _Combine) -> Callable[[State, tuple[str, ...]], Outcome]:
-    def run(state: State, arguments: tuple[str, ...]) -> Outcome:
+def _answered(combine: _Combine) -> Callable[[ExecutionContext, tuple[str, ...]], Outcome]:
+    def run(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
         members = combine(_sets(state, arguments[1:]))
         return replies.unordered(errors.bounded(map(replies.bulk, members)), state.protocol), UNCHANGED
 
     return run
 
 
-def _stored(combine: _Combine) -> Callable[[State, tuple[str, ...]], Outcome]:
-    def run(state: State, arguments: tuple[str, ...]) -> Outcome:
+def _stored(combine: _Combine) -> Callable[[ExecutionContext, tuple[str, ...]], Outcome]:
+    def run(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
         _, destination, *keys = arguments
         members = dict.fromkeys(combine(_sets(state, keys)), THERE)
         return replies.integer(len(members)), collections.replace(state, destination, SET, members)
@@ -129,13 +129,13 @@ sdiffstore: Final = _stored(_in_first_alone)
 """SDIFFSTORE destination key [key ...]."""
 
 
-def sintercard(state: State, arguments: tuple[str, ...]) -> Outcome:
+def sintercard(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """SINTERCARD numkeys key [key ...] [LIMIT limit]; a limit of 0 is none."""
     count = integer(arguments[1]) or 0
     if not 0 < count < 2**31:
-        raise Refusal("ERR numkeys should be greater than 0")
+        raise CommandError("ERR numkeys should be greater than 0")
     if count > len(arguments) - 2:
-        raise Refusal("ERR Number of keys can't be greater than number of args")
+        raise CommandError("ERR Number of keys can't be greater than number of args")
     limit = _limit(arguments[2 + count :])
     members = _in_all(_sets(state, arguments[2 : 2 + count]))
     return replies.integer(sum(1 for _ in islice(members, limit or None))), UNCHANGED
@@ -144,26 +144,26 @@ def sintercard(state: State, arguments: tuple[str, ...]) -> Outcome:
 def _limit(options: tuple[str, ...]) -> int:
     limit = 0
     for name, value in zip(options[::2], (*options[1::2], None), strict=False):
-        if folded(name) != "limit" or value is None:
-            raise Refusal(SYNTAX)
+        if ascii_lower(name) != "limit" or value is None:
+            raise CommandError(SYNTAX)
         found = integer(value)
         if found is None or found < 0:
-            raise Refusal("ERR LIMIT can't be negative")
+            raise CommandError("ERR LIMIT can't be negative")
         limit = found
     return limit
 
 
-_READ: Final = (Keys("RO access"),)
-_READ_ALL: Final = (Keys("RO access", last=-1),)
-_READ_COUNTED: Final = (Keys("RO access", are_counted=True),)
-_LOOK: Final = (Keys("RO"),)
-_ADD: Final = (Keys("RW insert"),)
-_DELETE: Final = (Keys("RW delete"),)
-_TAKE: Final = (Keys("RW access delete"),)
-_MOVE: Final = (*_TAKE, Keys("RW insert", first=2))
-_SOURCES: Final = Keys("RO access", first=2, last=-1)
-_STORE: Final = (Keys("OW update"), _SOURCES)
-_UPDATE: Final = (Keys("RW update"), _SOURCES)
+_READ: Final = (KeySpec("RO access"),)
+_READ_ALL: Final = (KeySpec("RO access", last=-1),)
+_READ_COUNTED: Final = (KeySpec("RO access", are_counted=True),)
+_LOOK: Final = (KeySpec("RO"),)
+_ADD: Final = (KeySpec("RW insert"),)
+_DELETE: Final = (KeySpec("RW delete"),)
+_TAKE: Final = (KeySpec("RW access delete"),)
+_MOVE: Final = (*_TAKE, KeySpec("RW insert", first=2))
+_SOURCES: Final = KeySpec("RO access", first=2, last=-1)
+_STORE: Final = (KeySpec("OW update"), _SOURCES)
+_UPDATE: Final = (KeySpec("RW update"), _SOURCES)
 
 SETS: Final = (
     Command("sadd", -3, "write denyoom fast", "1.0.0", "Add members", sadd, _ADD),

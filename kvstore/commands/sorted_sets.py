@@ -15,28 +15,28 @@ from typing import Final, NamedTuple, TypeAlias
 
 from kvstore.commands import random_members, scan
 from kvstore.execution import collections, errors, ranges, scores
-from kvstore.execution.collections import Holding, parse_mpop
-from kvstore.execution.context import State
-from kvstore.execution.errors import SYNTAX, WRONG_TYPE, Refusal, positive, whole, wrong_number
+from kvstore.execution.collections import CollectionHandle, parse_mpop
+from kvstore.execution.context import ExecutionContext
+from kvstore.execution.errors import SYNTAX, WRONG_TYPE, CommandError, parse_integer, positive, wrong_arity
 from kvstore.execution.ranges import Span
-from kvstore.execution.spec import UNCHANGED, Command, Keys, Outcome
-from kvstore.keyspace.collection_view import Collection
+from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
+from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.records import SET, SORTED_SET
-from kvstore.keyspace.sorted_index import SCORE_LENGTH, Order, score_rank
+from kvstore.keyspace.sorted_index import SCORE_LENGTH, SortedIndex, encode_score
 from kvstore.resp import replies
 from kvstore.resp.replies import Protocol
-from kvstore.resp.text import folded, integer
+from kvstore.resp.text import ascii_lower, integer
 from messages.snapshot import Change
 
 _OPTIONS: Final = frozenset({"nx", "xx", "gt", "lt", "ch", "incr"})
 
 
-def zadd(state: State, arguments: tuple[str, ...]) -> Outcome:
+def zadd(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """ZADD key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]; ZINCRBY key increment member."""
     name, key, *words = arguments
-    options = {"incr"} if folded(name) == "zincrby" else set[str]()
-    while words and folded(words[0]) in _OPTIONS:
-        options.add(folded(words.pop(0)))
+    options = {"incr"} if ascii_lower(name) == "zincrby" else set[str]()
+    while words and ascii_lower(words[0]) in _OPTIONS:
+        options.add(ascii_lower(words.pop(0)))
     _check(options, len(words))
     pairs = [(scores.score(words[at]), words[at + 1]) for at in range(0, len(words), 2)]
     there = collections.look(state, key, SORTED_SET)
@@ -48,24 +48,26 @@ def zadd(state: State, arguments: tuple[str, ...]) -> Outcome:
         old = None if text is None else float(text)
         score = _score(old, given, options)
         if score is not None and score != old:
-            new[member] = scores.written(score)
+            new[member] = scores.format_score(score)
             added, updated = added + (old is None), updated + (old is not None)
     changes = there.change(new) if new else UNCHANGED
     if "incr" in options:
-        told = replies.null(state.protocol) if score is None else scores.answer(scores.written(score), state.protocol)
+        told = (
+            replies.null(state.protocol) if score is None else scores.answer(scores.format_score(score), state.protocol)
+        )
         return told, changes
     return replies.integer(added + updated if "ch" in options else added), changes
 
 
 def _check(options: set[str], count: int) -> None:
     if count % 2 or not count:
-        raise Refusal(SYNTAX)
+        raise CommandError(SYNTAX)
     if {"nx", "xx"} <= options:
-        raise Refusal("ERR XX and NX options at the same time are not compatible")
+        raise CommandError("ERR XX and NX options at the same time are not compatible")
     if len({"nx", "gt", "lt"} & options) > 1:
-        raise Refusal("ERR GT, LT, and/or NX options at the same time are not compatible")
+        raise CommandError("ERR GT, LT, and/or NX options at the same time are not compatible")
     if "incr" in options and count > 2:
-        raise Refusal("ERR INCR option supports a single increment-element pair")
+        raise CommandError("ERR INCR option supports a single increment-element pair")
 
 
 def _score(old: float | None, given: float, options: set[str]) -> float | None:
@@ -76,52 +78,52 @@ def _score(old: float | None, given: float, options: set[str]) -> float | None:
         return None
     score = old + given if "incr" in options else given
     if math.isnan(score):
-        raise Refusal("ERR resulting score is not a number (NaN)")
+        raise CommandError("ERR resulting score is not a number (NaN)")
     is_refused = ("lt" in options and score >= old) or ("gt" in options and score <= old)
     return None if is_refused else score
 
 
-def zrem(state: State, arguments: tuple[str, ...]) -> Outcome:
+def zrem(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """ZREM key member [member ...]."""
     _, key, *members = arguments
     return collections.without(state, key, SORTED_SET, members)
 
 
-def zcard(state: State, arguments: tuple[str, ...]) -> Outcome:
+def zcard(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """ZCARD key."""
     return replies.integer(collections.under(state, arguments[1], SORTED_SET).count), UNCHANGED
 
 
-def _told(state: State, score: str | None) -> str:
+def _told(state: ExecutionContext, score: str | None) -> str:
     return replies.null(state.protocol) if score is None else scores.answer(score, state.protocol)
 
 
-def zscore(state: State, arguments: tuple[str, ...]) -> Outcome:
+def zscore(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """ZSCORE key member."""
     _, key, member = arguments
     return _told(state, collections.under(state, key, SORTED_SET).get(member)), UNCHANGED
 
 
-def zmscore(state: State, arguments: tuple[str, ...]) -> Outcome:
+def zmscore(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """ZMSCORE key member [member ...]."""
     _, key, *members = arguments
     there = collections.under(state, key, SORTED_SET)
     return replies.array([_told(state, there.get(member)) for member in members]), UNCHANGED
 
 
-def zrank(state: State, arguments: tuple[str, ...]) -> Outcome:
+def zrank(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """ZRANK key member [WITHSCORE], and ZREVRANK, which counts from the greatest score."""
     name, key, member, *options = arguments
     if len(options) > 1:
-        raise wrong_number(folded(name))
-    if options and folded(options[0]) != "withscore":
-        raise Refusal(SYNTAX)
+        raise wrong_arity(ascii_lower(name))
+    if options and ascii_lower(options[0]) != "withscore":
+        raise CommandError(SYNTAX)
     there = collections.under(state, key, SORTED_SET)
     score = there.get(member)
     if score is None:
         return (replies.null_array if options else replies.null)(state.protocol), UNCHANGED
-    before = there.order.before(score_rank(float(score)) + member)
-    rank = replies.integer(there.count - 1 - before if folded(name) == "zrevrank" else before)
+    before = there.order.before(encode_score(float(score)) + member)
+    rank = replies.integer(there.count - 1 - before if ascii_lower(name) == "zrevrank" else before)
     return replies.array([rank, scores.answer(score, state.protocol)]) if options else rank, UNCHANGED
 
 
@@ -151,19 +153,19 @@ class _RangeOptions(NamedTuple):
     with_scores: bool
 
 
-def names(there: Collection, start: int, end: int) -> list[str]:
+def names(there: CollectionView, start: int, end: int) -> list[str]:
     """The members with these numbers."""
     return _names(there.order, start, end)
 
 
-def _names(order: Order, start: int, end: int) -> list[str]:
+def _names(order: SortedIndex, start: int, end: int) -> list[str]:
     return [rank[SCORE_LENGTH:] for rank in order.between(start, end)]
 
 
-def zrange(state: State, arguments: tuple[str, ...]) -> Outcome:
+def zrange(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """ZRANGE key start stop [BYSCORE | BYLEX] [REV] [LIMIT offset count] [WITHSCORES], and its older forms."""
     name, key, first, last, *options = arguments
-    wish = _range_options(folded(name), options)
+    wish = _range_options(ascii_lower(name), options)
     span = _span(wish, first, last)
     there = collections.under(state, key, SORTED_SET)
     found = _found(there, span, wish)
@@ -180,7 +182,7 @@ def scored(pairs: Iterable[tuple[str, str]], protocol: Protocol) -> str:
     return errors.array(map(replies.array, parts))
 
 
-def zrangestore(state: State, arguments: tuple[str, ...]) -> Outcome:
+def zrangestore(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """ZRANGESTORE destination source start stop [BYSCORE | BYLEX] [REV] [LIMIT offset count]."""
     _, destination, key, first, last, *options = arguments
     wish = _range_options("zrangestore", options)
@@ -190,7 +192,7 @@ def zrangestore(state: State, arguments: tuple[str, ...]) -> Outcome:
     return replies.integer(len(found)), collections.replace(state, destination, SORTED_SET, found)
 
 
-def _found(there: Collection, span: Span, wish: _RangeOptions) -> Iterator[str] | list[str]:
+def _found(there: CollectionView, span: Span, wish: _RangeOptions) -> Iterator[str] | list[str]:
     order, start, end = span(there.order)
     size = max(end - start, 0)
     if wish.is_backwards and not wish.by:
@@ -213,33 +215,33 @@ def _range_options(name: str, options: list[str]) -> _RangeOptions:
     by, is_backwards = _FORMS.get(name, ("", False))
     takes_all = name not in _FORMS
     offset, limit, with_scores = 0, -1, False
-    words = [folded(option) for option in options]
+    words = [ascii_lower(option) for option in options]
     at = 0
     while at < len(words):
         match words[at]:
             case "withscores" if name != "zrangestore":
                 with_scores = True
             case "limit" if at + 2 < len(words):
-                offset, limit = whole(options[at + 1]), whole(options[at + 2])
+                offset, limit = parse_integer(options[at + 1]), parse_integer(options[at + 2])
                 at += 2
             case "rev" if takes_all and not is_backwards:
                 is_backwards = True
             case ("bylex" | "byscore") as chosen if takes_all and not by:
                 by = chosen
             case _:
-                raise Refusal(SYNTAX)
+                raise CommandError(SYNTAX)
         at += 1
     if limit != -1 and not by:
-        raise Refusal(f"{SYNTAX}, LIMIT is only supported in combination with either BYSCORE or BYLEX")
+        raise CommandError(f"{SYNTAX}, LIMIT is only supported in combination with either BYSCORE or BYLEX")
     if with_scores and by == "bylex":
-        raise Refusal(f"{SYNTAX}, WITHSCORES not supported in combination with BYLEX")
+        raise CommandError(f"{SYNTAX}, WITHSCORES not supported in combination with BYLEX")
     return _RangeOptions(by, is_backwards, offset if by else 0, limit, with_scores)
 
 
-def zcount(state: State, arguments: tuple[str, ...]) -> Outcome:
+def zcount(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """ZCOUNT key min max, and ZLEXCOUNT."""
     name, key, least, greatest = arguments
-    span = (ranges.by_score if folded(name) == "zcount" else ranges.by_name)(least, greatest)
+    span = (ranges.by_score if ascii_lower(name) == "zcount" else ranges.by_name)(least, greatest)
     _, start, end = span(collections.under(state, key, SORTED_SET).order)
     return replies.integer(max(end - start, 0)), UNCHANGED
 
@@ -251,10 +253,10 @@ _REMOVED: Final = {
 }
 
 
-def zremrange(state: State, arguments: tuple[str, ...]) -> Outcome:
+def zremrange(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """ZREMRANGEBYRANK key start stop, ZREMRANGEBYSCORE key min max, and ZREMRANGEBYLEX."""
     name, key, first, last = arguments
-    span = _REMOVED[folded(name)](first, last)
+    span = _REMOVED[ascii_lower(name)](first, last)
     there = collections.look(state, key, SORTED_SET)
     gone = _names(*span(there.members.order))
     return replies.integer(len(gone)), there.less(gone)
@@ -264,7 +266,7 @@ Pair: TypeAlias = tuple[str, str]
 ENDS: Final = ("min", "max")
 
 
-def taken(there: Holding, count: int, *, is_greatest: bool) -> tuple[list[Pair], Sequence[Change]]:
+def taken(there: CollectionHandle, count: int, *, is_greatest: bool) -> tuple[list[Pair], Sequence[Change]]:
     """So many members with their scores, the outermost first, and what changes with them."""
     size = there.members.count
     found = names(there.members, size - min(count, size), size)[::-1] if is_greatest else names(there.members, 0, count)
@@ -272,14 +274,14 @@ def taken(there: Holding, count: int, *, is_greatest: bool) -> tuple[list[Pair],
     return pairs, tuple(there.less(found))
 
 
-def zpop(state: State, arguments: tuple[str, ...]) -> Outcome:
+def zpop(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """ZPOPMIN key [count], and ZPOPMAX."""
     name, key, *options = arguments
     if len(options) > 1:
-        raise Refusal(SYNTAX)
+        raise CommandError(SYNTAX)
     count = positive(options[0]) if options else 1
     there = collections.look(state, key, SORTED_SET)
-    pairs, changes = taken(there, count, is_greatest=folded(name) == "zpopmax")
+    pairs, changes = taken(there, count, is_greatest=ascii_lower(name) == "zpopmax")
     if options or not pairs:
         return scored(pairs, state.protocol), changes
     return replies.array(told(pairs[0], state.protocol)), changes
@@ -291,7 +293,7 @@ def told(pair: Pair, protocol: Protocol) -> list[str]:
     return [replies.bulk(member), scores.answer(score, protocol)]
 
 
-def zmpop(state: State, arguments: tuple[str, ...]) -> Outcome:
+def zmpop(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """ZMPOP numkeys key [key ...] MIN | MAX [COUNT count]: out of the first that is there."""
     keys, where, count = parse_mpop(arguments[1:], ENDS)
     for key in keys:
@@ -326,7 +328,7 @@ _JOINS: Final[Mapping[str, _Join]] = {"sum": _sum, "min": _least, "max": _greate
 class _Source(NamedTuple):
     """One of the sets, and by what its scores are multiplied."""
 
-    members: Collection
+    members: CollectionView
     weight: float
 
     def score(self, member: str) -> float | None:
@@ -385,49 +387,49 @@ _WAYS: Final[Mapping[str, Callable[[_CombineOptions], dict[str, float]]]] = {
 }
 
 
-def combine(state: State, arguments: tuple[str, ...]) -> Outcome:
+def combine(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """ZUNION numkeys key [key ...] [WEIGHTS weight [...]] [AGGREGATE SUM | MIN | MAX] [WITHSCORES]; ZINTER, ZDIFF."""
-    name = folded(arguments[0])
+    name = ascii_lower(arguments[0])
     wish = _combine_options(state, name, arguments[1:])
     found = _WAYS[name](wish)
-    ordered = sorted(found, key=lambda member: score_rank(found[member] + 0.0) + member)
+    ordered = sorted(found, key=lambda member: encode_score(found[member] + 0.0) + member)
     if wish.with_scores:
-        return scored(((member, scores.written(found[member])) for member in ordered), state.protocol), UNCHANGED
+        return scored(((member, scores.format_score(found[member])) for member in ordered), state.protocol), UNCHANGED
     return replies.array([replies.bulk(member) for member in ordered]), UNCHANGED
 
 
-def store(state: State, arguments: tuple[str, ...]) -> Outcome:
+def store(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """ZUNIONSTORE destination numkeys key [key ...] [WEIGHTS weight [...]] [AGGREGATE ...]; ZINTERSTORE, ZDIFFSTORE."""
     name, destination, *rest = arguments
-    found = _WAYS[folded(name).removesuffix("store")](_combine_options(state, folded(name), tuple(rest)))
-    members = {member: scores.written(score) for member, score in found.items()}
+    found = _WAYS[ascii_lower(name).removesuffix("store")](_combine_options(state, ascii_lower(name), tuple(rest)))
+    members = {member: scores.format_score(score) for member, score in found.items()}
     return replies.integer(len(members)), collections.replace(state, destination, SORTED_SET, members)
 
 
-def zintercard(state: State, arguments: tuple[str, ...]) -> Outcome:
+def zintercard(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """ZINTERCARD numkeys key [key ...] [LIMIT limit]; a limit of 0 is none."""
     wish = _combine_options(state, "zintercard", arguments[1:])
     count = len(_in_all(wish))
     return replies.integer(min(count, wish.limit or count)), UNCHANGED
 
 
-def _combine_options(state: State, name: str, arguments: tuple[str, ...]) -> _CombineOptions:
-    count = whole(arguments[0])
+def _combine_options(state: ExecutionContext, name: str, arguments: tuple[str, ...]) -> _CombineOptions:
+    count = parse_integer(arguments[0])
     if count < 1:
-        raise Refusal(f"ERR at least 1 input key is needed for '{name}' command")
+        raise CommandError(f"ERR at least 1 input key is needed for '{name}' command")
     if count > len(arguments) - 1:
-        raise Refusal(SYNTAX)
+        raise CommandError(SYNTAX)
     there = [_members(state, key) for key in arguments[1 : count + 1]]
     weights, join, with_scores, limit = [1.0] * count, _JOINS["sum"], False, 0
     words = list(arguments[count + 1 :])
     takes_numbers = name in {"zunion", "zinter", "zunionstore", "zinterstore"}
     while words:
-        match folded(words[0]):
+        match ascii_lower(words[0]):
             case "weights" if takes_numbers and len(words) > count:
                 weights = [scores.score(word, "ERR weight value is not a float") for word in words[1 : count + 1]]
                 del words[: count + 1]
-            case "aggregate" if takes_numbers and len(words) > 1 and folded(words[1]) in _JOINS:
-                join = _JOINS[folded(words[1])]
+            case "aggregate" if takes_numbers and len(words) > 1 and ascii_lower(words[1]) in _JOINS:
+                join = _JOINS[ascii_lower(words[1])]
                 del words[:2]
             case "withscores" if name in _WAYS:
                 with_scores = True
@@ -436,34 +438,34 @@ def _combine_options(state: State, name: str, arguments: tuple[str, ...]) -> _Co
                 limit = _limit(words[1])
                 del words[:2]
             case _:
-                raise Refusal(SYNTAX)
+                raise CommandError(SYNTAX)
     return _CombineOptions(list(map(_Source, there, weights)), join, with_scores, limit)
 
 
-def _members(state: State, key: str) -> Collection:
+def _members(state: ExecutionContext, key: str) -> CollectionView:
     value = state.value(key)
     if value is not None and value.type not in {SET, SORTED_SET}:
-        raise Refusal(WRONG_TYPE)
+        raise CommandError(WRONG_TYPE)
     return collections.under(state, key, SORTED_SET if value is None else value.type)
 
 
 def _limit(text: str) -> int:
     found = integer(text)
     if found is None or found < 0:
-        raise Refusal("ERR LIMIT can't be negative")
+        raise CommandError("ERR LIMIT can't be negative")
     return found
 
 
-_READ: Final = (Keys("RO access"),)
-_READ_COUNTED: Final = (Keys("RO access", are_counted=True),)
-_LOOK: Final = (Keys("RO"),)
-_PUT: Final = (Keys("RW update"),)
-_CHANGE: Final = (Keys("RW access update"),)
-_DELETE: Final = (Keys("RW delete"),)
-_TAKE: Final = (Keys("RW access delete"),)
-_TAKE_COUNTED: Final = (Keys("RW access delete", are_counted=True),)
-_STORE: Final = (Keys("OW update"), Keys("RO access", first=2))
-_STORE_COUNTED: Final = (Keys("OW update"), Keys("RO access", first=2, are_counted=True))
+_READ: Final = (KeySpec("RO access"),)
+_READ_COUNTED: Final = (KeySpec("RO access", are_counted=True),)
+_LOOK: Final = (KeySpec("RO"),)
+_PUT: Final = (KeySpec("RW update"),)
+_CHANGE: Final = (KeySpec("RW access update"),)
+_DELETE: Final = (KeySpec("RW delete"),)
+_TAKE: Final = (KeySpec("RW access delete"),)
+_TAKE_COUNTED: Final = (KeySpec("RW access delete", are_counted=True),)
+_STORE: Final = (KeySpec("OW update"), KeySpec("RO access", first=2))
+_STORE_COUNTED: Final = (KeySpec("OW update"), KeySpec("RO access", first=2, are_counted=True))
 _COUNTED: Final = "readonly movablekeys"
 _STORING: Final = "write denyoom movablekeys"
 

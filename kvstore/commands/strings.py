@@ -11,9 +11,9 @@ from typing import Final
 
 from kvstore.commands import expire
 from kvstore.execution import errors, long_double
-from kvstore.execution.context import State
-from kvstore.execution.errors import Refusal, whole, wrong_number
-from kvstore.execution.spec import UNCHANGED, Command, Keys, Outcome
+from kvstore.execution.context import ExecutionContext
+from kvstore.execution.errors import CommandError, parse_integer, wrong_arity
+from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.keyspace.records import STRING
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
@@ -21,69 +21,69 @@ from kvstore.resp.text import INTEGER_MAX, INTEGER_MIN
 from messages.snapshot import Change
 
 
-def get(state: State, arguments: tuple[str, ...]) -> Outcome:
+def get(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """GET key."""
     text = state.string(arguments[1])
     return replies.null(state.protocol) if text is None else replies.bulk(text), UNCHANGED
 
 
-def mget(state: State, arguments: tuple[str, ...]) -> Outcome:
+def mget(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """MGET key [key ...]; what is no string is missing."""
     found = [state.value(key) for key in arguments[1:]]
     texts = [value.data if value is not None and value.type == STRING else None for value in found]
     return errors.array(replies.bulk_or_null(text, state.protocol) for text in texts), UNCHANGED
 
 
-def strlen(state: State, arguments: tuple[str, ...]) -> Outcome:
+def strlen(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """STRLEN key."""
     return replies.integer(len(state.string(arguments[1]) or "")), UNCHANGED
 
 
-def incr(state: State, arguments: tuple[str, ...]) -> Outcome:
+def incr(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """INCR key."""
     return _add(state, arguments[1], 1)
 
 
-def decr(state: State, arguments: tuple[str, ...]) -> Outcome:
+def decr(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """DECR key."""
     return _add(state, arguments[1], -1)
 
 
-def incrby(state: State, arguments: tuple[str, ...]) -> Outcome:
+def incrby(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """INCRBY key increment."""
-    return _add(state, arguments[1], whole(arguments[2]))
+    return _add(state, arguments[1], parse_integer(arguments[2]))
 
 
-def decrby(state: State, arguments: tuple[str, ...]) -> Outcome:
+def decrby(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """DECRBY key decrement."""
-    decrement = whole(arguments[2])
+    decrement = parse_integer(arguments[2])
     if decrement == INTEGER_MIN:
-        raise Refusal("ERR decrement would overflow")
+        raise CommandError("ERR decrement would overflow")
     return _add(state, arguments[1], -decrement)
 
 
-def _add(state: State, key: str, increment: int) -> Outcome:
+def _add(state: ExecutionContext, key: str, increment: int) -> Outcome:
     """A key that is not there counts from 0; its deadline, if it has one, stays."""
     value = state.string_value(key)
-    total = increment if value is None else whole(value.data) + increment
+    total = increment if value is None else parse_integer(value.data) + increment
     if not INTEGER_MIN <= total <= INTEGER_MAX:
-        raise Refusal("ERR increment or decrement would overflow")
-    return f":{total}\r\n", (state.put(key, str(total), deadline_ms=value and value.deadline_ms),)
+        raise CommandError("ERR increment or decrement would overflow")
+    return f":{total}\r\n", (state.put(key, str(total), expires_at_ms=value and value.expires_at_ms),)
 
 
-def incrbyfloat(state: State, arguments: tuple[str, ...]) -> Outcome:
+def incrbyfloat(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """INCRBYFLOAT key increment."""
     _, key, increment = arguments
     value = state.string_value(key)
     text = long_double.added(value and value.data, increment, long_double.NOT_A_NUMBER)
-    return replies.bulk(text), (state.put(key, text, deadline_ms=value and value.deadline_ms),)
+    return replies.bulk(text), (state.put(key, text, expires_at_ms=value and value.expires_at_ms),)
 
 
 _SET_OPTIONS: Final = frozenset({"nx", "xx", "get", "keepttl"})
 _GETEX: Final = frozenset({"persist"})
 
 
-def set_(state: State, arguments: tuple[str, ...]) -> Outcome:
+def set_(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """SET key value [NX | XX] [GET] [EX seconds | PX milliseconds | EXAT second | PXAT millisecond | KEEPTTL]."""
     if len(arguments) == 3:
         return OK, (state.put(arguments[1], arguments[2]),)
@@ -92,46 +92,46 @@ def set_(state: State, arguments: tuple[str, ...]) -> Outcome:
     deadline = expire.deadline(state, options.unit, options.amount, "set") if options.unit else None
     old = state.string_value(key) if "get" in options.words else state.value(key)
     if "keepttl" in options.words and old is not None:
-        deadline = old.deadline_ms
+        deadline = old.expires_at_ms
     done = ("nx" if old is not None else "xx") not in options.words
     if "get" in options.words:
         answer = replies.bulk_or_null(old and old.data, state.protocol)
     else:
         answer = OK if done else replies.null(state.protocol)
-    return answer, (state.put(key, text, deadline_ms=deadline),) if done else UNCHANGED
+    return answer, (state.put(key, text, expires_at_ms=deadline),) if done else UNCHANGED
 
 
-def setnx(state: State, arguments: tuple[str, ...]) -> Outcome:
+def setnx(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """SETNX key value."""
     _, key, text = arguments
     return (":0\r\n", UNCHANGED) if state.has(key) else (":1\r\n", (state.put(key, text),))
 
 
-def setex(state: State, arguments: tuple[str, ...]) -> Outcome:
+def setex(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """SETEX key seconds value."""
     _, key, amount, text = arguments
-    return OK, (state.put(key, text, deadline_ms=expire.deadline(state, "ex", amount, "setex")),)
+    return OK, (state.put(key, text, expires_at_ms=expire.deadline(state, "ex", amount, "setex")),)
 
 
-def psetex(state: State, arguments: tuple[str, ...]) -> Outcome:
+def psetex(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """PSETEX key milliseconds value."""
     _, key, amount, text = arguments
-    return OK, (state.put(key, text, deadline_ms=expire.deadline(state, "px", amount, "psetex")),)
+    return OK, (state.put(key, text, expires_at_ms=expire.deadline(state, "px", amount, "psetex")),)
 
 
-def getset(state: State, arguments: tuple[str, ...]) -> Outcome:
+def getset(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """GETSET key value."""
     _, key, text = arguments
     return replies.bulk_or_null(state.string(key), state.protocol), (state.put(key, text),)
 
 
-def getdel(state: State, arguments: tuple[str, ...]) -> Outcome:
+def getdel(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """GETDEL key."""
     text = state.string(arguments[1])
     return replies.bulk_or_null(text, state.protocol), UNCHANGED if text is None else (state.remove(arguments[1]),)
 
 
-def getex(state: State, arguments: tuple[str, ...]) -> Outcome:
+def getex(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """GETEX key [EX seconds | PX milliseconds | EXAT second | PXAT millisecond | PERSIST]."""
     _, key, *rest = arguments
     options = expire.read(tuple(rest), _GETEX)
@@ -141,40 +141,40 @@ def getex(state: State, arguments: tuple[str, ...]) -> Outcome:
     changes: tuple[Change, ...] = ()
     if options.unit:
         end = expire.deadline(state, options.unit, options.amount, "getex")
-        changes = (state.put(key, value.data, deadline_ms=end),)
-    elif "persist" in options.words and value.deadline_ms is not None:
+        changes = (state.put(key, value.data, expires_at_ms=end),)
+    elif "persist" in options.words and value.expires_at_ms is not None:
         changes = (state.put(key, value.data),)
     return replies.bulk(value.data), changes
 
 
-def mset(state: State, arguments: tuple[str, ...]) -> Outcome:
+def mset(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """MSET key value [key value ...]."""
     return OK, _pairs(state, arguments, "mset")
 
 
-def msetnx(state: State, arguments: tuple[str, ...]) -> Outcome:
+def msetnx(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """MSETNX key value [key value ...]; all, or nothing when there is one of them."""
     changes = _pairs(state, arguments, "msetnx")
     return (":0\r\n", UNCHANGED) if any(map(state.has, arguments[1::2])) else (":1\r\n", changes)
 
 
-def _pairs(state: State, arguments: tuple[str, ...], name: str) -> list[Change]:
+def _pairs(state: ExecutionContext, arguments: tuple[str, ...], name: str) -> list[Change]:
     if not len(arguments) % 2:
-        raise wrong_number(name)
+        raise wrong_arity(name)
     return [state.put(key, text) for key, text in zip(arguments[1::2], arguments[2::2], strict=True)]
 
 
-def append(state: State, arguments: tuple[str, ...]) -> Outcome:
+def append(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """APPEND key value."""
     _, key, text = arguments
     value = state.string_value(key)
     whole_text = text if value is None else value.data + text
-    return replies.integer(len(whole_text)), (state.put(key, whole_text, deadline_ms=value and value.deadline_ms),)
+    return replies.integer(len(whole_text)), (state.put(key, whole_text, expires_at_ms=value and value.expires_at_ms),)
 
 
-def getrange(state: State, arguments: tuple[str, ...]) -> Outcome:
+def getrange(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """GETRANGE key start end, and SUBSTR; both ends are included, and count from the end when they are negative."""
-    start, end = whole(arguments[2]), whole(arguments[3])
+    start, end = parse_integer(arguments[2]), parse_integer(arguments[3])
     text = state.string(arguments[1]) or ""
     if start < 0 and end < 0 and start > end:
         return replies.bulk(""), UNCHANGED
@@ -182,33 +182,33 @@ def getrange(state: State, arguments: tuple[str, ...]) -> Outcome:
     return replies.bulk(text[first : last + 1]), UNCHANGED
 
 
-def setrange(state: State, arguments: tuple[str, ...]) -> Outcome:
+def setrange(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """SETRANGE key offset value; before a place that is beyond the end come zeros."""
     _, key, offset, text = arguments
-    start = whole(offset)
+    start = parse_integer(offset)
     if start < 0:
-        raise Refusal("ERR offset is out of range")
+        raise CommandError("ERR offset is out of range")
     value = state.string_value(key)
     old = "" if value is None else value.data
     if not text:
         return replies.integer(len(old)), UNCHANGED
     state.check_length(start + len(text))
     new = old[:start].ljust(start, "\0") + text + old[start + len(text) :]
-    return replies.integer(len(new)), (state.put(key, new, deadline_ms=value and value.deadline_ms),)
+    return replies.integer(len(new)), (state.put(key, new, expires_at_ms=value and value.expires_at_ms),)
 
 
-_READ: Final = (Keys("RO access"),)
-_READ_ALL: Final = (Keys("RO access", last=-1),)
-_LENGTH: Final = (Keys("RO"),)
-_CHANGE: Final = (Keys("RW access update"),)
-_REPLACE: Final = (Keys("OW update"),)
-_REPLACE_ALL: Final = (Keys("OW update", last=-1, step=2),)
-_ADD: Final = (Keys("OW insert"),)
-_ADD_ALL: Final = (Keys("OW insert", last=-1, step=2),)
-_APPEND: Final = (Keys("RW insert"),)
-_DELETE: Final = (Keys("RW access delete"),)
-_WRITE_OVER: Final = (Keys("RW update"),)
-_SET: Final = (Keys("RW access update variable_flags"),)
+_READ: Final = (KeySpec("RO access"),)
+_READ_ALL: Final = (KeySpec("RO access", last=-1),)
+_LENGTH: Final = (KeySpec("RO"),)
+_CHANGE: Final = (KeySpec("RW access update"),)
+_REPLACE: Final = (KeySpec("OW update"),)
+_REPLACE_ALL: Final = (KeySpec("OW update", last=-1, step=2),)
+_ADD: Final = (KeySpec("OW insert"),)
+_ADD_ALL: Final = (KeySpec("OW insert", last=-1, step=2),)
+_APPEND: Final = (KeySpec("RW insert"),)
+_DELETE: Final = (KeySpec("RW access delete"),)
+_WRITE_OVER: Final = (KeySpec("RW update"),)
+_SET: Final = (KeySpec("RW access update variable_flags"),)
 
 STRINGS: Final = (
     Command("append", 3, "write denyoom fast", "2.0.0", "Add to the end of a string", append, _APPEND),

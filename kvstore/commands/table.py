@@ -11,9 +11,9 @@ from kvstore.commands.server import CONNECTION, PUBSUB, SERVER, TRANSACTIONS
 from kvstore.commands.sets import SETS
 from kvstore.commands.sorted_sets import SORTED_SETS
 from kvstore.commands.strings import STRINGS
-from kvstore.execution.errors import Refusal, wrong_number
+from kvstore.execution.errors import CommandError, wrong_arity
 from kvstore.execution.spec import Command
-from kvstore.resp.text import folded
+from kvstore.resp.text import ascii_lower
 from messages.call import Call
 
 GROUPS: Final = {
@@ -36,20 +36,20 @@ _SPELLINGS: Final = {spelling: command for name, command in COMMANDS.items() for
 _READING: Final = frozenset(
     spelling
     for spelling, command in _SPELLINGS.items()
-    if not (command.is_for_log or command.subcommands or "write" in command.flags)
+    if not (command.may_write or command.subcommands or "write" in command.flags)
 )
 _QUOTED_MAX: Final = 128
 
 
 def find(arguments: tuple[str, ...]) -> Command:
-    """The command, or subcommand, that `arguments` call; `Refusal` when there is none, or it takes not so many."""
-    command = _SPELLINGS.get(arguments[0]) or COMMANDS.get(folded(arguments[0]))
+    """The command, or subcommand, that `arguments` call; `CommandError` when there is none, or it takes not so many."""
+    command = _SPELLINGS.get(arguments[0]) or COMMANDS.get(ascii_lower(arguments[0]))
     if command is None:
         raise _unknown(arguments)
     if command.subcommands and len(arguments) > 1:
         command = _subcommand(command, arguments[1])
     if len(arguments) != command.arity and not command.takes(len(arguments)):
-        raise wrong_number(command.name)
+        raise wrong_arity(command.name)
     return command
 
 
@@ -61,27 +61,27 @@ def may_change(call: Call) -> bool:
         return False
     try:
         command = find(call.arguments)
-    except Refusal:
+    except CommandError:
         return False
-    return command.is_for_log or "write" in command.flags
+    return command.may_write or "write" in command.flags
 
 
 def _subcommand(command: Command, name: str) -> Command:
-    wanted = f"{command.name}|{folded(name)}"
+    wanted = f"{command.name}|{ascii_lower(name)}"
     for subcommand in command.subcommands:
         if subcommand.name == wanted:
             return subcommand
-    raise Refusal(f"ERR unknown subcommand '{quoted(name)}'. Try {command.name.upper()} HELP.")
+    raise CommandError(f"ERR unknown subcommand '{quoted(name)}'. Try {command.name.upper()} HELP.")
 
 
-def _unknown(arguments: tuple[str, ...]) -> Refusal:
+def _unknown(arguments: tuple[str, ...]) -> CommandError:
     """As Redis does, say how it begins: often it is data that was taken for a command."""
     beginning = ""
     for argument in arguments[1:]:
         if len(beginning) >= _QUOTED_MAX:
             break
         beginning += f"'{quoted(argument, _QUOTED_MAX - len(beginning))}' "
-    return Refusal(f"ERR unknown command '{quoted(arguments[0])}', with args beginning with: {beginning}")
+    return CommandError(f"ERR unknown command '{quoted(arguments[0])}', with args beginning with: {beginning}")
 
 
 def quoted(text: str, length: int = _QUOTED_MAX) -> str:

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 
 from kvstore.execution import errors
-from kvstore.execution.context import State
+from kvstore.execution.context import ExecutionContext
 from kvstore.execution.spec import UNCHANGED, Outcome
 from kvstore.resp import replies
 from messages.call import Call, Transaction, Watched
@@ -12,22 +12,22 @@ NOT_THERE = "0"
 """The number of a key that there is not; no entry has this index."""
 
 
-def watch(state: State, arguments: tuple[str, ...]) -> Outcome:
+def watch(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """WATCH key [key ...]: the numbers of their last changes, for the session, which tells the client only `OK`."""
     return replies.simple(" ".join(_number(state, key) for key in arguments[1:])), UNCHANGED
 
 
-def _number(state: State, key: str) -> str:
+def _number(state: ExecutionContext, key: str) -> str:
     value = state.value(key)
     return NOT_THERE if value is None else value.number
 
 
-def _has_changed(state: State, watched: Watched) -> bool:
+def _has_changed(state: ExecutionContext, watched: Watched) -> bool:
     state.use(watched.db, state.protocol)
     return _number(state, watched.key) != watched.number
 
 
-def work_out(state: State, transaction: Transaction, execute: Callable[[Call], str]) -> str:
+def execute_transaction(state: ExecutionContext, transaction: Transaction, execute: Callable[[Call], str]) -> str:
     """Work out all calls by `execute`, unless a watched key has changed; an error is the answer to its call alone."""
     protocol = state.protocol
     if any(_has_changed(state, watched) for watched in transaction.watched):

@@ -7,11 +7,11 @@ from typing import Final, Protocol, TypeAlias
 
 from msgspec import UNSET, UnsetType
 
-from kvstore.execution.blocking import Waits
-from kvstore.execution.errors import WRONG_TYPE, Refusal, TooLarge
+from kvstore.execution.blocking import BlockedCommand
+from kvstore.execution.errors import WRONG_TYPE, CommandError, TooLargeError
 from kvstore.execution.notifications import EVENTS, expired
 from kvstore.keyspace import records
-from kvstore.keyspace.collection_view import Collection
+from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.records import (
     GENERATION,
@@ -27,9 +27,9 @@ from kvstore.keyspace.records import (
     Value,
     generation_name,
 )
-from kvstore.keyspace.scan_cursor import PLACES, place
-from kvstore.keyspace.sorted_index import rank_of
-from kvstore.lua.engine import WorkOut
+from kvstore.keyspace.scan_cursor import SCAN_POSITIONS, scan_position
+from kvstore.keyspace.sorted_index import sort_key_of
+from kvstore.lua.engine import CommandCallback
 from kvstore.resp.replies import Protocol as Version
 from messages.sizes import PART_BYTES_MAX, change_bytes
 from messages.snapshot import Change
@@ -46,10 +46,10 @@ Saved: TypeAlias = tuple[int, int]
 """How much had been noted of what was before, and how many bytes the changes took."""
 
 
-class CallsOfScripts(Protocol):
+class ScriptCallsFactory(Protocol):
     """What makes the way from a script to the commands; who knows the table of commands gives it."""
 
-    def __call__(self, db: int, /, *, only_reads: bool) -> WorkOut:
+    def __call__(self, db: int, /, *, only_reads: bool) -> CommandCallback:
         """For one script, which begins in that database."""
 
 
@@ -57,7 +57,7 @@ _Before: TypeAlias = tuple[str, str | dict[str, str | None] | UnsetType | None]
 """A record's name, and what it said in the changes, if it was among them; or an emptied database, and all changes."""
 
 
-class State:
+class ExecutionContext:
     """One database at a time, as it is at `now_ms`; a key that is overdue is removed when it is met, and is not there.
 
     A command gives back what it changes, and `change` takes it in; looking changes nothing that a client can see.
@@ -73,8 +73,8 @@ class State:
         self._keyspace: Final = keyspace
         self.index: Final = index
         self._index: Final = str(index)
-        self.calls: CallsOfScripts
-        self.waits: Waits | None = None
+        self.calls: ScriptCallsFactory
+        self.blocked: BlockedCommand | None = None
         """What the last command waits for, if it has found nothing, and may wait."""
         self.is_rule: Callable[[str], bool]
         """Whether there is such a command, or `@` and such a category."""
@@ -89,13 +89,13 @@ class State:
         self._messages = 0
         self.events = keyspace.settings.get(EVENTS, "")
         """Which events are told."""
-        self._owners = 0
+        self._collection_ids = 0
         """So many were given out."""
-        self._collections: dict[str, Collection] = {}
+        self._collections: dict[str, CollectionView] = {}
         """By owner, those that were looked at."""
         self._seed: Final = seed
         self._random: Random | None = None
-        self._overdue = 0
+        self._expired_count = 0
         """So many keys were met that were overdue."""
         self._generations = keyspace.generations.copy()
         self._prefixes = keyspace.prefixes.copy()
@@ -105,7 +105,7 @@ class State:
         """Another request begins, which may change so much of its own."""
         self._bytes_before = self.bytes
         self._before.clear()
-        self.waits = None
+        self.blocked = None
 
     def abandon(self) -> None:
         """Nothing is to come of this request."""
@@ -130,7 +130,7 @@ class State:
             return tuple(sorted(self._changes.items(), key=lambda change: change[0].startswith(MESSAGE)))
         return tuple(self._changes.items())
 
-    def say(self, messages: Iterable[tuple[str, str]]) -> None:
+    def publish(self, messages: Iterable[tuple[str, str]]) -> None:
         """Have those told who listen to these channels."""
         for channel, text in messages:
             self.change([(f"{MESSAGE}{self._messages}/{channel}", text)])
@@ -166,14 +166,14 @@ class State:
         if parts is None:
             return None
         if parts[0][0] != STRING:
-            raise Refusal(WRONG_TYPE)
+            raise CommandError(WRONG_TYPE)
         return parts[2]
 
     def string_value(self, key: str) -> Value | None:
         """The same, with all that there is to know of it."""
         value = self.value(key)
         if value is not None and value.type != STRING:
-            raise Refusal(WRONG_TYPE)
+            raise CommandError(WRONG_TYPE)
         return value
 
     def value(self, key: str) -> Value | None:
@@ -184,13 +184,15 @@ class State:
         head, deadline, data = parts
         return Value(head[0], head[1:], int(deadline) if deadline else None, data)
 
-    def collection(self, owner: str) -> Collection:
+    def collection(self, collection_id: str) -> CollectionView:
         """What belongs to an owner, which a key of this database refers to."""
-        found = self._collections.get(owner)
-        return self._look_up(owner, self.db) if found is None else found
+        found = self._collections.get(collection_id)
+        return self._look_up(collection_id, self.db) if found is None else found
 
-    def _look_up(self, owner: str, db: int) -> Collection:
-        found = self._collections[owner] = Collection(self._keyspace.database(db).owners.of(owner), rank_of(owner))
+    def _look_up(self, collection_id: str, db: int) -> CollectionView:
+        found = self._collections[collection_id] = CollectionView(
+            self._keyspace.database(db).collections.of(collection_id), sort_key_of(collection_id)
+        )
         return found
 
     def type_of(self, key: str) -> str | None:
@@ -213,8 +215,8 @@ class State:
         if parts[1] and int(parts[1]) <= self.now_ms:
             self.change([(name, None)])
             if self.events:
-                self.say(expired((name,), self.events))
-            self._overdue += 1
+                self.publish(expired((name,), self.events))
+            self._expired_count += 1
             return None
         return parts
 
@@ -231,16 +233,18 @@ class State:
         new = [name for name in self._changed_names() if self._committed.get(name) is None]
         return self._there(chain(committed, new))
 
-    def some_keys(self, start: int, count: int) -> tuple[Iterator[tuple[str, str]], int]:
+    def scan_keys(self, start: int, count: int) -> tuple[Iterator[tuple[str, str]], int]:
         """About `count` keys from a place in the database's order on, each with its type; and the next place, or 0."""
-        names, end = self._committed.some(start, count) if self._committed.prefix == self._prefix else ([], PLACES)
-        new = [name for name in self._changed_names() if start <= place(name) < end]
-        return self._there(dict.fromkeys(chain(names, new))), end % PLACES
+        names, end = (
+            self._committed.scan(start, count) if self._committed.prefix == self._prefix else ([], SCAN_POSITIONS)
+        )
+        new = [name for name in self._changed_names() if start <= scan_position(name) < end]
+        return self._there(dict.fromkeys(chain(names, new))), end % SCAN_POSITIONS
 
-    def any_key(self) -> str | None:
+    def random_key(self) -> str | None:
         """A key from anywhere, if there is one."""
-        before = self._overdue
-        start = self.random.randrange(PLACES)
+        before = self._expired_count
+        start = self.random.randrange(SCAN_POSITIONS)
         found = self._first_key(start, before)
         return self._first_key(0, before) if found is None else found
 
@@ -248,7 +252,7 @@ class State:
         """The first one behind a place; where many are gone, ever more are looked at together."""
         count = 1
         while True:
-            keys, start = self.some_keys(start, count)
+            keys, start = self.scan_keys(start, count)
             for key, _ in keys:
                 return key
             self._check_overdue(before)
@@ -260,7 +264,7 @@ class State:
         return [name for name in self._changes if name.startswith(self._prefix)]
 
     def _there(self, names: Iterable[str]) -> Iterator[tuple[str, str]]:
-        before = self._overdue
+        before = self._expired_count
         for name in names:
             parts = self._parts(name)
             if parts is not None:
@@ -269,40 +273,40 @@ class State:
                 self._check_overdue(before)
 
     def _check_overdue(self, before: int) -> None:
-        if self._overdue - before > _OVERDUE_MAX or self.bytes - self._bytes_before > _OVERDUE_BYTES_MAX:
-            raise Refusal("ERR too many keys have expired just now, which is still being noted: ask again")
+        if self._expired_count - before > _OVERDUE_MAX or self.bytes - self._bytes_before > _OVERDUE_BYTES_MAX:
+            raise CommandError("ERR too many keys have expired just now, which is still being noted: ask again")
 
     # --- changing ----------------------------------------------------------------------------------------------
 
-    def put(self, key: str, data: str, *, deadline_ms: int | None = None, type_: str = STRING) -> Change:
+    def put(self, key: str, data: str, *, expires_at_ms: int | None = None, type_: str = STRING) -> Change:
         """Say what a key holds from now on; but one that is overdue already is as good as removed."""
         if len(key) > KEY_BYTES_MAX:
-            raise Refusal(f"ERR key exceeds maximum allowed size ({KEY_BYTES_MAX} bytes)")
+            raise CommandError(f"ERR key exceeds maximum allowed size ({KEY_BYTES_MAX} bytes)")
         self.check_length(len(data))
-        if deadline_ms is not None and deadline_ms <= self.now_ms:
+        if expires_at_ms is not None and expires_at_ms <= self.now_ms:
             return self.remove(key)
         name = self._prefix + key
-        return name, f"{type_}{self._index}:{'' if deadline_ms is None else deadline_ms}:{data}"
+        return name, f"{type_}{self._index}:{'' if expires_at_ms is None else expires_at_ms}:{data}"
 
-    def keep(self, key: str, value: Value, *, deadline_ms: int | None) -> Change:
+    def keep(self, key: str, value: Value, *, expires_at_ms: int | None) -> Change:
         """Say that a key holds what is known already, until another time, or under another name."""
-        return self.put(key, value.data, deadline_ms=deadline_ms, type_=value.type)
+        return self.put(key, value.data, expires_at_ms=expires_at_ms, type_=value.type)
 
-    def new_owner(self, type_: str) -> str:
+    def new_collection_id(self, type_: str) -> str:
         """What no key has ever referred to; where its members have ranks, it says so."""
-        self._owners += 1
-        return f"{'' if rank_of(type_) is None else type_}{self._index}.{self._owners - 1}"
+        self._collection_ids += 1
+        return f"{'' if sort_key_of(type_) is None else type_}{self._index}.{self._collection_ids - 1}"
 
-    def member(self, owner: str, name: str, content: str | None) -> Change:
+    def member(self, collection_id: str, name: str, content: str | None) -> Change:
         """Say what a field or a member holds from now on; the record of its key changes, too, for whoever watches."""
         if len(name) > KEY_BYTES_MAX:
-            raise Refusal(f"ERR field or member exceeds maximum allowed size ({KEY_BYTES_MAX} bytes)")
-        return f"{MEMBER}{self._prefix[len(KEY) :]}{owner}/{name}", content
+            raise CommandError(f"ERR field or member exceeds maximum allowed size ({KEY_BYTES_MAX} bytes)")
+        return f"{MEMBER}{self._prefix[len(KEY) :]}{collection_id}/{name}", content
 
     def check_length(self, length: int) -> None:
         """Refuse a string that would be too long, before it is made."""
         if length > VALUE_BYTES_MAX:
-            raise Refusal("ERR string exceeds maximum allowed size (proto-max-bulk-len)")
+            raise CommandError("ERR string exceeds maximum allowed size (proto-max-bulk-len)")
 
     def remove(self, key: str) -> Change:
         """Say that there is no such key any more."""
@@ -316,7 +320,7 @@ class State:
         return []
 
     def change(self, changes: Iterable[Change]) -> None:
-        """Take in what a command changes; `TooLarge`, and nothing of it, when that is too much for one request."""
+        """Take in what a command changes; `TooLargeError`, and nothing of it, when that is too much for one request."""
         if type(changes) is tuple and len(changes) == 1 and changes[0][0][0] == KEY[0]:
             self._change_key(*changes[0])
             return
@@ -332,8 +336,8 @@ class State:
             self._before.append((name, self._changes.get(name, UNSET)))
             self._changes[name] = content
             if name[0] == MEMBER[0]:
-                owner, member = records.member_of(name)
-                self.collection(owner).change(member, content)
+                collection_id, member = records.member_of(name)
+                self.collection(collection_id).change(member, content)
             elif name == EVENTS:
                 self.events = content or ""
             elif name[0] == GENERATION[0]:
@@ -352,7 +356,9 @@ class State:
 
     def _check_change(self, size: int) -> None:
         if size - self._bytes_before > PART_BYTES_MAX:
-            raise TooLarge(f"ERR this would change more than {PART_BYTES_MAX} bytes at once, so nothing was changed")
+            raise TooLargeError(
+                f"ERR this would change more than {PART_BYTES_MAX} bytes at once, so nothing was changed"
+            )
 
     def saved(self) -> Saved:
         """What `restore` needs to go back to here."""
@@ -375,8 +381,8 @@ class State:
         else:
             self._changes[what] = before
         if what[0] == MEMBER[0]:
-            owner, member = records.member_of(what)
-            self._collections[owner].change(member, self._keyspace.content(what) if before is UNSET else before)
+            collection_id, member = records.member_of(what)
+            self._collections[collection_id].change(member, self._keyspace.content(what) if before is UNSET else before)
 
     def _begin_generation(self, db: int) -> None:
         """What was changed in the generation before need not be said any more."""

@@ -4,8 +4,8 @@ import re
 from fractions import Fraction
 from typing import Final
 
-from kvstore.execution.errors import Refusal
-from kvstore.resp.text import folded
+from kvstore.execution.errors import CommandError
+from kvstore.resp.text import ascii_lower
 
 _NUMBER: Final = re.compile(r"[+-]?(?:[0-9]+\.?[0-9]*|\.[0-9]+)(?:[eE][+-]?[0-9]{1,4})?")
 _TEXT_MAX: Final = 4000
@@ -26,28 +26,28 @@ def added(text: str | None, increment: str, not_a_number: str) -> str:
     old = Fraction(0) if text is None else _number(text, not_a_number)
     total = _rounded(old + _number(increment, NOT_A_NUMBER))
     if abs(total) >= _LIMIT:
-        raise Refusal(_NO_SUM)
+        raise CommandError(_NO_SUM)
     return _text(total)
 
 
 def check(increment: str) -> None:
     """Refuse what cannot be added to anything, whatever that is."""
     if _is_infinite(increment):
-        raise Refusal("ERR value is NaN or Infinity")
+        raise CommandError("ERR value is NaN or Infinity")
     _number(increment, NOT_A_NUMBER)
 
 
 def _is_infinite(text: str) -> bool:
-    return folded(text).lstrip("+-") in {"inf", "infinity"}
+    return ascii_lower(text).lstrip("+-") in {"inf", "infinity"}
 
 
 def _number(text: str, not_a_number: str) -> Fraction:
     """What a text stands for, as near as 80 bits come to it."""
     if _is_infinite(text):
-        raise Refusal(_NO_SUM)
+        raise CommandError(_NO_SUM)
     number = Fraction(text) if len(text) <= _TEXT_MAX and _NUMBER.fullmatch(text) else None
     if number is None or (number and not _LEAST <= abs(number) < _GREATEST):
-        raise Refusal(not_a_number)
+        raise CommandError(not_a_number)
     return _rounded(number)
 
 

@@ -5,7 +5,7 @@ from typing import Final, NamedTuple, TypeAlias
 
 from kvstore.keyspace import records
 from kvstore.keyspace.records import KEY, MESSAGE, SETTING
-from kvstore.resp.text import folded
+from kvstore.resp.text import ascii_lower
 from messages.snapshot import Change
 
 EVENTS: Final = f"{SETTING}notify-keyspace-events"
@@ -54,7 +54,7 @@ def expired(names: Iterable[str], flags: str) -> Iterator[tuple[str, str]]:
     return messages((("x", "expired", key) for key in keys), flags)
 
 
-def all_expired(changes: Sequence[Change], flags: str) -> tuple[Change, ...]:
+def expiry_notifications(changes: Sequence[Change], flags: str) -> tuple[Change, ...]:
     """What an entry is to say of keys that it removes because their time is over, beside all that a batch says."""
     said = expired((name for name, _ in changes), flags) if flags else ()
     return tuple((f"{MESSAGE}x{number}/{channel}", text) for number, (channel, text) in enumerate(said))
@@ -67,7 +67,7 @@ def events(arguments: tuple[str, ...], changes: Iterable[Change]) -> Iterable[_T
         for name, content in changes
         if name.startswith(KEY)
     ]
-    way = _WAYS.get(folded(arguments[0]))
+    way = _WAYS.get(ascii_lower(arguments[0]))
     return () if way is None or not changed else way(arguments, changed)
 
 
@@ -92,14 +92,14 @@ def _stored(kind: str) -> _Way:
 
     def told(arguments: tuple[str, ...], changed: Sequence[Changed]) -> Iterator[_Told]:
         for each in changed:
-            yield (kind, folded(arguments[0]), each) if each.is_there else ("g", "del", each)
+            yield (kind, ascii_lower(arguments[0]), each) if each.is_there else ("g", "del", each)
 
     return told
 
 
 def _set(arguments: tuple[str, ...], changed: Sequence[Changed]) -> Iterator[_Told]:
-    ends = folded(arguments[0]) in {"setex", "psetex"} or not {"ex", "px", "exat", "pxat"}.isdisjoint(
-        map(folded, arguments[3:])
+    ends = ascii_lower(arguments[0]) in {"setex", "psetex"} or not {"ex", "px", "exat", "pxat"}.isdisjoint(
+        map(ascii_lower, arguments[3:])
     )
     for each in changed:
         yield "$", "set", each
@@ -109,7 +109,7 @@ def _set(arguments: tuple[str, ...], changed: Sequence[Changed]) -> Iterator[_To
 
 def _ended(arguments: tuple[str, ...], changed: Sequence[Changed]) -> Iterator[_Told]:
     """EXPIRE and GETEX: a key whose time is over already is deleted."""
-    event = "persist" if folded(arguments[-1]) == "persist" else "expire"
+    event = "persist" if ascii_lower(arguments[-1]) == "persist" else "expire"
     return (("g", event if each.is_there else "del", each) for each in changed)
 
 
@@ -118,7 +118,7 @@ def _renamed(_: tuple[str, ...], changed: Sequence[Changed]) -> Iterator[_Told]:
 
 
 def _zadded(arguments: tuple[str, ...], changed: Sequence[Changed]) -> Iterator[_Told]:
-    is_sum = folded(arguments[0]) == "zincrby" or "incr" in map(folded, arguments[2:-2])
+    is_sum = ascii_lower(arguments[0]) == "zincrby" or "incr" in map(ascii_lower, arguments[2:-2])
     return (("z", "zincr" if is_sum else "zadd", each) for each in changed)
 
 
@@ -130,15 +130,15 @@ def _member_moved(_: tuple[str, ...], changed: Sequence[Changed]) -> Iterator[_T
 
 def _popped(arguments: tuple[str, ...], changed: Sequence[Changed]) -> Iterable[_Told]:
     """Commands that may wait, and such that name an end."""
-    name = folded(arguments[0]).removeprefix("b")
+    name = ascii_lower(arguments[0]).removeprefix("b")
     if name in {"lmpop", "zmpop"}:
         ends = {"left": "lpop", "right": "rpop", "min": "zpopmin", "max": "zpopmax"}
-        name = next(ends[word] for word in map(folded, reversed(arguments)) if word in ends)
+        name = next(ends[word] for word in map(ascii_lower, reversed(arguments)) if word in ends)
     return _each("z" if name.startswith("z") else "l", name)((), changed)
 
 
 def _element_moved(arguments: tuple[str, ...], changed: Sequence[Changed]) -> Iterator[_Told]:
-    sides = [folded(word) for word in arguments[3:5]] if "move" in folded(arguments[0]) else ["right", "left"]
+    sides = [ascii_lower(word) for word in arguments[3:5]] if "move" in ascii_lower(arguments[0]) else ["right", "left"]
     source, destination = changed[0], changed[-1]
     yield "l", f"{sides[1][0]}push", destination
     yield from _each("l", f"{sides[0][0]}pop")((), [source])

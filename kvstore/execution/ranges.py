@@ -6,10 +6,10 @@ from collections.abc import Callable
 from typing import Final, TypeAlias
 
 from kvstore.execution import scores
-from kvstore.execution.errors import Refusal, whole
-from kvstore.keyspace.sorted_index import BEHIND, SCORE_LENGTH, Order, score_rank
+from kvstore.execution.errors import CommandError, parse_integer
+from kvstore.keyspace.sorted_index import MAX_SUFFIX, SCORE_LENGTH, SortedIndex, encode_score
 
-Span: TypeAlias = Callable[[Order], tuple[Order, int, int]]
+Span: TypeAlias = Callable[[SortedIndex], tuple[SortedIndex, int, int]]
 """Selects a range of a sorted set: an order in which its members are adjacent, and their start and end index in it.
 
 The end is exclusive; the range is empty unless it is greater than the start.
@@ -20,9 +20,9 @@ NOT_A_NAME: Final = "ERR min or max not valid string range item"
 
 def by_number(start: str, end: str) -> Span:
     """From one number to another, which is among them; negative ones count from the end."""
-    first, last = whole(start), whole(end)
+    first, last = parse_integer(start), parse_integer(end)
 
-    def span(order: Order) -> tuple[Order, int, int]:
+    def span(order: SortedIndex) -> tuple[SortedIndex, int, int]:
         return order, *numbers(first, last, order.count)
 
     return span
@@ -37,11 +37,11 @@ def by_score(least: str, greatest: str) -> Span:
     """From one score to another, each of which may be open, like `(1.5`."""
     low, high = scores.bound(least), scores.bound(greatest)
 
-    def span(order: Order) -> tuple[Order, int, int]:
+    def span(order: SortedIndex) -> tuple[SortedIndex, int, int]:
         return (
             order,
-            order.before(score_rank(low.score) + (BEHIND if low.is_open else "")),
-            order.before(score_rank(high.score) + ("" if high.is_open else BEHIND)),
+            order.before(encode_score(low.score) + (MAX_SUFFIX if low.is_open else "")),
+            order.before(encode_score(high.score) + ("" if high.is_open else MAX_SUFFIX)),
         )
 
     return span
@@ -55,14 +55,14 @@ def by_name(least: str, greatest: str) -> Span:
     """
     low, high = _edge(least, is_high=False), _edge(greatest, is_high=True)
 
-    def span(order: Order) -> tuple[Order, int, int]:
-        if not order.count or (low, high) == ("", BEHIND):
+    def span(order: SortedIndex) -> tuple[SortedIndex, int, int]:
+        if not order.count or (low, high) == ("", MAX_SUFFIX):
             return order, 0, order.count
         score = order.between(0, 1)[0][:SCORE_LENGTH]
-        if order.before(score + BEHIND) == order.count:
+        if order.before(score + MAX_SUFFIX) == order.count:
             return order, order.before(score + low), order.before(score + high)
         found = [rank for rank in order.between(0, order.count) if low <= rank[SCORE_LENGTH:] < high]
-        return Order.of(found), 0, len(found)
+        return SortedIndex.of(found), 0, len(found)
 
     return span
 
@@ -73,8 +73,8 @@ def _edge(text: str, *, is_high: bool) -> str:
         case "-", "" | "\0":
             return ""
         case "+", "" | "\0":
-            return BEHIND
+            return MAX_SUFFIX
         case ("(" | "[") as kind, _:
             return text[1:] + ("\0" if (kind == "[") == is_high else "")
         case _:
-            raise Refusal(NOT_A_NAME)
+            raise CommandError(NOT_A_NAME)

@@ -4,7 +4,7 @@ import math
 import re
 from typing import Final, NamedTuple
 
-from kvstore.execution.errors import Refusal
+from kvstore.execution.errors import CommandError
 from kvstore.resp import replies
 from kvstore.resp.replies import Protocol
 
@@ -47,7 +47,7 @@ def score(text: str, refusal: str = NOT_A_FLOAT) -> float:
     """An argument that must be a score."""
     found = _read(text)
     if found is None or found[1]:
-        raise Refusal(refusal)
+        raise CommandError(refusal)
     return found[0]
 
 
@@ -57,11 +57,11 @@ def bound(text: str) -> Bound:
     number = text.removeprefix("(").lstrip(_SPACE)
     found = _read(number) if number else (0.0, False)
     if found is None:
-        raise Refusal(NOT_A_BOUND)
+        raise CommandError(NOT_A_BOUND)
     return Bound(found[0], text.startswith("("))
 
 
-def written(number: float) -> str:
+def format_score(number: float) -> str:
     """A score as it is recorded and answered: with 17 digits it is read back as it was."""
     return f"{number + 0.0:.17g}"
 

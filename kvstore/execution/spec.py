@@ -4,14 +4,14 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from typing import Final, TypeAlias
 
-from kvstore.execution.context import State
+from kvstore.execution.context import ExecutionContext
 from messages.snapshot import Change
 from messages.versions import FIRST
 
 Outcome: TypeAlias = tuple[str, Collection[Change]]
 """The answer, and what changes."""
 
-Run: TypeAlias = Callable[[State, tuple[str, ...]], Outcome]
+Run: TypeAlias = Callable[[ExecutionContext, tuple[str, ...]], Outcome]
 """A command's function: from the state and the arguments, its own name first; it may raise `Refusal`."""
 
 REDIS_VERSION: Final = "7.2.4"
@@ -21,7 +21,7 @@ UNCHANGED: Final[tuple[Change, ...]] = ()
 
 
 @dataclass(frozen=True, slots=True)
-class Keys:
+class KeySpec:
     """Which arguments are keys: from `first` to `last` (0: `first` alone; negative: from the end), every `step`th."""
 
     access: str
@@ -48,11 +48,11 @@ class Command:
     summary: str
     run: Run | None = None
     """None for what the node answers by itself, because it concerns no data."""
-    keys: tuple[Keys, ...] = ()
+    keys: tuple[KeySpec, ...] = ()
     categories: str = ""
     """Those of access control, in Redis' words, that follow neither from the flags nor from the group."""
     subcommands: tuple["Command", ...] = ()
-    is_for_log: bool = False
+    may_write: bool = False
     """Whether it may change something though it has no flag `write`."""
     needs: int = FIRST
     """The version of the data that has what it writes, or that came with it: only nodes that know it can run it."""

@@ -17,7 +17,7 @@ from kvstore.gateway.stale_reads import OURSELVES, OldReads
 from kvstore.gateway.stats import Tally
 from kvstore.gateway.subscribers import NOBODY, Following
 from kvstore.resp import replies
-from kvstore.resp.text import folded
+from kvstore.resp.text import ascii_lower
 from kvstore.session.activity import SessionClock
 from kvstore.session.auth import Users
 from kvstore.session.node_port import Node
@@ -241,7 +241,7 @@ class Gateway(Actor):
             for number, call in session.calls()
         ]
         if requests and (waits_ms := requests[-1].call.waits_ms) is not UNSET:
-            if folded(requests[-1].call.arguments[0]) == "changes":
+            if ascii_lower(requests[-1].call.arguments[0]) == "changes":
                 self._alarm.ring_by(self._following.begin(requests.pop(), now))
             else:
                 self._alarm.ring_by(requests[-1].wait(waits_ms, self._late_s, ANSWER_WITHIN_S))

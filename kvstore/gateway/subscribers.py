@@ -7,11 +7,11 @@ from typing import Final
 
 from msgspec import UNSET, UnsetType
 
-from kvstore.commands.changes import wish_of
+from kvstore.commands.changes import parse_changes
 from kvstore.gateway.pending import NOTHING, OpenRequest
 from kvstore.gateway.stale_reads import OURSELVES
 from kvstore.resp import replies
-from kvstore.resp.text import folded
+from kvstore.resp.text import ascii_lower
 from kvstore.session.session import Session
 from kvstore.session.subscriptions import Subscriptions
 from messages.address import Address
@@ -58,7 +58,7 @@ class Following:
     def begin(self, request: OpenRequest, now: Instant) -> Instant:
         """Send a new request to the store, and return when `look` is due."""
         connection, call = request.connection, request.call
-        since, prefix, waits_ms, cursor = wish_of(call.arguments)
+        since, prefix, waits_ms, cursor = parse_changes(call.arguments)
         follow = Follow(
             connection=connection,
             number=request.number,
@@ -139,7 +139,7 @@ class Following:
 
     def counted(self, call: Call) -> str:
         """What is answered to a call where the leader says 0: to PUBLISH, how many listen here."""
-        if folded(call.arguments[0]) != "publish":
+        if ascii_lower(call.arguments[0]) != "publish":
             return NOBODY
         return replies.integer(sum(1 for _ in self.subscriptions.told(((call.arguments[1], ""),))))
 

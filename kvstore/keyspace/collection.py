@@ -7,11 +7,11 @@ from itertools import chain, islice
 from typing import Final, TypeAlias
 
 from kvstore.keyspace import scan_cursor
-from kvstore.keyspace.lazy_free import InOrder
-from kvstore.keyspace.sorted_index import Order, Rank
+from kvstore.keyspace.lazy_free import SortedDrain
+from kvstore.keyspace.sorted_index import SortedIndex, SortKey
 
 MEMBER_BYTES: Final = 140
-MEMBERS_BYTES: Final = 500
+COLLECTION_BYTES: Final = 500
 """What a member needs in memory beside its text, and what a key needs that has any, about."""
 RANK_BYTES: Final = 70
 """What its place in an order needs beside its text."""
@@ -32,17 +32,17 @@ class _Branch:
         self.count = len(leaf)
         self.children: list[_Node] = [{} for _ in range(_CHILDREN)]
         for name, content in leaf.items():
-            child = self.children[(scan_cursor.place(name) >> shift) % _CHILDREN]
+            child = self.children[(scan_cursor.scan_position(name) >> shift) % _CHILDREN]
             assert isinstance(child, dict), "they were made a moment ago"
             child[name] = content
 
 
 _Node: TypeAlias = dict[str, str] | _Branch
 
-_NO_ORDER: Final = Order()
+_NO_ORDER: Final = SortedIndex()
 
 
-class Members:
+class CommittedCollection:
     """Changed one by one, each at about the same cost, however many there are.
 
     Few lie in one dictionary. Where one becomes large, its members go into sixteen, by the bits of their places: so no
@@ -53,14 +53,14 @@ class Members:
 
     __slots__ = ("_rank", "_root", "bytes", "keys", "order")
 
-    def __init__(self, rank: Rank | None = None) -> None:
+    def __init__(self, rank: SortKey | None = None) -> None:
         self.keys = 0
         """So many keys refer to them."""
-        self.bytes = MEMBERS_BYTES
+        self.bytes = COLLECTION_BYTES
         """What they need in memory, about."""
         self._root: _Node = {}
         self._rank: Final = rank
-        self.order: Final = _NO_ORDER if rank is None else Order()
+        self.order: Final = _NO_ORDER if rank is None else SortedIndex()
 
     @property
     def count(self) -> int:
@@ -71,7 +71,7 @@ class Members:
         """What a member holds; None when there is none of that name."""
         node, at, shift = self._root, 0, _TOP_SHIFT
         if isinstance(node, _Branch):
-            at = scan_cursor.place(name)
+            at = scan_cursor.scan_position(name)
         while isinstance(node, _Branch):
             node = node.children[(at >> shift) % _CHILDREN]
             shift -= _BITS
@@ -89,7 +89,7 @@ class Members:
 
     def put(self, name: str, content: str | None) -> None:
         """Change a member, or remove it."""
-        at = scan_cursor.place(name) if isinstance(self._root, _Branch) else 0
+        at = scan_cursor.scan_position(name) if isinstance(self._root, _Branch) else 0
         way, leaf = self._leaf(at)
         old = leaf.get(name)
         if old is not None:
@@ -107,7 +107,7 @@ class Members:
                 branch.count += difference
             self._fit(way, leaf, at)
 
-    def _put_in_order(self, rank: Rank, name: str, old: str | None, content: str | None) -> None:
+    def _put_in_order(self, rank: SortKey, name: str, old: str | None, content: str | None) -> None:
         before = None if old is None else rank(name, old)
         after = None if content is None else rank(name, content)
         if before == after:
@@ -139,11 +139,11 @@ class Members:
         """All members, and what they hold; nothing may change meanwhile."""
         return chain.from_iterable(leaf.items() for leaf in _leaves(self._root))
 
-    def some(self, start: int, count: int) -> tuple[list[str], int]:
+    def scan(self, start: int, count: int) -> tuple[list[str], int]:
         """The names from the place `start` on, at least `count` if there are so many; and the place behind them."""
-        if start >= scan_cursor.PLACES:
-            return [], scan_cursor.PLACES
-        return scan_cursor.some(_leaves_from(self._root, start, _TOP_SHIFT), start, count)
+        if start >= scan_cursor.SCAN_POSITIONS:
+            return [], scan_cursor.SCAN_POSITIONS
+        return scan_cursor.scan(_leaves_from(self._root, start, _TOP_SHIFT), start, count)
 
     def at(self, number: int) -> str:
         """The member with that number, from 0; the numbers stay as long as nothing changes."""
@@ -157,17 +157,17 @@ class Members:
                 number -= size
         return next(islice(node, number, None))
 
-    def left_over(self, prefix: str) -> LeftOver:
+    def to_garbage(self, prefix: str) -> CollectionGarbage:
         """What is to be removed of them, when no key refers to them; `prefix` begins the names of their records."""
-        return LeftOver(prefix, self._root, self.order)
+        return CollectionGarbage(prefix, self._root, self.order)
 
 
-class LeftOver:
+class CollectionGarbage:
     """Members that nobody sees any more, taken apart in pieces: to forget very many at once takes long."""
 
-    def __init__(self, prefix: str, root: _Node, order: Order) -> None:
+    def __init__(self, prefix: str, root: _Node, order: SortedIndex) -> None:
         self._prefix: Final = prefix
-        self._names: Final = InOrder(_leaves(root))
+        self._names: Final = SortedDrain(_leaves(root))
         self._order: Final = order
 
     def take(self, limit: int) -> list[str]:
@@ -177,9 +177,9 @@ class LeftOver:
         return taken
 
     @property
-    def is_over(self) -> bool:
+    def is_drained(self) -> bool:
         """Whether all were taken."""
-        return self._names.is_over
+        return self._names.is_drained
 
 
 def _count(node: _Node) -> int:

@@ -5,9 +5,9 @@ from itertools import islice
 from random import Random
 from typing import Final
 
-from kvstore.keyspace.collection import Members
-from kvstore.keyspace.scan_cursor import PLACES, place
-from kvstore.keyspace.sorted_index import Order, Rank
+from kvstore.keyspace.collection import CommittedCollection
+from kvstore.keyspace.scan_cursor import SCAN_POSITIONS, scan_position
+from kvstore.keyspace.sorted_index import SortedIndex, SortKey
 
 AT_ONCE: Final = 512
 AT_ONCE_BYTES: Final = 160_000
@@ -17,13 +17,13 @@ _FEW: Final = 16
 """If more than one of so many is drawn, it is quicker to look at all of them."""
 _TRIES: Final = 64
 
-_NOTHING: Final = Members()
+_NOTHING: Final = CommittedCollection()
 
 
-class Collection:
+class CollectionView:
     """Fields, members or elements by name, with what they hold. Only `change` changes it."""
 
-    def __init__(self, committed: Members | None = None, rank: Rank | None = None) -> None:
+    def __init__(self, committed: CommittedCollection | None = None, rank: SortKey | None = None) -> None:
         self._committed: Final = _NOTHING if committed is None else committed
         self._changes: Final[dict[str, str | None]] = {}
         self._new: Final[dict[str, None]] = {}
@@ -31,7 +31,7 @@ class Collection:
         self._gone = 0
         """So many of the committed are there no more."""
         self._rank: Final = rank
-        self._order: Order | None = None
+        self._order: SortedIndex | None = None
         """Once something has changed that has an order."""
 
     @property
@@ -44,7 +44,7 @@ class Collection:
         return self._changes[name] if name in self._changes else self._committed.get(name)
 
     @property
-    def order(self) -> Order:
+    def order(self) -> SortedIndex:
         """The ranks of all, where they have any."""
         return self._committed.order if self._order is None else self._order
 
@@ -61,7 +61,7 @@ class Collection:
             self._new.pop(name, None)
         self._changes[name] = content
 
-    def _put_in_order(self, rank: Rank, name: str, content: str | None) -> None:
+    def _put_in_order(self, rank: SortKey, name: str, content: str | None) -> None:
         if self._order is None:
             self._order = self._committed.order.view()
         old = self.get(name)
@@ -93,13 +93,13 @@ class Collection:
         """The names alone."""
         return (name for name, _ in self.items())
 
-    def some(self, start: int, count: int) -> tuple[list[str], int]:
+    def scan(self, start: int, count: int) -> tuple[list[str], int]:
         """About `count` names from a place in the order on, and the next place, or 0; all at once, if they are few."""
         if self.count <= AT_ONCE and self._committed.bytes <= AT_ONCE_BYTES:
             return list(self), 0
-        names, end = self._committed.some(start, count)
-        new = [name for name in self._new if start <= place(name) < end]
-        return [*(name for name in names if self.get(name) is not None), *new], end % PLACES
+        names, end = self._committed.scan(start, count)
+        new = [name for name in self._new if start <= scan_position(name) < end]
+        return [*(name for name in names if self.get(name) is not None), *new], end % SCAN_POSITIONS
 
     # --- by chance ---------------------------------------------------------------------------------------------
 

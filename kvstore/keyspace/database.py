@@ -6,9 +6,9 @@ from typing import Final
 from zlib import crc32
 
 from kvstore.keyspace import records, scan_cursor
-from kvstore.keyspace.collection_table import Owners
-from kvstore.keyspace.expiry_index import Deadlines
-from kvstore.keyspace.lazy_free import InOrder
+from kvstore.keyspace.collection_table import CollectionTable
+from kvstore.keyspace.expiry_index import ExpiryIndex
+from kvstore.keyspace.lazy_free import SortedDrain
 
 _SHARD_BITS: Final = 12
 _SHIFT: Final = 32 - _SHARD_BITS
@@ -32,12 +32,12 @@ class Database:
         self.db: Final = db
         self.generation: Final = generation
         self.prefix: Final = records.prefix(db, generation)
-        self.deadlines: Final = Deadlines()
-        self.owners: Final = Owners(records.members_prefix(db, generation))
+        self.expiry_index: Final = ExpiryIndex()
+        self.collections: Final = CollectionTable(records.members_prefix(db, generation))
         self.count = 0
         self.bytes = 0
         self._shards = _NO_SHARDS
-        self._taken_apart: InOrder | None = None
+        self._taken_apart: SortedDrain | None = None
         """Its keys, when it is given up."""
 
     def get(self, name: str) -> str | None:
@@ -52,20 +52,20 @@ class Database:
         if old is not None:
             self.count -= 1
             self.bytes -= len(name) + len(old) + RECORD_BYTES
-            if (deadline := records.deadline_of(old)) is not None:
-                self.deadlines.remove(name, deadline)
+            if (deadline := records.expiry_of(old)) is not None:
+                self.expiry_index.remove(name, deadline)
             if old[0] != records.STRING:
-                self.owners.release(records.owner_of(old))
+                self.collections.release(records.collection_id_of(old))
         if content is not None:
             if shard is _NO_SHARD:
                 shard = self._new_shard(place)
             shard[name] = content
             self.count += 1
             self.bytes += len(name) + len(content) + RECORD_BYTES
-            if (deadline := records.deadline_of(content)) is not None:
-                self.deadlines.add(name, deadline)
+            if (deadline := records.expiry_of(content)) is not None:
+                self.expiry_index.add(name, deadline)
             if content[0] != records.STRING:
-                self.owners.refer(records.owner_of(content))
+                self.collections.refer(records.collection_id_of(content))
 
     def _new_shard(self, place: int) -> dict[str, str]:
         if self._shards is _NO_SHARDS:
@@ -77,21 +77,21 @@ class Database:
         """All of them; nothing may change meanwhile."""
         return chain.from_iterable(self._shards)
 
-    def some(self, start: int, count: int) -> tuple[list[str], int]:
+    def scan(self, start: int, count: int) -> tuple[list[str], int]:
         """The names from the place `start` on, at least `count` if there are so many; and the place behind them.
 
         Names of the same place are not separated.
         """
-        return scan_cursor.some(filter(None, islice(self._shards, start >> _SHIFT, None)), start, count)
+        return scan_cursor.scan(filter(None, islice(self._shards, start >> _SHIFT, None)), start, count)
 
     def take(self, limit: int) -> list[str]:
         """Names that are removed with this, up to `limit`, or none while they are put in order; when it is given up."""
         if self._taken_apart is None:
-            self._taken_apart = InOrder(self._shards)
-        taken = [] if self._taken_apart.is_over else self._taken_apart.take(limit)
-        return taken + self.owners.take(limit - len(taken)) if self._taken_apart.is_over else taken
+            self._taken_apart = SortedDrain(self._shards)
+        taken = [] if self._taken_apart.is_drained else self._taken_apart.take(limit)
+        return taken + self.collections.take(limit - len(taken)) if self._taken_apart.is_drained else taken
 
     @property
-    def is_over(self) -> bool:
+    def is_drained(self) -> bool:
         """Whether all were taken."""
-        return self._taken_apart is not None and self._taken_apart.is_over and self.owners.is_over
+        return self._taken_apart is not None and self._taken_apart.is_drained and self.collections.is_drained

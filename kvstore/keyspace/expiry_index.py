@@ -7,7 +7,7 @@ from typing import Final
 _IDLE_SECONDS_MAX: Final = 1000
 
 
-class Deadlines:
+class ExpiryIndex:
     """The names of records that have a deadline, together for each second, in the order in which they came.
 
     Those that came last are found first. So the disk, which keeps them by name, removes neighbours together where names
@@ -20,9 +20,9 @@ class Deadlines:
         """A heap of those that have names, and of some that had."""
         self.count = 0
 
-    def add(self, name: str, deadline_ms: int) -> None:
+    def add(self, name: str, expires_at_ms: int) -> None:
         """Take note of a record that is not noted yet."""
-        second = deadline_ms // 1000
+        second = expires_at_ms // 1000
         names = self._names.get(second)
         if names is None:
             names = self._names[second] = {}
@@ -38,16 +38,16 @@ class Deadlines:
         else:
             heapq.heappush(self._seconds, second)
 
-    def remove(self, name: str, deadline_ms: int) -> None:
+    def remove(self, name: str, expires_at_ms: int) -> None:
         """Forget a record that is noted."""
-        second = deadline_ms // 1000
+        second = expires_at_ms // 1000
         names = self._names[second]
         del names[name]
         if not names:
             del self._names[second]
         self.count -= 1
 
-    def overdue(self, now_ms: int, limit: int) -> list[str]:
+    def expired(self, now_ms: int, limit: int) -> list[str]:
         """Names whose second is over, the oldest seconds first."""
         found: list[str] = []
         looked_at: list[int] = []

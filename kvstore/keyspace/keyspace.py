@@ -4,20 +4,20 @@ from collections import deque
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Final, Protocol
 
-from kvstore.keyspace.collection_table import Owners
+from kvstore.keyspace.collection_table import CollectionTable
 from kvstore.keyspace.database import Database
 from kvstore.keyspace.records import DATABASES, GENERATION, KEY, MEMBER, SCRIPT, SETTING, USER, generation_name
 from messages.snapshot import Change
 
 
-class GivenUp(Protocol):
+class Garbage(Protocol):
     """What no client sees any more, and is taken apart in pieces: to forget very much at once takes long."""
 
     def take(self, limit: int) -> list[str]:
         """Names of records that are removed with this, up to `limit`; none while they are put in order."""
 
     @property
-    def is_over(self) -> bool:
+    def is_drained(self) -> bool:
         """Whether all were taken."""
 
 
@@ -25,7 +25,7 @@ class Keyspace:
     """Owns the records; changes are applied in the order of the log, and mean the same without any command.
 
     A database that is emptied is put aside at once, and so is all that belonged to a key that is gone. It is left over
-    in the snapshot on disk, and is given out in pieces (`take_left_over`) to be removed there.
+    in the snapshot on disk, and is given out in pieces (`take_garbage`) to be removed there.
     """
 
     def __init__(self) -> None:
@@ -33,13 +33,13 @@ class Keyspace:
         self.generations: Final = [0] * DATABASES
         self.prefixes: Final = [database.prefix for database in self._databases]
         """What the names of their keys' records begin with."""
-        self._by_prefix: Final[dict[str, Database | Owners]] = {}
+        self._by_prefix: Final[dict[str, Database | CollectionTable]] = {}
         for database in self._databases:
             self._enter(database)
         self.bytes = 0
         """What all records need in memory, about."""
-        self._given_up: Final[deque[GivenUp]] = deque()
-        self._left_over: Final[deque[str]] = deque()
+        self._given_up: Final[deque[Garbage]] = deque()
+        self._stale_names: Final[deque[str]] = deque()
         """Names of records of former generations that a snapshot still had."""
         self.scripts: Final[dict[str, str]] = {}
         """The records of all scripts, by name; they are few."""
@@ -50,7 +50,7 @@ class Keyspace:
 
     def _enter(self, database: Database) -> None:
         self._by_prefix[database.prefix] = database
-        self._by_prefix[database.owners.prefix] = database.owners
+        self._by_prefix[database.collections.prefix] = database.collections
 
     def database(self, db: int) -> Database:
         """The keys of a database; only until the next change."""
@@ -70,12 +70,12 @@ class Keyspace:
             elif name.startswith(USER):
                 self._put_user(name.removeprefix(USER), content)
             elif name.startswith((KEY, MEMBER)) and content is not None:
-                self._left_over.append(name)
+                self._stale_names.append(name)
         self.bytes = 0
         for database in self._databases:
-            if database.owners.bytes:
-                self._given_up.extend(database.owners.give_up())
-            self.bytes += database.bytes + database.owners.bytes
+            if database.collections.bytes:
+                self._given_up.extend(database.collections.collect_garbage())
+            self.bytes += database.bytes + database.collections.bytes
 
     def _put_apart(self, place: dict[str, str], name: str, content: str | None) -> None:
         if content is None:
@@ -91,9 +91,9 @@ class Keyspace:
         old = self._databases[db]
         new = self._databases[db] = Database(db, generation)
         self.generations[db], self.prefixes[db] = generation, new.prefix
-        del self._by_prefix[old.prefix], self._by_prefix[old.owners.prefix]
+        del self._by_prefix[old.prefix], self._by_prefix[old.collections.prefix]
         self._enter(new)
-        if old.count or old.owners.bytes:
+        if old.count or old.collections.bytes:
             self._given_up.append(old)
 
     def content(self, name: str) -> str | None:
@@ -122,21 +122,21 @@ class Keyspace:
                 content = database.get(name)
                 assert content is not None
                 yield name, content
-            yield from database.owners.records()
+            yield from database.collections.records()
 
-    def overdue(self, now_ms: int, limit: int) -> list[str]:
+    def expired(self, now_ms: int, limit: int) -> list[str]:
         """Names of records whose deadline has been over for up to a second: a change is to remove them."""
         found: list[str] = []
         for database in self._databases:
-            found += database.deadlines.overdue(now_ms, limit - len(found))
+            found += database.expiry_index.expired(now_ms, limit - len(found))
         return found
 
-    def take_left_over(self, limit: int) -> list[str]:
+    def take_garbage(self, limit: int) -> list[str]:
         """Names of records that no database has any more, each given out once; at most `limit`."""
-        taken = [self._left_over.popleft() for _ in range(min(limit, len(self._left_over)))]
+        taken = [self._stale_names.popleft() for _ in range(min(limit, len(self._stale_names)))]
         while self._given_up and len(taken) < limit:
             taken += self._given_up[0].take(limit - len(taken))
-            if not self._given_up[0].is_over:
+            if not self._given_up[0].is_drained:
                 break
             self._given_up.popleft()
         return taken

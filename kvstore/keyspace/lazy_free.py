@@ -9,7 +9,7 @@ SORTED_AT_ONCE: Final = 4_000
 """To put so many in order takes a millisecond."""
 
 
-class InOrder:
+class SortedDrain:
     """Takes many small dictionaries apart, in pieces: to put a million names in order at once takes long."""
 
     def __init__(self, parts: Iterable[dict[str, str]]) -> None:
@@ -18,7 +18,7 @@ class InOrder:
         self._sorted: Final[list[list[str]]] = []
         """Names of those that were emptied already, thousands in each, the last ones first."""
         self._names: Iterator[str] | None = None
-        self.is_over = False
+        self.is_drained = False
         """Whether all were taken."""
 
     def take(self, limit: int) -> list[str]:
@@ -29,7 +29,7 @@ class InOrder:
         if self._names is None:
             return []
         taken = list(islice(self._names, limit))
-        self.is_over = len(taken) < limit
+        self.is_drained = len(taken) < limit
         return taken
 
     def _sort_some(self) -> None:

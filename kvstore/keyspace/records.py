@@ -54,7 +54,7 @@ class Value(NamedTuple):
 
     type: str
     number: str
-    deadline_ms: int | None
+    expires_at_ms: int | None
     data: str
 
 
@@ -80,16 +80,16 @@ def database_of(name: str) -> int:
 
 def member_of(name: str) -> tuple[str, str]:
     """The owner and the member that a record is about."""
-    _, _, owner, member = name.split("/", 3)
-    return owner, member
+    _, _, collection_id, member = name.split("/", 3)
+    return collection_id, member
 
 
-def owner_of(content: str) -> str:
+def collection_id_of(content: str) -> str:
     """What the record of a key refers to that is no string."""
     return content[content.rindex(":") + 1 :]
 
 
-def deadline_of(content: str) -> int | None:
+def expiry_of(content: str) -> int | None:
     """When a key ends, without touching its data, which may be long."""
     start = content.index(":") + 1
     return None if content[start] == ":" else int(content[start : content.index(":", start)])

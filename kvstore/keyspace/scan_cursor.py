@@ -4,16 +4,16 @@ from collections.abc import Iterable
 from typing import Final
 from zlib import crc32
 
-PLACES: Final = 2**32
+SCAN_POSITIONS: Final = 2**32
 """A name's place in the order is a hash of it."""
 
 
-def place(name: str) -> int:
+def scan_position(name: str) -> int:
     """Where a name stands in the order."""
     return crc32(name.encode("latin-1"))
 
 
-def some(shelves: Iterable[Iterable[str]], start: int, count: int) -> tuple[list[str], int]:
+def scan(shelves: Iterable[Iterable[str]], start: int, count: int) -> tuple[list[str], int]:
     """The names from the place `start` on, at least `count` if there are so many; and the place behind them.
 
     Each shelf has the names of a range of places, and the next one those behind it. Names of the same place are not
@@ -22,7 +22,7 @@ def some(shelves: Iterable[Iterable[str]], start: int, count: int) -> tuple[list
     found: list[str] = []
     last = start - 1
     for shelf in shelves:
-        for at, name in sorted((place(name), name) for name in shelf):
+        for at, name in sorted((scan_position(name), name) for name in shelf):
             if len(found) >= count and at != last:
                 return found, at
             if at >= start:
@@ -30,4 +30,4 @@ def some(shelves: Iterable[Iterable[str]], start: int, count: int) -> tuple[list
                 last = at
         if len(found) >= count:
             return found, last + 1
-    return found, PLACES
+    return found, SCAN_POSITIONS

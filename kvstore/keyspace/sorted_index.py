@@ -17,7 +17,7 @@ _PIECE_MAX: Final = 1024
 _PIECE_MIN: Final = 128
 
 
-class Order:
+class SortedIndex:
     """Texts, each once, in pieces of up to a thousand: whoever adds or removes one moves no others.
 
     A `view` has the same texts, and changes by itself: it copies a piece when it first changes something in it. It
@@ -36,7 +36,7 @@ class Order:
         """For a view, which pieces are its own, by identity."""
 
     @classmethod
-    def of(cls, texts: list[str]) -> Order:
+    def of(cls, texts: list[str]) -> SortedIndex:
         """An order of texts that are already sorted and distinct."""
         made = cls()
         made.count = len(texts)
@@ -44,9 +44,9 @@ class Order:
         made._lasts = [piece[-1] for piece in made._pieces]
         return made
 
-    def view(self) -> Order:
+    def view(self) -> SortedIndex:
         """The same for whoever tries changes out."""
-        made = Order()
+        made = SortedIndex()
         made.count, made._own = self.count, set()
         made._pieces, made._lasts = self._pieces.copy(), self._lasts.copy()
         return made
@@ -153,12 +153,12 @@ class Order:
             count -= len(self._pieces.pop())
 
 
-Rank: TypeAlias = Callable[[str, str], str]
+SortKey: TypeAlias = Callable[[str, str], str]
 """From a member's name and what it holds to a text, which comes before those of all members behind it."""
 
 SCORE_LENGTH: Final = 8
 """So many characters stand before the name in the rank of a member with a score."""
-BEHIND: Final = "\uffff"
+MAX_SUFFIX: Final = "\uffff"
 """What begins with a text and ends with this comes behind all else that begins so."""
 
 _NUMBER: Final = Struct(">d")
@@ -167,23 +167,23 @@ _SIGN: Final = 1 << 63
 _ALL: Final = (1 << 64) - 1
 
 
-def score_rank(score: float) -> str:
+def encode_score(score: float) -> str:
     """What the ranks of all members with a score begin with: its bits, so that a greater score is a greater text."""
     bits: int = _BITS.unpack(_NUMBER.pack(score))[0]
     return _BITS.pack(bits ^ (_ALL if bits & _SIGN else _SIGN)).decode("latin-1")
 
 
 def _by_score(name: str, content: str) -> str:
-    return score_rank(float(content)) + name
+    return encode_score(float(content)) + name
 
 
 def _by_name(name: str, content: str) -> str:  # noqa: ARG001 - as all ranks
     return name
 
 
-_RANKS: Final[dict[str, Rank]] = {SORTED_SET: _by_score, LIST: _by_name}
+_RANKS: Final[dict[str, SortKey]] = {SORTED_SET: _by_score, LIST: _by_name}
 
 
-def rank_of(owner: str) -> Rank | None:
+def sort_key_of(collection_id: str) -> SortKey | None:
     """How what belongs to an owner is put in order; None where it is in none."""
-    return _RANKS.get(owner[:1])
+    return _RANKS.get(collection_id[:1])

@@ -34,14 +34,14 @@ _PARTS: Final = ("bounds", "varargs", "guards", "replies", "redis", "patterns", 
 """Files of Lua beside this one; each adds to the table `house`, which no script sees."""
 
 
-class WorkOut(Protocol):
+class CommandCallback(Protocol):
     """Works out a command that a script calls."""
 
     def __call__(self, protocol: Version, arguments: tuple[str, ...], /) -> str:
         """The answer; what it raises ends the script."""
 
 
-class Ended(NamedTuple):
+class ScriptResult(NamedTuple):
     """What came of a script."""
 
     answer: str | None
@@ -69,7 +69,7 @@ class Engine:
             register_builtins=False,
             max_memory=_UNBOUND,
         )
-        self._work_out: WorkOut = _nobody
+        self._execute_command: CommandCallback = _nobody
         self._raised: BaseException | None = None
         self._memory_max = 0
         self._arguments: tuple[str, ...] = ()
@@ -101,7 +101,7 @@ class Engine:
 
     def _execute(self, protocol: Version, *last: str) -> str:
         arguments, self._arguments = self._arguments + last, ()
-        return self._work_out(protocol, arguments)
+        return self._execute_command(protocol, arguments)
 
     def _unbind(self) -> None:
         self._runtime.set_max_memory(_UNBOUND)
@@ -129,22 +129,22 @@ class Engine:
         keys: Iterable[str],
         arguments: Iterable[str],
         *,
-        work_out: WorkOut,
+        execute_command: CommandCallback,
         protocol: Version,
         seed: int,
-        is_roomy: bool,
-    ) -> Ended:
+        full_memory: bool,
+    ) -> ScriptResult:
         """Run a script that was compiled; `seed` is for its random numbers.
 
-        One that was stopped for its memory may run again with more: let it be `is_roomy` then.
+        One that was stopped for its memory may run again with more: let it be `full_memory` then.
         """
-        self._work_out, self._raised = work_out, None
-        room = MEMORY_BYTES_MAX if is_roomy else FIRST_BYTES_MAX
+        self._execute_command, self._raised = execute_command, None
+        room = MEMORY_BYTES_MAX if full_memory else FIRST_BYTES_MAX
         self._memory_max = self._runtime.get_memory_used() + room
         table = self._runtime.table_from
         try:
             answer, stopped, steps = self._run(
-                digest, table(tuple(keys)), table(tuple(arguments)), protocol, seed, is_roomy, _seconds_max.get()
+                digest, table(tuple(keys)), table(tuple(arguments)), protocol, seed, full_memory, _seconds_max.get()
             )
         except BaseException:
             self._unbind()
@@ -152,11 +152,11 @@ class Engine:
             self._reset()
             raise
         finally:
-            self._work_out, self._arguments = _nobody, ()
+            self._execute_command, self._arguments = _nobody, ()
             self._unbind()
         if self._raised is not None:
             raise self._raised
-        return Ended(answer=None if stopped else answer, stopped=stopped, steps=int(steps))
+        return ScriptResult(answer=None if stopped else answer, stopped=stopped, steps=int(steps))
 
 
 @contextmanager

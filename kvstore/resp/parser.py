@@ -86,7 +86,7 @@ class Limits:
     request_bytes_max: int = 32 * 2**20
 
 
-STRANGERS: Final = Limits(arguments_max=10, argument_bytes_max=16 * 1024, request_bytes_max=64 * 1024)
+UNAUTHENTICATED_LIMITS: Final = Limits(arguments_max=10, argument_bytes_max=16 * 1024, request_bytes_max=64 * 1024)
 """What one may send who has still to give the password, as in Redis."""
 
 
@@ -114,7 +114,7 @@ def _is_suspicious(data: bytes) -> bool:
     return bool(counts) and sum(map(int, counts)) > len(data)
 
 
-class Requests:
+class RequestParser:
     """Takes bytes and gives out the requests that are whole.
 
     Most of what comes is whole requests, and is left to `hiredis`, which is quick. What is not, or looks as if it could
@@ -216,7 +216,7 @@ class Requests:
             return False
         count = integer(line[1:])
         if count is None or count > limits.arguments_max:
-            strange = limits is STRANGERS and count is not None
+            strange = limits is UNAUTHENTICATED_LIMITS and count is not None
             raise ProtocolError(f"{'unauthenticated' if strange else 'invalid'} multibulk length")
         self._missing = max(count, 0)
         return True
@@ -253,7 +253,7 @@ class Requests:
             raise ProtocolError(f"expected '$', got '{line[:1] or chr(13)}'")
         size = integer(line[1:])
         if size is None or not 0 <= size <= limits.argument_bytes_max:
-            if limits is STRANGERS and size is not None and size > 0:
+            if limits is UNAUTHENTICATED_LIMITS and size is not None and size > 0:
                 raise ProtocolError("unauthenticated bulk length")
             is_long = size is not None and size > 0
             most = f" (an argument has at most {limits.argument_bytes_max} bytes)" if is_long else ""

@@ -10,7 +10,7 @@ _DIGITS_MAX: Final = 20
 _LOWER: Final = {upper: upper + 32 for upper in range(ord("A"), ord("Z") + 1)}
 
 
-def folded(text: str) -> str:
+def ascii_lower(text: str) -> str:
     """What clients' words are compared by; `str.lower` would change characters beyond ASCII, too."""
     return text.lower() if text.isascii() else text.translate(_LOWER)
 

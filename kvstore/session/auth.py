@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from typing import Final
 
 from kvstore.commands.acl_users import DEFAULT, NODE_PASSWORD, password_hash, user_from
-from kvstore.commands.permissions import rights_of
+from kvstore.commands.permissions import permissions_of
 from kvstore.commands.table import find
-from kvstore.execution.errors import Refusal
+from kvstore.execution.errors import CommandError
 from kvstore.execution.spec import Command
 from messages.ids import Instant
 
@@ -34,7 +34,7 @@ class Users:
         if content is None:
             return self._password is None
         user = user_from(content)
-        return user.is_on and (user.needs_none or (not user.passwords and self._password is None))
+        return user.is_on and (user.is_nopass or (not user.passwords and self._password is None))
 
     def admits(self, name: str, password: str) -> bool:
         """Whether that is the user's password; it takes as long when there is no such user."""
@@ -47,15 +47,15 @@ class Users:
         fits = [hmac.compare_digest(given, each) for each in user.passwords or ("",)]
         if name == DEFAULT and user.passwords in {(), (NODE_PASSWORD,)}:
             fits = [not user.passwords if self._password is None else hmac.compare_digest(given, self._password)]
-        return user.is_on and (user.needs_none or any(fits))
+        return user.is_on and (user.is_nopass or any(fits))
 
     def has(self, name: str) -> bool:
         """Whether there is such a user."""
         return name == DEFAULT or name in self.records
 
     def check(self, name: str, command: Command, arguments: tuple[str, ...]) -> None:
-        """Raise `Refusal` for what a user may not ask for."""
-        rights = rights_of(name, self.records)
+        """Raise `CommandError` for what a user may not ask for."""
+        rights = permissions_of(name, self.records)
         if rights is not None:
             rights.check(command, arguments)
 
@@ -63,14 +63,14 @@ class Users:
         """Whether a user may ask for that."""
         try:
             self.check(name, find(call), call)
-        except Refusal:
+        except CommandError:
             return False
         return True
 
     def may_all(self, name: str) -> bool:
         """Whether nothing is forbidden to a user."""
         try:
-            rights = rights_of(name, self.records)
-        except Refusal:
+            rights = permissions_of(name, self.records)
+        except CommandError:
             return False
-        return rights is None or rights.are_all
+        return rights is None or rights.is_unrestricted

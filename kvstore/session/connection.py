@@ -6,12 +6,12 @@ from typing import Final
 from msgspec import UNSET, UnsetType
 
 from kvstore.commands.acl_users import DEFAULT, password_hash
-from kvstore.execution.errors import SYNTAX, Refusal, whole
+from kvstore.execution.errors import SYNTAX, CommandError, parse_integer
 from kvstore.execution.spec import REDIS_VERSION, Command
 from kvstore.keyspace.records import DATABASES
 from kvstore.resp import replies
 from kvstore.resp.replies import OK, Protocol
-from kvstore.resp.text import folded, integer
+from kvstore.resp.text import ascii_lower, integer
 from kvstore.session.activity import Activity
 from kvstore.session.auth import Users
 from kvstore.session.node_port import Node
@@ -86,7 +86,7 @@ class Connection:
         """Check what a client gives to be let in."""
         if self.has_guessed or not self.users.admits(user, password):  # a transaction has one guess
             self.has_guessed = True
-            raise Refusal(_NOT_ADMITTED)
+            raise CommandError(_NOT_ADMITTED)
         self.user, self.is_known = user, True
         self.credential, self.is_confirmed = password_hash(password), False
 
@@ -103,7 +103,7 @@ class Connection:
         return UNSET if self.user == DEFAULT else self.user
 
     def check(self, command: Command, arguments: tuple[str, ...]) -> None:
-        """Raise `Refusal` for what this client may not ask for; one whose user was removed has to leave."""
+        """Raise `CommandError` for what this client may not ask for; one whose user was removed has to leave."""
         if "no_auth" in command.flags:
             return
         self.is_leaving = self.is_leaving or not self.users.has(self.user)
@@ -123,7 +123,7 @@ class Connection:
             f"id={self.id} addr={self.address} laddr=?:0 fd=-1 name={self.name} age={activity.age_s} "
             f"idle={activity.idle_s} flags={flags} db={self.db} sub={channels} psub={patterns} ssub=0 multi={queued} "
             f"qbuf=0 qbuf-free=0 argv-mem=0 multi-mem={queued_bytes} rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=0 events=r "
-            f"cmd={folded(activity.command) or 'NULL'} user={self.user} redir=-1 resp={self.protocol} "
+            f"cmd={ascii_lower(activity.command) or 'NULL'} user={self.user} redir=-1 resp={self.protocol} "
             f"lib-name={self.library} lib-ver={self.library_version}\n"
         )
 
@@ -133,7 +133,7 @@ def hello(connection: Connection, arguments: tuple[str, ...]) -> str:
     protocol = _protocol(arguments[1]) if len(arguments) > 1 else connection.protocol
     name = _hello_options(connection, arguments[2:])
     if not connection.is_known:
-        raise Refusal(_HELLO_FIRST)
+        raise CommandError(_HELLO_FIRST)
     connection.protocol = protocol
     if name is not None:
         connection.name = name
@@ -152,20 +152,20 @@ def hello(connection: Connection, arguments: tuple[str, ...]) -> str:
 def _protocol(text: str) -> Protocol:
     match integer(text):
         case None:
-            raise Refusal("ERR Protocol version is not an integer or out of range")
+            raise CommandError("ERR Protocol version is not an integer or out of range")
         case 2:
             return 2
         case 3:
             return 3
         case _:
-            raise Refusal("NOPROTO unsupported protocol version")
+            raise CommandError("NOPROTO unsupported protocol version")
 
 
 def _hello_options(connection: Connection, options: tuple[str, ...]) -> str | None:
     """Let the client in, if it asks for that; the name that it wants."""
     name = None
     while options:
-        match folded(options[0]), len(options):
+        match ascii_lower(options[0]), len(options):
             case "auth", count if count > 2:
                 connection.admit(options[1], options[2])
                 options = options[3:]
@@ -173,23 +173,23 @@ def _hello_options(connection: Connection, options: tuple[str, ...]) -> str | No
                 name = _printable(options[1], "Client names")
                 options = options[2:]
             case _:
-                raise Refusal(f"ERR Syntax error in HELLO option '{options[0]}'")
+                raise CommandError(f"ERR Syntax error in HELLO option '{options[0]}'")
     return name
 
 
 def _printable(text: str, what: str) -> str:
     """Such a text can stand in a line of CLIENT LIST."""
     if not all("!" <= character <= "~" for character in text):
-        raise Refusal(f"ERR {what} cannot contain spaces, newlines or special characters.")
+        raise CommandError(f"ERR {what} cannot contain spaces, newlines or special characters.")
     return text
 
 
 def auth(connection: Connection, arguments: tuple[str, ...]) -> str:
     """AUTH [user] password."""
     if len(arguments) > 3:
-        raise Refusal(SYNTAX)
+        raise CommandError(SYNTAX)
     if len(arguments) == 2 and connection.users.are_let_in:
-        raise Refusal(_NOTHING_TO_GIVE)
+        raise CommandError(_NOTHING_TO_GIVE)
     connection.admit(arguments[1] if len(arguments) == 3 else "default", arguments[-1])
     return OK
 
@@ -201,9 +201,9 @@ def whoami(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: 
 
 def select(connection: Connection, arguments: tuple[str, ...]) -> str:
     """SELECT database."""
-    db = whole(arguments[1])
+    db = parse_integer(arguments[1])
     if not 0 <= db < DATABASES:
-        raise Refusal("ERR DB index is out of range")
+        raise CommandError("ERR DB index is out of range")
     connection.db = db
     return OK
 
@@ -239,13 +239,13 @@ def readwrite(connection: Connection, arguments: tuple[str, ...]) -> str:  # noq
 
 def changes(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
     """CHANGES in a transaction, where nothing can be waited for."""
-    raise Refusal("ERR CHANGES is not allowed in transactions")
+    raise CommandError("ERR CHANGES is not allowed in transactions")
 
 
 def multi(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
     """MULTI."""
     if connection.queue is not None:
-        raise Refusal("ERR MULTI calls can not be nested")
+        raise CommandError("ERR MULTI calls can not be nested")
     connection.queue = []
     return OK
 
@@ -253,7 +253,7 @@ def multi(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: A
 def discard(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
     """DISCARD."""
     if connection.queue is None:
-        raise Refusal("ERR DISCARD without MULTI")
+        raise CommandError("ERR DISCARD without MULTI")
     connection.forget_transaction()
     return OK
 
@@ -287,19 +287,19 @@ def client_setname(connection: Connection, arguments: tuple[str, ...]) -> str:
 
 def client_setinfo(connection: Connection, arguments: tuple[str, ...]) -> str:
     """CLIENT SETINFO LIB-NAME name, or LIB-VER version."""
-    option = folded(arguments[2])
+    option = ascii_lower(arguments[2])
     match option:
         case "lib-name":
             connection.library = _printable(arguments[3], option)
         case "lib-ver":
             connection.library_version = _printable(arguments[3], option)
         case _:
-            raise Refusal(f"ERR Unrecognized option '{arguments[2]}'")
+            raise CommandError(f"ERR Unrecognized option '{arguments[2]}'")
     return OK
 
 
 def client_no_evict(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
     """CLIENT NO-EVICT ON, or OFF."""
-    if folded(arguments[2]) not in {"on", "off"}:
-        raise Refusal(SYNTAX)
+    if ascii_lower(arguments[2]) not in {"on", "off"}:
+        raise CommandError(SYNTAX)
     return OK

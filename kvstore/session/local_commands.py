@@ -7,12 +7,12 @@ from collections.abc import Callable, Mapping
 from typing import Final, TypeAlias
 
 from kvstore.commands import introspection
-from kvstore.execution.errors import SYNTAX, Refusal
+from kvstore.execution.errors import SYNTAX, CommandError
 from kvstore.execution.glob import matcher
 from kvstore.execution.spec import REDIS_VERSION
 from kvstore.keyspace.records import DATABASES
 from kvstore.resp import replies
-from kvstore.resp.text import folded, integer
+from kvstore.resp.text import ascii_lower, integer
 from kvstore.session import connection, pubsub
 from kvstore.session.connection import Connection
 
@@ -44,7 +44,7 @@ _CONFIG: Final[Mapping[str, str]] = {
 def info(connection: Connection, arguments: tuple[str, ...]) -> str:
     """INFO [section ...]."""
     told = connection.node.info()
-    wanted = {folded(section) for section in arguments[1:]} or _ALL_SECTIONS
+    wanted = {ascii_lower(section) for section in arguments[1:]} or _ALL_SECTIONS
     sections = [name for name in dict.fromkeys((*_INFO, *told)) if name in wanted or wanted & _ALL_SECTIONS]
     return replies.verbatim("\r\n".join(_section(name, told) for name in sections), connection.protocol)
 
@@ -57,38 +57,38 @@ def _section(name: str, told: Mapping[str, Mapping[str, object]]) -> str:
 def config_get(connection: Connection, arguments: tuple[str, ...]) -> str:
     """CONFIG GET pattern [pattern ...]."""
     settings = {**_CONFIG, **connection.node.config()}
-    patterns = [matcher(folded(pattern)) for pattern in arguments[2:]]
+    patterns = [matcher(ascii_lower(pattern)) for pattern in arguments[2:]]
     found = [name for name in settings if any(matches(name) for matches in patterns)]
     return replies.mapping([(replies.bulk(name), replies.bulk(settings[name])) for name in found], connection.protocol)
 
 
 def raft(connection: Connection, arguments: tuple[str, ...]) -> str:
     """RAFT INVITE or MEMBERS, RAFT PROMOTE, REMOVE or TRANSFER node wish, RAFT UPGRADE wish: `typed-raft` asks so."""
-    return replies.bulk(connection.node.manage((folded(arguments[1]), *arguments[2:])))
+    return replies.bulk(connection.node.manage((ascii_lower(arguments[1]), *arguments[2:])))
 
 
 def client_list(connection: Connection, arguments: tuple[str, ...]) -> str:
     """CLIENT LIST [TYPE type | ID id [id ...]]."""
     clients = connection.node.clients()
-    match [folded(argument) for argument in arguments[2:]]:
+    match [ascii_lower(argument) for argument in arguments[2:]]:
         case []:
             pass
         case ["type", type_]:
             if type_ not in {"normal", "master", "replica", "slave", "pubsub"}:
-                raise Refusal(f"ERR Unknown client type '{type_}'")
+                raise CommandError(f"ERR Unknown client type '{type_}'")
             clients = [client for client in clients if type_ == ("pubsub" if " flags=P" in client else "normal")]
         case ["id", *ids] if ids:
             wanted = tuple(f"id={_client_id(each)} " for each in ids)
             clients = [client for client in clients if client.startswith(wanted)]
         case _:
-            raise Refusal(SYNTAX)
+            raise CommandError(SYNTAX)
     return replies.verbatim("".join(clients), connection.protocol)
 
 
 def _client_id(text: str) -> int:
     number = integer(text)
     if number is None or number < 1:
-        raise Refusal("ERR Invalid client ID")
+        raise CommandError("ERR Invalid client ID")
     return number
 
 

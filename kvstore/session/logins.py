@@ -8,7 +8,7 @@ import math
 from typing import Final, NamedTuple
 
 from kvstore.commands.acl_users import UNCONFIRMED
-from kvstore.execution.errors import Refusal
+from kvstore.execution.errors import CommandError
 from kvstore.execution.spec import Command
 from kvstore.session.connection import Connection
 
@@ -56,7 +56,7 @@ class LoginGate:
         return position <= self._covered and self._error is None
 
     def check(self, connection: Connection, command: Command, position: int, received: int) -> None:
-        """Check the connection's login for a request; raises `PendingError`, or `Refusal`."""
+        """Check the connection's login for a request; raises `PendingError`, or `CommandError`."""
         if self.is_current(position):
             connection.check_login(is_final=True)
             return
@@ -67,7 +67,7 @@ class LoginGate:
             raise PendingError
         if not is_diagnostic:
             connection.is_leaving = command.name in _SETS_MODE
-            raise Refusal(self._error or UNCONFIRMED)
+            raise CommandError(self._error or UNCONFIRMED)
         connection.check_login(is_final=False)
 
     def resolve(self, error: str | None) -> None:

@@ -4,10 +4,10 @@ from copy import copy
 from typing import Final
 
 from kvstore.commands.table import find
-from kvstore.execution.errors import Refusal
+from kvstore.execution.errors import CommandError
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
-from kvstore.resp.text import folded
+from kvstore.resp.text import ascii_lower
 from kvstore.session.connection import Connection
 from kvstore.session.local_commands import ANSWERS
 from messages.call import Call, Transaction, Watched
@@ -23,7 +23,7 @@ def enqueue(connection: Connection, arguments: tuple[str, ...]) -> str:
     assert connection.queue is not None
     try:
         _count(connection, call_bytes(arguments))
-    except Refusal:
+    except CommandError:
         connection.is_broken = True
         raise
     connection.queue.append(arguments)
@@ -33,7 +33,7 @@ def enqueue(connection: Connection, arguments: tuple[str, ...]) -> str:
 def watch(connection: Connection, arguments: tuple[str, ...]) -> None:
     """Take note of what WATCH will hold, once it is known what the keys are like."""
     if connection.queue is not None:
-        raise Refusal("ERR WATCH inside MULTI is not allowed")
+        raise CommandError("ERR WATCH inside MULTI is not allowed")
     new = {key for key in arguments[1:] if (connection.db, key) not in connection.watched}
     _count(connection, sum(call_bytes((key,)) for key in new))
 
@@ -46,16 +46,16 @@ def _count(connection: Connection, size: int) -> None:
 def _check(size: int) -> None:
     """All of a transaction goes to the leader at once."""
     if size > PART_BYTES_MAX:
-        raise Refusal(f"ERR a transaction takes at most {PART_BYTES_MAX} bytes: nothing of it was done")
+        raise CommandError(f"ERR a transaction takes at most {PART_BYTES_MAX} bytes: nothing of it was done")
 
 
-def broken_by(connection: Connection, name: str, refusal: Refusal) -> Refusal:
+def broken_by(connection: Connection, name: str, refusal: CommandError) -> CommandError:
     """What to say when a command is refused before it is even asked for; an EXEC like that ends the transaction."""
-    if folded(name) == "exec":
+    if ascii_lower(name) == "exec":
         connection.forget_transaction()
         if str(refusal).startswith("UNAVAILABLE"):
             return refusal
-        return Refusal(f"EXECABORT Transaction discarded because of: {str(refusal).removeprefix('ERR ')}")
+        return CommandError(f"EXECABORT Transaction discarded because of: {str(refusal).removeprefix('ERR ')}")
     connection.is_broken = connection.queue is not None
     return refusal
 
@@ -65,10 +65,10 @@ def execute(connection: Connection) -> tuple[Call, Connection]:
     queue, watched, is_broken = connection.queue, connection.watched, connection.is_broken
     size = connection.transaction_bytes
     if queue is None:
-        raise Refusal("ERR EXEC without MULTI")
+        raise CommandError("ERR EXEC without MULTI")
     connection.forget_transaction()
     if is_broken:
-        raise Refusal(_ABORTED)
+        raise CommandError(_ABORTED)
     after = copy(connection)
     calls: list[Call | str] = []
     for arguments in queue:
@@ -95,7 +95,7 @@ def _part(connection: Connection, after: Connection, arguments: tuple[str, ...])
     try:
         connection.check(command, arguments)  # rights may have changed since it was queued
         return ANSWERS[command.name](after, arguments)
-    except Refusal as refusal:
+    except CommandError as refusal:
         return replies.error(str(refusal))
 
 

@@ -32,7 +32,7 @@ _KEYS: Final = frozenset({"del", "unlink", "persist", "expire", "pexpire", "expi
 
 def _is_simple(command: Command) -> bool:
     """Whether it is quick, and brings nothing that other clients wait for: these are served between two commands."""
-    if command.run is None or command.subcommands or command.is_for_log:
+    if command.run is None or command.subcommands or command.may_write:
         return False
     is_quick = "fast" in command.flags and ("readonly" in command.flags or command in (*HASHES, *SETS))
     return is_quick or command in STRINGS or command.name in _KEYS

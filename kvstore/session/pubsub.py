@@ -2,9 +2,9 @@
 
 from typing import Final
 
-from kvstore.execution.errors import Refusal, wrong_number
+from kvstore.execution.errors import CommandError, wrong_arity
 from kvstore.resp import replies
-from kvstore.resp.text import folded
+from kvstore.resp.text import ascii_lower
 from kvstore.session.connection import Connection
 from kvstore.session.subscriptions import Message
 
@@ -18,9 +18,9 @@ IN_TURN: Final = ALLOWED - {"ping", "quit", "reset"}
 def check(connection: Connection, name: str) -> None:
     """Refuse what a client may not ask while it listens, and to listen when that is not sure to take effect."""
     if connection.queue is not None and name.endswith("subscribe"):
-        raise Refusal(f"ERR {name.upper()} is not allowed in transactions")
+        raise CommandError(f"ERR {name.upper()} is not allowed in transactions")
     if connection.protocol == 2 and connection.listens and name.partition("|")[0] not in ALLOWED:
-        raise Refusal(
+        raise CommandError(
             f"ERR Can't execute '{name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in "
             "this context"
         )
@@ -50,7 +50,7 @@ def _noted(connection: Connection, kind: str, name: str | None) -> str:
 
 def subscribe(connection: Connection, arguments: tuple[str, ...]) -> str:
     """SUBSCRIBE channel [channel ...], and PSUBSCRIBE pattern [pattern ...]."""
-    said, kind = "", folded(arguments[0])
+    said, kind = "", ascii_lower(arguments[0])
     for name in arguments[1:]:
         connection.listens += connection.subscriptions.add(connection.id, kind[0], name)
         said += _noted(connection, kind, name)
@@ -59,7 +59,7 @@ def subscribe(connection: Connection, arguments: tuple[str, ...]) -> str:
 
 def unsubscribe(connection: Connection, arguments: tuple[str, ...]) -> str:
     """UNSUBSCRIBE [channel ...], and PUNSUBSCRIBE [pattern ...]; without any, all."""
-    said, kind = "", folded(arguments[0])
+    said, kind = "", ascii_lower(arguments[0])
     which = "p" if kind[0] == "p" else "s"
     for name in arguments[1:] or connection.subscriptions.names(connection.id, which):
         connection.listens -= connection.subscriptions.remove(connection.id, which, name)
@@ -70,7 +70,7 @@ def unsubscribe(connection: Connection, arguments: tuple[str, ...]) -> str:
 def ping(connection: Connection, arguments: tuple[str, ...]) -> str:
     """PING [message], which looks like a message to a client of RESP2 that listens."""
     if len(arguments) > 2:
-        raise wrong_number("ping")
+        raise wrong_arity("ping")
     if connection.protocol == 2 and connection.listens:
         return replies.array([replies.bulk("pong"), replies.bulk("".join(arguments[1:]))])
     return replies.bulk(arguments[1]) if len(arguments) == 2 else "+PONG\r\n"
@@ -79,7 +79,7 @@ def ping(connection: Connection, arguments: tuple[str, ...]) -> str:
 def channels(connection: Connection, arguments: tuple[str, ...]) -> str:
     """PUBSUB CHANNELS [pattern]."""
     if len(arguments) > 3:
-        raise Refusal("ERR unknown subcommand or wrong number of arguments for 'CHANNELS'. Try PUBSUB HELP.")
+        raise CommandError("ERR unknown subcommand or wrong number of arguments for 'CHANNELS'. Try PUBSUB HELP.")
     found = connection.subscriptions.channels(arguments[2] if len(arguments) == 3 else "*")
     return replies.array([replies.bulk(channel) for channel in found])
 

@@ -7,15 +7,15 @@ from typing import Final
 from msgspec import UNSET
 
 from kvstore.commands.acl_users import DEFAULT, UNCONFIRMED
-from kvstore.commands.changes import wish_of
-from kvstore.commands.permissions import NOT_KNOWN
+from kvstore.commands.changes import parse_changes
+from kvstore.commands.permissions import NO_AUTH
 from kvstore.commands.table import find
 from kvstore.execution import blocking
-from kvstore.execution.errors import Refusal
+from kvstore.execution.errors import CommandError
 from kvstore.execution.spec import Command
 from kvstore.resp import replies
-from kvstore.resp.parser import STRANGERS, Limits, ProtocolError, Request, Requests
-from kvstore.resp.text import folded
+from kvstore.resp.parser import UNAUTHENTICATED_LIMITS, Limits, ProtocolError, Request, RequestParser
+from kvstore.resp.text import ascii_lower
 from kvstore.session import multi, pipeline, pubsub
 from kvstore.session.activity import Activity, SessionClock
 from kvstore.session.auth import Users
@@ -101,7 +101,7 @@ class Session:
         self._open_max = min(open_at_first, unanswered_max)
         """So many requests may wait for their answers: twice as many with each short one, and one after a long one."""
         self._together_max: Final = together_max
-        self._reader: Final = Requests()
+        self._reader: Final = RequestParser()
         self._requests: Final[deque[Request]] = deque()
         """What was read and is not begun yet."""
         self._received = 0
@@ -226,7 +226,7 @@ class Session:
             return
         before = len(self._requests)
         try:
-            limits = self._limits if self._connection.is_known else STRANGERS
+            limits = self._limits if self._connection.is_known else UNAUTHENTICATED_LIMITS
             self._requests.extend(self._reader.receive(data, limits))
         except ProtocolError as error:
             self._requests.extend(error.found)
@@ -256,7 +256,7 @@ class Session:
             and self._unread < UNREAD_MAX
             and not self._connection.has_guessed
             and self.gate.pending is None
-            and (self._begun == self._answered or folded(requests[0][0]) not in pubsub.IN_TURN)
+            and (self._begun == self._answered or ascii_lower(requests[0][0]) not in pubsub.IN_TURN)
         ):
             number = self._begun
             self._begun += 1
@@ -270,8 +270,8 @@ class Session:
                 call = self._begin(number, arguments)
                 if call is not None:
                     found.append((number, call))
-            except (PendingError, Refusal) as error:
-                if not isinstance(error, Refusal) or (self.has_guessed and not self._has_waited):
+            except (PendingError, CommandError) as error:
+                if not isinstance(error, CommandError) or (self.has_guessed and not self._has_waited):
                     self._has_waited, self._begun = self._has_waited or self.has_guessed, number
                     requests.appendleft(list(arguments))
                     break
@@ -324,14 +324,16 @@ class Session:
             connection.is_confirmed = connection.is_confirmed or self.gate.is_current(self._position)
         else:
             if sum(map(len, arguments)) > SURELY_FITTING and call_bytes(arguments) > PART_BYTES_MAX:
-                raise Refusal(f"ERR a request takes at most {PART_BYTES_MAX} bytes between nodes: ask for less at once")
+                raise CommandError(
+                    f"ERR a request takes at most {PART_BYTES_MAX} bytes between nodes: ask for less at once"
+                )
             if command.name == "watch":
                 self._watch(number, arguments)
             elif command.name in _OF_USERS:
                 self._awaited = number, lambda answer: answer  # who comes next may be one of them
             if "blocking" in command.flags:
                 return self._wait(number, arguments)
-            is_read = "readonly" in command.flags and not command.is_for_log
+            is_read = "readonly" in command.flags and not command.may_write
             may_be_old = True if connection.takes_old and is_read else UNSET
             return Call(
                 db=connection.db,
@@ -359,12 +361,12 @@ class Session:
             ):
                 self.gate.check(connection, command, self._position, self._received)
             if not connection.is_known and "no_auth" not in command.flags:
-                raise Refusal(NOT_KNOWN)  # noqa: TRY301 - refused like all else
+                raise CommandError(NO_AUTH)  # noqa: TRY301 - refused like all else
             if connection.users.records or connection.user != DEFAULT:
                 connection.check(command, arguments)
             if connection.listens or connection.queue is not None:
                 pubsub.check(connection, command.name)
-        except Refusal as refusal:
+        except CommandError as refusal:
             raise multi.broken_by(connection, arguments[0], refusal) from None
         return command
 
@@ -391,7 +393,7 @@ class Session:
 
     def _wait(self, number: int, arguments: tuple[str, ...]) -> Call:
         """Go on when there was something to take, or time is over."""
-        patience_ms, connection = blocking.patience_ms(arguments), self._connection
+        patience_ms, connection = blocking.timeout_ms_of(arguments), self._connection
         self._awaited = number, lambda answer: answer
         self._is_waiting, self._blocked_in = patience_ms is not None, arguments
         waits_ms = UNSET if patience_ms is None else patience_ms
@@ -405,7 +407,7 @@ class Session:
 
     def _follow(self, number: int, arguments: tuple[str, ...]) -> Call:
         """Go on when there was something to tell, or time is over; the node knows by itself what has changed."""
-        connection, waits_ms = self._connection, wish_of(arguments).waits_ms
+        connection, waits_ms = self._connection, parse_changes(arguments).block_ms
         self._awaited = number, lambda answer: answer
         self._is_waiting, self._blocked_in = True, arguments
         return Call(
@@ -416,12 +418,12 @@ class Session:
             user=connection.asks_as,
         )
 
-    def _refuse(self, number: int, name: str, refusal: Refusal) -> None:
+    def _refuse(self, number: int, name: str, refusal: CommandError) -> None:
         """Say why; but to a browser nothing. A password is not called wrong by users that may be out of date."""
         if self.has_guessed and not self.gate.is_current(self._position):
-            refusal = Refusal("; ".join(filter(None, (UNCONFIRMED, self._connection.node.missing()))))
+            refusal = CommandError("; ".join(filter(None, (UNCONFIRMED, self._connection.node.missing()))))
         self._connection.has_guessed = False
-        if folded(name) in _BROWSER:
+        if ascii_lower(name) in _BROWSER:
             self._connection.is_leaving = True
             self.answer(number, "")
         else:

@@ -10,7 +10,7 @@ from actors.actor import Actor
 from actors.alarm import Alarm
 from actors.ports import Datagrams, Timer
 from actors.settings import Settings
-from kvstore.executor import Batch
+from kvstore.executor import BatchExecutor
 from kvstore.keyspace.records import MESSAGE
 from kvstore.store.change_buffer import expand
 from kvstore.store.change_feed import Feed
@@ -217,7 +217,7 @@ class Store(Actor):
         answers: tuple[str, ...] = ()
         if self._records.last_applied >= message.applied:
             now_ms = max(message.unix_ms, self._unix_ms(message.at))
-            batch = Batch(
+            batch = BatchExecutor(
                 self._records.keyspace,
                 index=self._records.last_applied + 1,
                 now_ms=now_ms,
@@ -348,7 +348,7 @@ def _messages(changes: Iterable[Change]) -> Iterator[tuple[str, str]]:
     return ((name.split("/", 2)[2], text or "") for name, text in changes if name.startswith(MESSAGE))
 
 
-def _work_out(calls: tuple[Call, ...], batch: Batch) -> tuple[str, ...]:
+def _work_out(calls: tuple[Call, ...], batch: BatchExecutor) -> tuple[str, ...]:
     """All answers, or none: when not all are this node's to give, or they are too long to be kept for a client."""
     found: list[str] = []
     characters = 0

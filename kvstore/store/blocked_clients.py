@@ -6,8 +6,8 @@ from dataclasses import replace
 from itertools import count
 from typing import Final, Generic, NamedTuple, TypeVar
 
-from kvstore.execution.blocking import Waits
-from kvstore.executor import Batch
+from kvstore.execution.blocking import BlockedCommand
+from kvstore.executor import BatchExecutor
 from messages.call import Call
 
 Who = TypeVar("Who")
@@ -17,7 +17,7 @@ class _Waiting(NamedTuple):
     """What somebody has asked for, and what is to be there before it is asked for again."""
 
     call: Call
-    waits: Waits
+    waits: BlockedCommand
     place: int
 
 
@@ -49,7 +49,7 @@ class Waiters(Generic[Who]):
         """Whether the last batch had no room for all who could be served."""
         return bool(self._ready)
 
-    def add(self, who: Who, call: Call, waits: Waits) -> None:
+    def add(self, who: Who, call: Call, waits: BlockedCommand) -> None:
         """Somebody has found nothing, and waits from now on."""
         self._enter(who, _Waiting(call, waits, next(self._places)))
 
@@ -86,7 +86,7 @@ class Waiters(Generic[Who]):
 
     def serve(
         self,
-        batch: Batch,
+        batch: BatchExecutor,
         is_heard: Callable[[Who], bool] = lambda _: True,
         has_room: Callable[[], bool] = lambda: True,
     ) -> Iterator[tuple[Who, str]]:

@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 
 from kvstore.commands.changes import CHANGED_CHARACTERS_MAX, CHANGED_ENTRIES_MAX, RENAMED_MEMBERS_MAX
 from kvstore.keyspace import records
-from kvstore.keyspace.collection import MEMBER_BYTES, MEMBERS_BYTES
+from kvstore.keyspace.collection import COLLECTION_BYTES, MEMBER_BYTES
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.records import GENERATION, KEY, MEMBER, STRING, TYPES
 from kvstore.resp import replies
@@ -22,7 +22,7 @@ TOLD_CHARACTERS: Final = 1_000_000
 SCANNED_CHANGES_MAX: Final = 20_000
 """Number of records read for a request with a cursor at which no further entry is read."""
 
-_RENAMED_BYTES_MAX: Final = MEMBERS_BYTES + RENAMED_MEMBERS_MAX * MEMBER_BYTES + TOLD_CHARACTERS
+_RENAMED_BYTES_MAX: Final = COLLECTION_BYTES + RENAMED_MEMBERS_MAX * MEMBER_BYTES + TOLD_CHARACTERS
 
 
 class Expanded(NamedTuple):
@@ -131,12 +131,12 @@ def expand(changes: tuple[Change, ...], before: Keyspace) -> Expanded:
     for name, content in changes:
         if not content or content[0] == STRING or not name.startswith(KEY):
             continue
-        owner, old = records.owner_of(content), before.content(name)
+        owner, old = records.collection_id_of(content), before.content(name)
         if old is not None and old[0] != STRING:
-            if records.owner_of(old) == owner:
+            if records.collection_id_of(old) == owner:
                 continue
             removals.append((name, None))
-        owners = before.database(records.database_of(name)).owners
+        owners = before.database(records.database_of(name)).collections
         renamed = owners.of(owner)
         if renamed is None:
             continue
@@ -166,7 +166,7 @@ def _items(index: int, changes: tuple[Change, ...], follow: Follow) -> Iterator[
         elif name.startswith(GENERATION) and name == records.generation_name(follow.db):
             yield item(index, None, None, (), follow.protocol)
     members: dict[str, list[Change]] = {
-        records.owner_of(content): [] for _, content in keys if content and content[0] != STRING
+        records.collection_id_of(content): [] for _, content in keys if content and content[0] != STRING
     }
     for name, content in changes if members else ():
         if name.startswith(MEMBER):
@@ -174,7 +174,7 @@ def _items(index: int, changes: tuple[Change, ...], follow: Follow) -> Iterator[
             if owner in members:
                 members[owner].append((member, content))
     for key, content in keys:
-        changed = members[records.owner_of(content)] if content and content[0] != STRING else ()
+        changed = members[records.collection_id_of(content)] if content and content[0] != STRING else ()
         yield item(index, key, content, changed, follow.protocol)
 
 

@@ -16,9 +16,9 @@ from structlog.typing import FilteringBoundLogger
 
 from actors.ports import Datagrams
 from kvstore.commands.table import may_change
-from kvstore.execution.blocking import Waits
-from kvstore.execution.notifications import EVENTS, all_expired
-from kvstore.executor import Batch
+from kvstore.execution.blocking import BlockedCommand
+from kvstore.execution.notifications import EVENTS, expiry_notifications
+from kvstore.executor import BatchExecutor
 from kvstore.resp.replies import error, null_array
 from kvstore.store.blocked_clients import Waiters
 from kvstore.store.deduplication import Asker
@@ -87,7 +87,7 @@ Done: TypeAlias = tuple[Request, str]
 """A request, and its answer."""
 
 
-def work_out(request: Request, batch: Batch, said: dict[Client, int]) -> str:
+def work_out(request: Request, batch: BatchExecutor, said: dict[Client, int]) -> str:
     """The answer; but not for a client that has asked for more than it could ever read at once, by what was `said`."""
     before = said.get(request.client, 0)
     if before >= SAID_AT_ONCE_MAX:
@@ -231,7 +231,7 @@ class LedTerm:
 
     # --- waiting for something to take -------------------------------------------------------------------------
 
-    def _park(self, request: Request, waits: Waits) -> None:
+    def _park(self, request: Request, waits: BlockedCommand) -> None:
         """Nothing is there to be taken: the request is answered when there is, before all that come later."""
         who = request.asker.name, request.number
         self._parked[who] = request
@@ -254,7 +254,7 @@ class LedTerm:
     def _is_heard(self, who: tuple[str, int]) -> bool:
         return self._now[0] - self._parked[who].asker.heard_at <= SILENT_S
 
-    def _serve(self, batch: Batch, done: list[Done], kept: int) -> int:
+    def _serve(self, batch: BatchExecutor, done: list[Done], kept: int) -> int:
         """Add those who wait for what has come to `done`, whose answers take `kept` bytes; how many they take then."""
 
         def has_room() -> bool:
@@ -290,8 +290,8 @@ class LedTerm:
 
     # --- working out -------------------------------------------------------------------------------------------
 
-    def _batch(self) -> Batch:
-        return Batch(
+    def _batch(self) -> BatchExecutor:
+        return BatchExecutor(
             self._records.keyspace,
             index=self._records.last_applied + 1,
             now_ms=self._now[1],
@@ -335,8 +335,8 @@ class LedTerm:
                     done.append((request, self._end(request, request.asked.ends)))
                     continue
                 answer = work_out(request, batch, said)
-                if batch.waits is not None and batch.waits.asked is request.asked.call.arguments:
-                    self._park(request, batch.waits)
+                if batch.blocked is not None and batch.blocked.arguments is request.asked.call.arguments:
+                    self._park(request, batch.blocked)
                     parked.append((request, WAITS))
                     continue
                 done.append((request, answer))
@@ -354,7 +354,7 @@ class LedTerm:
                     self._confirm(done, batch)
                 self._is_resting = batch.steps >= BATCH_STEPS
 
-    def _propose(self, batch: Batch, done: list[Done]) -> None:
+    def _propose(self, batch: BatchExecutor, done: list[Done]) -> None:
         self._audit_failures(batch)
         after = self._records.last_applied
         answers = for_log(done)
@@ -363,14 +363,14 @@ class LedTerm:
         made = entries.Batch(changes=overdue + batch.changes + self._said_of(overdue), answers=answers)
         self._consensus.tell(Propose(term=self.term, after=after, batch=made, needs=batch.needs, at=self._now[0]))
 
-    def _confirm(self, done: list[Done], batch: Batch) -> None:
+    def _confirm(self, done: list[Done], batch: BatchExecutor) -> None:
         """Answer when this node is known to have led when the last of these was asked (Raft §8)."""
         self._audit_failures(batch)
         self._confirmations += 1
         self._unconfirmed.append((self._confirmations, done))
         self._consensus.tell(Confirm(term=self.term, number=self._confirmations, at=self._now[0]))
 
-    def _audit_failures(self, batch: Batch) -> None:
+    def _audit_failures(self, batch: BatchExecutor) -> None:
         for failure in batch.failures:
             self._audit.error("command.failed", command=failure.call.arguments[0], error=repr(failure.error))
 
@@ -391,13 +391,13 @@ class LedTerm:
             self._consensus.tell(Propose(term=self.term, after=after, batch=made, at=self._now[0]))
 
     def _said_of(self, overdue: tuple[Change, ...]) -> tuple[Change, ...]:
-        return all_expired(overdue, self._records.keyspace.settings.get(EVENTS, "")) if overdue else ()
+        return expiry_notifications(overdue, self._records.keyspace.settings.get(EVENTS, "")) if overdue else ()
 
-    def _overdue(self, batch: Batch | None = None) -> tuple[tuple[str, None], ...]:
+    def _overdue(self, batch: BatchExecutor | None = None) -> tuple[tuple[str, None], ...]:
         """What removes some of the keys whose time is over, but for those that `batch` changes."""
         if not self._is_expiring:
             return ()
-        names = self._records.keyspace.overdue(self._now[1], EXPIRED_MAX)
+        names = self._records.keyspace.expired(self._now[1], EXPIRED_MAX)
         fitting = sum(1 for characters in accumulate(map(len, names)) if characters <= EXPIRED_CHARACTERS)
         self._is_expiring, self._has_overdue = False, len(names) == EXPIRED_MAX or fitting < len(names)
         changed = frozenset[str]() if batch is None else frozenset(name for name, _ in batch.changes)

@@ -74,7 +74,7 @@ class Records:
             if not name.startswith(MESSAGE)
         ]
         limit = max(LEFT_OVER_MIN, 2 * len(self._changed))  # or ever more would be left over, also in memory
-        left_over = [(name, None) for name in self.keyspace.take_left_over(limit) if name not in self._changed]
+        left_over = [(name, None) for name in self.keyspace.take_garbage(limit) if name not in self._changed]
         changes = (*self._changed_terms, *self._changed_members, *changed, *left_over)
         self._begin_changes()
         return changes

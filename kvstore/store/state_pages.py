@@ -15,7 +15,7 @@ from kvstore.commands.changes import RANGES_MAX
 from kvstore.keyspace import records
 from kvstore.keyspace.database import Database
 from kvstore.keyspace.records import STRING
-from kvstore.keyspace.scan_cursor import PLACES, place
+from kvstore.keyspace.scan_cursor import SCAN_POSITIONS, scan_position
 from kvstore.store.change_buffer import item
 from messages.snapshot import Change
 from messages.store import Cursor, Follow
@@ -30,7 +30,7 @@ PAGE_CHARACTERS: Final = 1_000_000
 def with_pending(cursor: Cursor, names: Iterable[str]) -> Cursor:
     """The cursor with these key records to be read again, from their first members on."""
     pending, member = [*cursor.pending], cursor.member
-    for at in map(place, names):
+    for at in map(scan_position, names):
         if pending and at == pending[0][0]:
             member = 0
         elif not any(start <= at < end for start, end in pending):
@@ -67,27 +67,27 @@ class Page:
 
     def _read_keys(self, start: int, end: int, member: int) -> tuple[int, int]:
         """Return the places of the key and of the member at which to continue."""
-        names, after = self._database.some(start, min(end - start, PAGE_RECORDS - self._records))
-        for at, same_place in groupby(names, place):
+        names, after = self._database.scan(start, min(end - start, PAGE_RECORDS - self._records))
+        for at, same_place in groupby(names, scan_position):
             if at >= end:
                 break
             if self._is_full:
                 return at, 0
             next_member = self._read_place([*same_place], member if at == start else 0)
-            if next_member < PLACES:
+            if next_member < SCAN_POSITIONS:
                 return at, next_member
         return after, 0
 
     def _read_place(self, names: list[str], member: int) -> int:
         """Read the keys of one place, which is nearly always one key; return the place of the first unread member."""
-        unread = PLACES
+        unread = SCAN_POSITIONS
         for name in names:
             if name.startswith(self._prefix):
                 content = self._database.get(name)
                 assert content is not None, "it was listed a moment ago"
                 members: list[Change] = []
                 if content[0] != STRING:
-                    unread = min(unread, self._read_members(records.owner_of(content), member, members))
+                    unread = min(unread, self._read_members(records.collection_id_of(content), member, members))
                 self._characters += len(name) + len(content)
                 key = name[len(self._database.prefix) :]
                 self.items.append(item(self._index, key, content, members, self._protocol))
@@ -96,10 +96,10 @@ class Page:
 
     def _read_members(self, owner: str, start: int, found: list[Change]) -> int:
         """Add members from the place `start` on to `found`, at least one; return the place of the first unread one."""
-        members = self._database.owners.of(owner)
+        members = self._database.collections.of(owner)
         assert members is not None, "a key refers to them"
-        names, after = members.some(start, max(PAGE_RECORDS - self._records, 1))
-        for at, same_place in groupby(names, place):
+        names, after = members.scan(start, max(PAGE_RECORDS - self._records, 1))
+        for at, same_place in groupby(names, scan_position):
             if found and self._is_full:
                 return at
             for name in same_place:
@@ -107,4 +107,4 @@ class Page:
                 found.append((name, value))
                 self._records += 1
                 self._characters += len(name) + len(value)
-        return after if self._is_full else PLACES
+        return after if self._is_full else SCAN_POSITIONS

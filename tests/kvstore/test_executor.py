@@ -7,7 +7,7 @@ import pytest
 
 from kvstore.commands import strings
 from kvstore.commands.table import COMMANDS
-from kvstore.executor import Batch
+from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.session.local_commands import ANSWERS
 from messages.call import Call, Transaction, Watched
@@ -20,21 +20,21 @@ def call(command: str) -> Call:
 def test_beyond_the_limit_what_grows_is_refused_and_all_else_goes_on() -> None:
     keyspace = Keyspace()
     keyspace.apply([("k/0.0/a", "s1::" + "x" * 1000)])
-    batch = Batch(keyspace, index=2, now_ms=1, memory_max=1000)
+    batch = BatchExecutor(keyspace, index=2, now_ms=1, memory_max=1000)
     assert batch.execute(call("SET b 1")) == "-OOM command not allowed when used memory > 'maxmemory'.\r\n"
     assert batch.execute(call("STRLEN a")) == ":1000\r\n"
     assert batch.execute(call("DEL a")) == ":1\r\n"
     keyspace.apply(batch.changes)
-    assert Batch(keyspace, index=3, now_ms=1, memory_max=1000).execute(call("SET b 1")) == "+OK\r\n"
+    assert BatchExecutor(keyspace, index=3, now_ms=1, memory_max=1000).execute(call("SET b 1")) == "+OK\r\n"
 
 
 def test_a_bug_in_a_command_changes_nothing_and_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     def broken(*_: object) -> int:
         raise ZeroDivisionError
 
-    batch = Batch(Keyspace(), index=1, now_ms=1)
+    batch = BatchExecutor(Keyspace(), index=1, now_ms=1)
     batch.execute(call("SET a 1"))
-    monkeypatch.setattr(strings, "whole", broken)
+    monkeypatch.setattr(strings, "parse_integer", broken)
     assert batch.execute(call("INCR a")) == "-ERR internal error in 'INCR': nothing was changed\r\n"
     [failure] = batch.failures
     assert failure.call == call("INCR a")
@@ -51,10 +51,10 @@ def test_a_bug_in_a_transaction_undoes_what_it_has_changed(monkeypatch: pytest.M
     def broken(*_: object) -> int:
         raise ZeroDivisionError
 
-    batch = Batch(Keyspace(), index=1, now_ms=1)
+    batch = BatchExecutor(Keyspace(), index=1, now_ms=1)
     batch.execute(call("SET a 1"))
     before = batch.changes
-    monkeypatch.setattr(strings, "whole", broken)
+    monkeypatch.setattr(strings, "parse_integer", broken)
     assert "internal error" in batch.execute(transaction("SET b 2", "FLUSHALL", "SET a 3", "INCR a"))
     assert batch.changes == before
     assert batch.execute(call("GET a")) == "$1\r\n1\r\n"
@@ -64,7 +64,7 @@ def test_a_bug_in_a_transaction_undoes_what_it_has_changed(monkeypatch: pytest.M
 def test_a_transaction_that_grows_is_refused_as_a_whole_when_there_is_no_room() -> None:
     keyspace = Keyspace()
     keyspace.apply([("k/0.0/a", "s1::" + "x" * 1000)])
-    batch = Batch(keyspace, index=2, now_ms=1, memory_max=1000)
+    batch = BatchExecutor(keyspace, index=2, now_ms=1, memory_max=1000)
     assert batch.execute(transaction("DEL a", "SET b 1")).startswith("-EXECABORT Transaction discarded because of: OOM")
     assert batch.changes == ()
     assert batch.execute(transaction("DEL a", "GET a")) == "*2\r\n:1\r\n$-1\r\n"
@@ -74,24 +74,27 @@ def test_a_transaction_does_nothing_when_a_watched_key_has_expired() -> None:
     keyspace = Keyspace()
     keyspace.apply([("k/0.0/a", "s1:5000:x")])
     watched = (Watched(db=0, key="a", number="1"),)
-    assert Batch(keyspace, index=2, now_ms=4999).execute(transaction("GET a", watched=watched)) == "*1\r\n$1\r\nx\r\n"
-    assert Batch(keyspace, index=2, now_ms=5000).execute(transaction("GET a", watched=watched)) == "*-1\r\n"
+    assert (
+        BatchExecutor(keyspace, index=2, now_ms=4999).execute(transaction("GET a", watched=watched))
+        == "*1\r\n$1\r\nx\r\n"
+    )
+    assert BatchExecutor(keyspace, index=2, now_ms=5000).execute(transaction("GET a", watched=watched)) == "*-1\r\n"
 
 
 def test_what_two_entries_leave_of_a_key_never_has_the_same_number() -> None:
     keyspace, numbers = Keyspace(), []
     entries = ("SET a 1",), ("SET a 2", "SET a 1"), ("DEL a", "SET a 1"), ("FLUSHDB", "SET a 1")
     for index, commands in enumerate(entries):
-        batch = Batch(keyspace, index=index + 1, now_ms=1)
+        batch = BatchExecutor(keyspace, index=index + 1, now_ms=1)
         for command in commands:
             batch.execute(call(command))
         keyspace.apply(batch.changes)
-        numbers.append(Batch(keyspace, index=9, now_ms=1).execute(call("WATCH a")))
+        numbers.append(BatchExecutor(keyspace, index=9, now_ms=1).execute(call("WATCH a")))
     assert numbers == ["+1\r\n", "+2\r\n", "+3\r\n", "+4\r\n"]
 
 
 def test_keys_and_values_that_are_too_long_are_refused() -> None:
-    batch = Batch(Keyspace(), index=1, now_ms=1)
+    batch = BatchExecutor(Keyspace(), index=1, now_ms=1)
     assert batch.execute(call("SET " + "k" * 65537 + " 1")).startswith("-ERR key exceeds maximum allowed size")
     assert batch.execute(call("SET " + "k" * 65536 + " 1")) == "+OK\r\n"
 
@@ -105,7 +108,7 @@ def test_every_command_is_worked_out_by_one_function() -> None:
 
 def test_a_batch_is_freed_as_soon_as_nobody_refers_to_it() -> None:
     """Else the garbage collector would have to look for it, while everybody waits."""
-    batch = Batch(Keyspace(), index=1, now_ms=1)
+    batch = BatchExecutor(Keyspace(), index=1, now_ms=1)
     batch.execute(Call(db=0, protocol=2, arguments=("EVAL", "return redis.call('SET', 'a', 'b')", "0")))
     there = weakref.ref(batch)
     gc.disable()

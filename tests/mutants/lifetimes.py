@@ -17,7 +17,7 @@ LIFETIMES: Final = (
         right="            records.apply(entry)\n",
         wrong="""\
             records.apply(entry)
-            late = records.keyspace.overdue(self._time.unix_ms, 100)
+            late = records.keyspace.expired(self._time.unix_ms, 100)
             records.keyspace.apply([(name, None) for name in late])
 """,
         bug="Each node removes keys by its own clock, and no entry says so.",
@@ -29,7 +29,7 @@ LIFETIMES: Final = (
         right="        return OK, (state.put(arguments[1], arguments[2]),)\n",
         wrong="""\
         before = state.value(arguments[1])
-        return OK, (state.put(arguments[1], arguments[2], deadline_ms=before and before.deadline_ms),)
+        return OK, (state.put(arguments[1], arguments[2], expires_at_ms=before and before.expires_at_ms),)
 """,
         bug="A text that is written anew ends when the old one would have.",
         shows="A key is set for good, and is gone a little later.",
@@ -45,7 +45,7 @@ LIFETIMES: Final = (
     Mutant(
         name="append-forgets-the-deadline",
         file="kvstore/commands/strings.py",
-        right="(state.put(key, whole_text, deadline_ms=value and value.deadline_ms),)",
+        right="(state.put(key, whole_text, expires_at_ms=value and value.expires_at_ms),)",
         wrong="(state.put(key, whole_text),)",
         bug="Whoever adds to a text takes away its deadline.",
         shows="A key stays for good that was to end.",
@@ -53,7 +53,7 @@ LIFETIMES: Final = (
     Mutant(
         name="persist-says-so-only",
         file=_LIFETIMES,
-        right='    return ":1\\r\\n", (state.keep(arguments[1], value, deadline_ms=None),)\n',
+        right='    return ":1\\r\\n", (state.keep(arguments[1], value, expires_at_ms=None),)\n',
         wrong='    return ":1\\r\\n", UNCHANGED\n',
         bug="PERSIST answers that a key stays, and changes nothing.",
         shows="The key is gone when its time is over.",
@@ -61,7 +61,7 @@ LIFETIMES: Final = (
     Mutant(
         name="expire-says-so-only",
         file=_LIFETIMES,
-        right='    return ":1\\r\\n", (state.keep(key, value, deadline_ms=end),)\n',
+        right='    return ":1\\r\\n", (state.keep(key, value, expires_at_ms=end),)\n',
         wrong='    return ":1\\r\\n", UNCHANGED\n',
         bug="PEXPIRE answers that a key will end, and changes nothing.",
         shows="The key is still there when its time is over.",

@@ -32,8 +32,8 @@ RANKED: Final = (
     Mutant(
         name="open-bound-is-closed",
         file=_SPANS,
-        right='order.before(score_rank(low.score) + (BEHIND if low.is_open else "")),',
-        wrong="order.before(score_rank(low.score)),",
+        right='order.before(encode_score(low.score) + (MAX_SUFFIX if low.is_open else "")),',
+        wrong="order.before(encode_score(low.score)),",
         bug="A range takes in the score that it begins behind.",
         shows="ZRANGE from (1 on tells of a member with the score 1.",
     ),
@@ -100,8 +100,8 @@ RANKED: Final = (
     Mutant(
         name="inserted-on-the-other-side",
         file=_LISTS,
-        right='is_before = there.members, folded(where) == "before"\n',
-        wrong='is_before = there.members, folded(where) != "before"\n',
+        right='is_before = there.members, ascii_lower(where) == "before"\n',
+        wrong='is_before = there.members, ascii_lower(where) != "before"\n',
         bug="LINSERT takes BEFORE for AFTER.",
         shows="LRANGE tells of an element on the wrong side of its neighbour.",
     ),

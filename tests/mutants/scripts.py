@@ -66,8 +66,8 @@ SCRIPTS: Final = (
     Mutant(
         name="room-for-one-script",
         file=_KNOWN,
-        right="KNOWN_MAX: Final = 1000\n",
-        wrong="KNOWN_MAX: Final = 1\n",
+        right="SCRIPTS_MAX: Final = 1000\n",
+        wrong="SCRIPTS_MAX: Final = 1\n",
         bug="A script is forgotten as soon as another one is run.",
         shows="Clients use two, and one of them is unknown.",
     ),
@@ -90,7 +90,7 @@ SCRIPTS: Final = (
     Mutant(
         name="lost-script-passes-for-a-read",
         file="kvstore/commands/table.py",
-        right='    return command.is_for_log or "write" in command.flags\n',
+        right='    return command.may_write or "write" in command.flags\n',
         wrong='    return "write" in command.flags\n',
         bug="A script has no flag `write`, and so it is taken for a read.",
         shows="The leader is lost, its client hears that nothing was changed, and it was.",

@@ -80,8 +80,8 @@ TRANSACTIONS: Final = (
     Mutant(
         name="discarded-commands-stay",
         file="kvstore/session/connection.py",
-        right='        raise Refusal("ERR DISCARD without MULTI")\n    connection.forget_transaction()\n',
-        wrong='        raise Refusal("ERR DISCARD without MULTI")\n    connection.watched = {}\n',
+        right='        raise CommandError("ERR DISCARD without MULTI")\n    connection.forget_transaction()\n',
+        wrong='        raise CommandError("ERR DISCARD without MULTI")\n    connection.watched = {}\n',
         bug="DISCARD forgets what is watched, and not what was asked for.",
         shows="What comes behind it is queued, and answered so, instead of being done.",
     ),

@@ -15,7 +15,7 @@ from msgspec import UNSET
 from actors.key_values import KeyValues
 from actors.snapshot import Image
 from audit.__main__ import main
-from kvstore.executor import Batch
+from kvstore.executor import BatchExecutor
 from kvstore.store.state import Records
 from messages.call import Call
 from messages.consensus import RestoredChunk
@@ -92,7 +92,7 @@ LOOKS = {
 }
 
 
-def held(batch: Batch, db: int, key: str, kind: str) -> object:
+def held(batch: BatchExecutor, db: int, key: str, kind: str) -> object:
     """What is under a key: a text, fields with their texts, members, or elements in order."""
     name, *options = LOOKS[kind]
     reader = hiredis.Reader(encoding="latin-1")
@@ -142,7 +142,7 @@ def test_a_backup_holds_all_that_the_cluster_held(archive, tmp_path) -> None:
 
 def holds(records: Records, values: list[list[object]], scripts: list[str]) -> None:
     """Whether there is all of this, and nothing else."""
-    batch = Batch(records.keyspace, index=records.last_applied + 1, now_ms=0)
+    batch = BatchExecutor(records.keyspace, index=records.last_applied + 1, now_ms=0)
     for db, key, value, deadline, *named in values:
         kind = f"a {named[0]}" if named else type(value).__name__
         assert held(batch, db, key, kind) == value

@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterator
 from pathlib import Path
 from typing import Any, TypeAlias
 
-from kvstore.executor import Batch
+from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.session.node_port import QuietNode
 from kvstore.session.session import Session
@@ -106,7 +106,7 @@ class Ours:
                 self.session.look_again()
             self._index += 1
             now_ms = time.time_ns() // 1_000_000
-            batch = Batch(self.keyspace, index=self._index, now_ms=now_ms)
+            batch = BatchExecutor(self.keyspace, index=self._index, now_ms=now_ms)
             for number, call in calls:
                 self.session.answer(number, batch.execute(call))
             assert batch.failures == []

@@ -11,7 +11,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from kvstore.executor import Batch
+from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.session.node_port import QuietNode
 from kvstore.session.session import Session
@@ -96,15 +96,15 @@ class OurClients:
                 asking.remove(client)
                 continue
             self._index += 1
-            batch = Batch(self._keyspace, index=self._index, now_ms=time.time_ns() // 1_000_000)
+            batch = BatchExecutor(self._keyspace, index=self._index, now_ms=time.time_ns() // 1_000_000)
             for number, call in calls:
                 answer = batch.execute(call)
                 if call.arguments[0] == "PUBLISH":
                     answer = self._published(call.arguments[1], call.arguments[2])
-                if batch.waits is None:
+                if batch.blocked is None:
                     self._sessions[client].answer(number, answer)
                 else:
-                    self._waiters.add((client, number), call, batch.waits)
+                    self._waiters.add((client, number), call, batch.blocked)
                 for (who, awaited), text in self._waiters.serve(batch):
                     self._sessions[who].answer(awaited, text)
                     asking.add(who)

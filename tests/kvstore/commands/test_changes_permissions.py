@@ -2,17 +2,17 @@
 
 import pytest
 
-from kvstore.commands.permissions import Rights
+from kvstore.commands.permissions import Permissions
 from kvstore.commands.table import find
-from kvstore.execution.errors import Refusal
+from kvstore.execution.errors import CommandError
 
 
 def may(keys: str, *options: str) -> bool:
     """Whether a user with these patterns may follow the changes so."""
     call = ("CHANGES", "0", *options)
     try:
-        Rights(f"on nopass {keys} resetchannels +@all").check(find(call), call)
-    except Refusal:
+        Permissions(f"on nopass {keys} resetchannels +@all").check(find(call), call)
+    except CommandError:
         return False
     return True
 

@@ -3,8 +3,8 @@
 import pytest
 
 from kvstore.commands import script_cache
-from kvstore.execution.errors import FULL
-from kvstore.executor import Batch
+from kvstore.execution.errors import OUT_OF_MEMORY
+from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.lua.engine import sha1hex
 from messages.call import Call, Transaction
@@ -22,7 +22,7 @@ class Store:
 
     def __call__(self, *calls: tuple[str, ...], **options) -> list[str]:
         self.index += 1
-        batch = Batch(self.keyspace, index=self.index, now_ms=NOW_MS, **options)
+        batch = BatchExecutor(self.keyspace, index=self.index, now_ms=NOW_MS, **options)
         answers = [batch.execute(Call(db=0, protocol=2, arguments=words)) for words in calls]
         assert batch.failures == []
         self.keyspace.apply(batch.changes)
@@ -79,7 +79,7 @@ def test_members_that_a_failed_script_has_changed_are_what_they_were_for_what_co
 def test_in_a_transaction_a_script_that_fails_takes_back_its_own_writes_alone(store) -> None:
     words = [("SET", "a", "1"), ("EVAL", f"{WRITE} error('x')", "1", "a", "2"), ("EVAL", WRITE, "1", "b", "3")]
     calls = tuple(Call(db=0, protocol=2, arguments=each) for each in words)
-    batch = Batch(store.keyspace, index=1, now_ms=NOW_MS)
+    batch = BatchExecutor(store.keyspace, index=1, now_ms=NOW_MS)
     answer = batch.execute(
         Call(db=0, protocol=2, arguments=("EXEC",), transaction=Transaction(watched=(), calls=calls))
     )
@@ -108,7 +108,7 @@ def test_where_memory_is_full_scripts_may_read_and_remove(store) -> None:
         ("EVAL", "return redis.call('del', 'a')", "0"),
         memory_max=1,
     )
-    assert refused.startswith(f"-{FULL}")
+    assert refused.startswith(f"-{OUT_OF_MEMORY}")
     assert removed == ":1\r\n"
 
 
@@ -140,7 +140,7 @@ def test_a_script_that_is_known_costs_no_entry(store) -> None:
 
 
 def test_beyond_the_limit_scripts_that_were_run_make_room_and_those_that_were_loaded_stay(store, monkeypatch) -> None:
-    monkeypatch.setattr(script_cache, "KNOWN_MAX", 3)
+    monkeypatch.setattr(script_cache, "SCRIPTS_MAX", 3)
     texts = [f"return {number}" for number in range(9)]
     store.ask("SCRIPT", "LOAD", texts[0])
     for text in texts[1:5]:
@@ -163,9 +163,9 @@ def test_beyond_the_limit_scripts_that_were_run_make_room_and_those_that_were_lo
 )
 def test_a_blocking_command_in_a_script_pops_or_replies_nil_at_once(store, words) -> None:
     call = ("EVAL", "return redis.call(unpack(ARGV))", "0", *words.split())
-    batch = Batch(store.keyspace, index=1, now_ms=NOW_MS)
+    batch = BatchExecutor(store.keyspace, index=1, now_ms=NOW_MS)
     assert batch.execute(Call(db=0, protocol=2, arguments=call)) == "$-1\r\n"
-    assert batch.waits is None
+    assert batch.blocked is None
     store(("RPUSH", "list", "element"), ("ZADD", "sorted", "1", "element"))
     assert "$7\r\nelement\r\n" in store.ask(*call)
     assert store.ask("EXISTS", "list", "sorted") == ":1\r\n"

@@ -8,7 +8,7 @@ import pytest
 
 from kvstore.commands.acl_users import password_hash
 from kvstore.execution.glob import matcher
-from kvstore.executor import Batch
+from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.session.auth import Users
 from kvstore.session.node_port import QuietNode
@@ -37,7 +37,7 @@ class Here:
         while (calls := session.calls()) or session.has_guessed:
             session.look_again()
             self._index += 1
-            batch = Batch(self.keyspace, index=self._index, now_ms=time.time_ns() // 1_000_000)
+            batch = BatchExecutor(self.keyspace, index=self._index, now_ms=time.time_ns() // 1_000_000)
             answers = [(number, batch.execute(call)) for number, call in calls]
             assert batch.failures == []
             self.keyspace.apply(batch.changes)
@@ -186,7 +186,7 @@ def test_changes_needs_read_permission(rules, is_allowed) -> None:
 def test_a_change_of_rights_applies_to_the_rest_of_its_batch() -> None:
     here = Here()
     here.say("ACL SETUSER ann on nopass ~* +@all")
-    batch = Batch(here.keyspace, index=9, now_ms=0)
+    batch = BatchExecutor(here.keyspace, index=9, now_ms=0)
     batch.execute(Call(db=0, protocol=2, arguments=("ACL", "SETUSER", "ann", "-get")))
     assert batch.execute(Call(db=0, protocol=2, arguments=("GET", "a"), user="ann")).startswith("-NOPERM")
 
@@ -214,7 +214,7 @@ def test_a_user_that_is_removed_may_nothing_more() -> None:
     session.receive(request("AUTH", "ann", "") + request("SET", "a", "1"))
     ((_, call),) = session.calls()
     here.say("ACL DELUSER ann")
-    batch = Batch(here.keyspace, index=9, now_ms=0)
+    batch = BatchExecutor(here.keyspace, index=9, now_ms=0)
     assert batch.execute(call) == "-NOAUTH Authentication required.\r\n", "also when its node has not heard of it yet"
     session.answer(1, "")
     session.outgoing()

@@ -8,8 +8,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kvstore.keyspace import collection
-from kvstore.keyspace.collection import Members
-from kvstore.keyspace.collection_view import AT_ONCE, Collection
+from kvstore.keyspace.collection import CommittedCollection
+from kvstore.keyspace.collection_view import AT_ONCE, CollectionView
 
 NAMES = st.integers(0, 60).map(str)
 CHANGES = st.lists(st.tuples(NAMES, st.none() | st.sampled_from(["", "x"])), max_size=150)
@@ -22,9 +22,9 @@ def small_dictionaries(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(collection, "_LEAF_AGAIN", 2)
 
 
-def made(changes: list[tuple[str, str | None]]) -> tuple[Members, dict[str, str]]:
+def made(changes: list[tuple[str, str | None]]) -> tuple[CommittedCollection, dict[str, str]]:
     """The same changes to both."""
-    tree, known = Members(), {}
+    tree, known = CommittedCollection(), {}
     for name, content in changes:
         tree.put(name, content)
         if content is None:
@@ -43,8 +43,8 @@ def test_members_are_those_of_a_dictionary(changes: list[tuple[str, str | None]]
     assert {tree.at(number) for number in range(tree.count)} == set(known)
     assert all(tree.get(str(number)) == known.get(str(number)) for number in range(61))
     size = sum(len(name) + len(text) + collection.MEMBER_BYTES for name, text in known.items())
-    assert tree.bytes == collection.MEMBERS_BYTES + size
-    left_over = tree.left_over("m/")
+    assert tree.bytes == collection.COLLECTION_BYTES + size
+    left_over = tree.to_garbage("m/")
     pieces = [left_over.take(7) for _ in range(len(known) // 7 + 1)]
     assert [len(piece) for piece in pieces[:-1]] == [7] * (len(pieces) - 1)
     assert sorted(name for piece in pieces for name in piece) == sorted(f"m/{name}" for name in known)
@@ -58,7 +58,7 @@ def test_names_of_one_place_lie_together_however_many_they_are(monkeypatch: pyte
     assert dict(tree.items()) == known
     cursor, steps = 0, []
     while cursor < 2**32:
-        found, cursor = tree.some(cursor, 1)
+        found, cursor = tree.scan(cursor, 1)
         steps.append(set(found))
     assert {"plumless", "buckeroo"} in steps
 
@@ -71,7 +71,7 @@ def test_whoever_goes_through_them_meets_all_that_stay(
     tree, steady = made([(f"steady{name}", content) for name, content in before])
     found, cursor, turn = set[str](), 0, 0
     while cursor < 2**32:
-        names, cursor = tree.some(cursor, count)
+        names, cursor = tree.scan(cursor, count)
         found.update(names)
         for name, content in meanwhile[turn % len(meanwhile)]:
             tree.put(name, content)
@@ -85,7 +85,7 @@ def test_a_command_sees_what_its_batch_has_changed(
     committed: list[tuple[str, str | None]], changes: list[tuple[str, str | None]], seed: int
 ) -> None:
     tree, known = made(committed)
-    seen = Collection(tree)
+    seen = CollectionView(tree)
     for name, content in changes:
         seen.change(name, content)
         known[name] = content
@@ -104,7 +104,7 @@ def test_a_command_sees_what_its_batch_has_changed(
 def test_each_member_is_drawn_as_often_as_any_other() -> None:
     """Whether it was there before the batch, or is new in it; and none that is gone."""
     tree, _ = made([(str(number), "") for number in range(20)])
-    seen = Collection(tree)
+    seen = CollectionView(tree)
     for number in range(10):
         seen.change(str(number), None)
         seen.change(f"new{number}", "")
@@ -116,7 +116,7 @@ def test_each_member_is_drawn_as_often_as_any_other() -> None:
 
 def test_the_last_of_many_is_found_when_all_others_have_just_gone() -> None:
     tree, _ = made([(str(number), "") for number in range(1000)])
-    seen = Collection(tree)
+    seen = CollectionView(tree)
     for number in range(999):
         seen.change(str(number), None)
     assert seen.draw(Random(1)) == "999"
@@ -124,9 +124,9 @@ def test_the_last_of_many_is_found_when_all_others_have_just_gone() -> None:
 
 def test_few_are_gone_through_at_once_and_many_in_steps() -> None:
     few, _ = made([(str(number), "") for number in range(AT_ONCE)])
-    assert Collection(few).some(0, 1)[1] == 0
+    assert CollectionView(few).scan(0, 1)[1] == 0
     few.put("one more", "")
-    names, cursor = Collection(few).some(0, 1)
+    names, cursor = CollectionView(few).scan(0, 1)
     assert len(names) < AT_ONCE
     assert cursor
 
@@ -134,4 +134,4 @@ def test_few_are_gone_through_at_once_and_many_in_steps() -> None:
 def test_few_that_hold_long_texts_are_gone_through_in_steps() -> None:
     """Or no answer could hold them."""
     long, _ = made([(str(number), "x" * 50_000) for number in range(10)])
-    assert len(Collection(long).some(0, 2)[0]) == 2
+    assert len(CollectionView(long).scan(0, 2)[0]) == 2

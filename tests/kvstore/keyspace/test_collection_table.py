@@ -3,7 +3,7 @@
 import pytest
 
 from kvstore.commands import hashes
-from kvstore.executor import Batch
+from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from messages.call import Call, Transaction
 from tests.kvstore.keyspace.test_keyspace import NOW_MS, work
@@ -19,7 +19,7 @@ def with_large_hash() -> Keyspace:
 
 def changes_of(keyspace: Keyspace, *commands: str) -> tuple[tuple[str, str | None], ...]:
     """What an entry says of these; it is committed then."""
-    batch = Batch(keyspace, index=9, now_ms=NOW_MS)
+    batch = BatchExecutor(keyspace, index=9, now_ms=NOW_MS)
     for command in commands:
         batch.execute(Call(db=0, protocol=2, arguments=tuple(command.split())))
     keyspace.apply(batch.changes)
@@ -55,11 +55,11 @@ def test_what_belonged_to_a_key_that_is_gone_is_given_out_once_and_in_pieces(com
     size = keyspace.bytes
     work(keyspace, 3, command)
     assert keyspace.bytes < size - MANY * 100
-    pieces = [keyspace.take_left_over(400) for _ in range(4)]
+    pieces = [keyspace.take_garbage(400) for _ in range(4)]
     assert [len(piece) for piece in pieces[:2]] == [400, 400]
     gone = {name for piece in pieces for name in piece} - {"k/0.0/h", "k/0.0/other"}
     assert gone == {f"m/0.0/1.0/{number}" for number in range(MANY)}
-    assert keyspace.take_left_over(400) == []
+    assert keyspace.take_garbage(400) == []
 
 
 def test_a_key_that_comes_again_has_nothing_of_what_it_had() -> None:
@@ -79,7 +79,7 @@ def test_what_has_another_name_keeps_all_that_it_has_whatever_was_there_before()
         ":1\r\n",
     ]
     assert work(keyspace, 4, "HLEN other", "HLEN h", "EXISTS x") == [f":{MANY}\r\n", ":1\r\n", ":0\r\n"]
-    assert keyspace.take_left_over(10) == ["m/0.0/2.0/a"]
+    assert keyspace.take_garbage(10) == ["m/0.0/2.0/a"]
 
 
 def test_a_copy_is_changed_by_itself_and_in_its_own_database() -> None:
@@ -112,7 +112,7 @@ def test_a_keyspace_made_of_a_snapshot_has_what_belongs_to_keys_and_gives_out_th
     assert dict(restored.records()) == dict(keyspace.records())
     assert work(restored, 4, "ZRANGE y 0 0", "ZRANK y a") == ["*1\r\n$1\r\nb\r\n", ":1\r\n"]
     assert restored.bytes == keyspace.bytes
-    assert restored.take_left_over(10) == ["m/0.0/2.0/a"]
+    assert restored.take_garbage(10) == ["m/0.0/2.0/a"]
 
 
 def test_what_stays_of_very_many_is_written_anew_when_most_of_them_go() -> None:
@@ -132,14 +132,14 @@ def test_what_a_transaction_with_a_bug_has_changed_in_a_hash_is_undone(monkeypat
         raise ZeroDivisionError
 
     keyspace = with_large_hash()
-    batch = Batch(keyspace, index=2, now_ms=NOW_MS)
+    batch = BatchExecutor(keyspace, index=2, now_ms=NOW_MS)
 
     def ask(*words: str) -> str:
         return batch.execute(Call(db=0, protocol=2, arguments=words))
 
     ask("HSET", "h", "5", "before")
     calls = (("HDEL", "h", "5"), ("HSET", "h", "new", "1"), ("SADD", "s", "a"), ("HINCRBY", "h", "n", "1"))
-    monkeypatch.setattr(hashes, "whole", broken)
+    monkeypatch.setattr(hashes, "parse_integer", broken)
     parts = tuple(Call(db=0, protocol=2, arguments=words) for words in calls)
     said = batch.execute(Call(db=3, protocol=2, arguments=("EXEC",), transaction=Transaction(watched=(), calls=parts)))
     assert "internal error" in said
@@ -159,7 +159,7 @@ def test_what_chance_decides_follows_from_the_seed_of_a_batch() -> None:
     keyspace = with_large_hash()
 
     def drawn(seed: object) -> str:
-        batch = Batch(keyspace, index=2, now_ms=NOW_MS, seed=seed)
+        batch = BatchExecutor(keyspace, index=2, now_ms=NOW_MS, seed=seed)
         return batch.execute(Call(db=0, protocol=2, arguments=("HRANDFIELD", "h", "5")))
 
     assert drawn(1) == drawn(1)

@@ -4,8 +4,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from kvstore.execution.context import State
-from kvstore.executor import Batch
+from kvstore.execution.context import ExecutionContext
+from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from messages.call import Call
 
@@ -14,7 +14,7 @@ NOW_MS = 1_000_000
 
 def work(keyspace: Keyspace, index: int, *commands: str, now_ms: int = NOW_MS) -> list[str]:
     """Words are separated by spaces; `3:GET a` asks in database 3."""
-    batch = Batch(keyspace, index=index, now_ms=now_ms)
+    batch = BatchExecutor(keyspace, index=index, now_ms=now_ms)
     answers = []
     for command in commands:
         db, _, words = command.rpartition(":")
@@ -25,8 +25,8 @@ def work(keyspace: Keyspace, index: int, *commands: str, now_ms: int = NOW_MS) -
 
 
 def scanned(keyspace: Keyspace, cursor: int, count: int) -> tuple[int, set[str]]:
-    state = State(keyspace, index=1, now_ms=NOW_MS)
-    keys, end = state.some_keys(cursor, count)
+    state = ExecutionContext(keyspace, index=1, now_ms=NOW_MS)
+    keys, end = state.scan_keys(cursor, count)
     return end, {key for key, _ in keys}
 
 
@@ -74,7 +74,7 @@ def test_a_scan_sees_what_the_batch_has_changed_before_it() -> None:
 def test_emptying_a_database_changes_one_record_however_many_keys_there_are() -> None:
     keyspace = Keyspace()
     work(keyspace, 1, *(f"3:SET {number} x" for number in range(1000)), "4:SET other x")
-    batch = Batch(keyspace, index=2, now_ms=NOW_MS)
+    batch = BatchExecutor(keyspace, index=2, now_ms=NOW_MS)
     for words in (("SET", "again", "x"), ("FLUSHDB",), ("SET", "last", "x")):
         batch.execute(Call(db=3, protocol=2, arguments=words))
     assert batch.changes == (("g/3", "1"), ("k/3.1/last", "s2::x"))
@@ -91,7 +91,7 @@ def test_what_an_emptied_database_held_is_given_out_once_and_in_pieces() -> None
     keyspace = Keyspace()
     work(keyspace, 1, *(f"SET {number} x" for number in range(100)))
     work(keyspace, 2, "FLUSHALL", "SET new x")
-    pieces = [keyspace.take_left_over(30) for _ in range(5)]
+    pieces = [keyspace.take_garbage(30) for _ in range(5)]
     assert [len(piece) for piece in pieces] == [30, 30, 30, 10, 0]
     assert {name for piece in pieces for name in piece} == {f"k/0.0/{number}" for number in range(100)}
 
@@ -105,7 +105,7 @@ def test_a_keyspace_made_of_a_snapshot_is_the_same() -> None:
     restored.apply(sorted(on_disk.items()))
     assert dict(restored.records()) == dict(keyspace.records())
     assert restored.bytes == keyspace.bytes
-    assert restored.take_left_over(10) == ["k/5.0/b"]
+    assert restored.take_garbage(10) == ["k/5.0/b"]
     assert {name: restored.content(name) for name in on_disk} == {**dict(keyspace.records()), "k/5.0/b": None}
 
 
@@ -113,7 +113,7 @@ def test_a_key_that_is_overdue_is_never_returned_and_its_removal_is_said() -> No
     keyspace = Keyspace()
     keyspace.apply([("k/0.0/old", f"s1:{NOW_MS}:x"), ("k/0.0/young", f"s1:{NOW_MS + 1}:y")])
     for command in ("GET old", "EXISTS old", "SCAN 0", "KEYS o*", "TYPE old", "MGET old"):
-        batch = Batch(keyspace, index=2, now_ms=NOW_MS)
+        batch = BatchExecutor(keyspace, index=2, now_ms=NOW_MS)
         assert "x\r\n" not in batch.execute(Call(db=0, protocol=2, arguments=tuple(command.split())))
         assert batch.changes == (("k/0.0/old", None),), command
     assert work(keyspace, 2, "GET young") == ["$1\r\ny\r\n"]
@@ -124,11 +124,11 @@ def test_overdue_keys_are_found_without_being_asked_for() -> None:
     for seconds in (5, 3, 9, 3):
         keyspace.apply([(f"k/0.0/{seconds}.{number}", f"s1:{seconds * 1000}:") for number in range(3)])
     keyspace.apply([("k/0.0/3.1", None), ("k/0.0/3.2", "s2::")])
-    assert keyspace.overdue(3999, 100) == []
-    assert keyspace.overdue(6000, 1) == ["k/0.0/3.0"]
-    assert set(keyspace.overdue(6000, 100)) == {"k/0.0/3.0", "k/0.0/5.0", "k/0.0/5.1", "k/0.0/5.2"}
-    keyspace.apply([(name, None) for name in keyspace.overdue(99_000, 100)])
-    assert keyspace.overdue(99_000, 100) == []
+    assert keyspace.expired(3999, 100) == []
+    assert keyspace.expired(6000, 1) == ["k/0.0/3.0"]
+    assert set(keyspace.expired(6000, 100)) == {"k/0.0/3.0", "k/0.0/5.0", "k/0.0/5.1", "k/0.0/5.2"}
+    keyspace.apply([(name, None) for name in keyspace.expired(99_000, 100)])
+    assert keyspace.expired(99_000, 100) == []
     assert keyspace.database(0).count == 1
 
 
@@ -136,8 +136,8 @@ def test_keys_whose_deadline_is_moved_again_and_again_leave_nothing_behind() -> 
     keyspace = Keyspace()
     for second in range(10_000):
         keyspace.apply([("k/0.0/session", f"s{second}:{second * 1000}:")])
-    assert keyspace.database(0).deadlines.count == 1
-    assert keyspace.overdue(10_000_000, 100) == ["k/0.0/session"]
+    assert keyspace.database(0).expiry_index.count == 1
+    assert keyspace.expired(10_000_000, 100) == ["k/0.0/session"]
 
 
 @pytest.mark.parametrize("command", ["KEYS *", "RANDOMKEY"])

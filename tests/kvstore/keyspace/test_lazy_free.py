@@ -5,7 +5,7 @@ from random import Random
 import pytest
 
 from kvstore.keyspace import lazy_free
-from kvstore.keyspace.lazy_free import InOrder
+from kvstore.keyspace.lazy_free import SortedDrain
 
 
 @pytest.mark.parametrize("count", [0, 1, 99, 100, 101, 1_000])
@@ -16,8 +16,8 @@ def test_all_names_come_once_and_in_order(count: int, monkeypatch: pytest.Monkey
     random = Random(count)
     for name in names:
         random.choice(parts)[name] = "x"
-    taken_apart, found, emptied = InOrder(parts), [], []
-    while not taken_apart.is_over:
+    taken_apart, found, emptied = SortedDrain(parts), [], []
+    while not taken_apart.is_drained:
         before = sum(map(len, parts))
         piece = taken_apart.take(30)
         assert len(piece) <= 30

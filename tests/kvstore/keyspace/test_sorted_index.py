@@ -6,12 +6,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kvstore.execution.scores import written
+from kvstore.execution.scores import format_score
 from kvstore.keyspace import sorted_index
-from kvstore.keyspace.collection import Members
-from kvstore.keyspace.collection_view import Collection
+from kvstore.keyspace.collection import CommittedCollection
+from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.records import SORTED_SET
-from kvstore.keyspace.sorted_index import BEHIND, Order, rank_of, score_rank
+from kvstore.keyspace.sorted_index import MAX_SUFFIX, SortedIndex, encode_score, sort_key_of
 
 TEXTS = st.lists(st.text("ab\xff", max_size=4), max_size=60)
 
@@ -23,14 +23,14 @@ def small_pieces(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sorted_index, "_PIECE_MIN", 3)
 
 
-def toggled(made: Order, known: set[str], texts: list[str]) -> None:
+def toggled(made: SortedIndex, known: set[str], texts: list[str]) -> None:
     """Put in what is not there, and take out what is."""
     for text in texts:
         (made.remove if text in known else made.add)(text)
         known ^= {text}
 
 
-def is_in_order(made: Order, known: set[str]) -> bool:
+def is_in_order(made: SortedIndex, known: set[str]) -> bool:
     """Whether an order says of all that is known where it is."""
     texts = sorted(known)
     return (
@@ -38,13 +38,13 @@ def is_in_order(made: Order, known: set[str]) -> bool:
         and made.between(0, len(texts)) == texts
         and all(made.between(at, at + 2) == texts[at : at + 2] for at in range(len(texts) + 1))
         and all(made.before(text) == at for at, text in enumerate(texts))
-        and made.before(BEHIND) == len(texts)
+        and made.before(MAX_SUFFIX) == len(texts)
     )
 
 
 @given(texts=TEXTS, tried=TEXTS)
 def test_all_are_found_where_they_are_in_a_sorted_list(texts: list[str], tried: list[str]) -> None:
-    made, known = Order(), set[str]()
+    made, known = SortedIndex(), set[str]()
     toggled(made, known, texts)
     assert is_in_order(made, known)
     view, seen = made.view(), set(known)
@@ -55,9 +55,15 @@ def test_all_are_found_where_they_are_in_a_sorted_list(texts: list[str], tried: 
 
 @given(scores=st.lists(st.floats(allow_nan=False), min_size=2, max_size=20))
 def test_ranks_are_in_the_order_of_scores(scores: list[float]) -> None:
-    by_rank = sorted({score + 0.0 for score in scores}, key=score_rank)
+    by_rank = sorted({score + 0.0 for score in scores}, key=encode_score)
     assert by_rank == sorted({score + 0.0 for score in scores})
-    assert score_rank(-math.inf) < score_rank(-1e-300) < score_rank(0.0) < score_rank(5e-324) < score_rank(math.inf)
+    assert (
+        encode_score(-math.inf)
+        < encode_score(-1e-300)
+        < encode_score(0.0)
+        < encode_score(5e-324)
+        < encode_score(math.inf)
+    )
 
 
 MEMBERS = st.lists(st.tuples(st.sampled_from("abcdefgh"), st.none() | st.sampled_from([-1.5, 0.0, 1.0, 3.0])))
@@ -67,12 +73,12 @@ MEMBERS = st.lists(st.tuples(st.sampled_from("abcdefgh"), st.none() | st.sampled
 def test_a_command_sees_the_order_that_its_batch_has_made(
     committed: list[tuple[str, float | None]], changes: list[tuple[str, float | None]]
 ) -> None:
-    rank = rank_of(SORTED_SET)
-    members, known = Members(rank), dict[str, float]()
+    rank = sort_key_of(SORTED_SET)
+    members, known = CommittedCollection(rank), dict[str, float]()
 
-    def change(place: Members | Collection, name: str, score: float | None) -> None:
-        put = place.put if isinstance(place, Members) else place.change
-        put(name, None if score is None else written(score))
+    def change(place: CommittedCollection | CollectionView, name: str, score: float | None) -> None:
+        put = place.put if isinstance(place, CommittedCollection) else place.change
+        put(name, None if score is None else format_score(score))
         known.pop(name, None)
         if score is not None:
             known[name] = score
@@ -83,7 +89,7 @@ def test_a_command_sees_the_order_that_its_batch_has_made(
     for name, score in committed:
         change(members, name, score)
     before = ordered()
-    there = Collection(members, rank)
+    there = CollectionView(members, rank)
     for name, score in changes:
         change(there, name, score)
     assert [text[8:] for text in there.order.between(0, 99)] == ordered()
@@ -91,7 +97,7 @@ def test_a_command_sees_the_order_that_its_batch_has_made(
 
 
 def test_what_is_forgotten_goes_in_pieces() -> None:
-    made = Order()
+    made = SortedIndex()
     for number in range(100):
         made.add(f"{number:03}")
     pieces = len(made._pieces)

@@ -3,7 +3,7 @@
 import pytest
 
 from kvstore.lua.bit import FUNCTIONS
-from kvstore.lua.engine import STEPS_MAX, Ended, Engine, cpu_time_limit, sha1hex
+from kvstore.lua.engine import STEPS_MAX, Engine, ScriptResult, cpu_time_limit, sha1hex
 from kvstore.resp.replies import Protocol
 
 ENGINE = Engine("7.2.4")
@@ -16,10 +16,14 @@ def answered(protocol: Protocol, arguments: tuple[str, ...]) -> str:
     return "*2\r\n+OK\r\n$-1\r\n" if arguments[0] == "two" else "-ERR no\r\n"
 
 
-def run(script: str, *arguments: str, is_roomy: bool = False, work_out=answered, engine: Engine = ENGINE) -> Ended:
+def run(
+    script: str, *arguments: str, full_memory: bool = False, execute_command=answered, engine: Engine = ENGINE
+) -> ScriptResult:
     digest = sha1hex(script)
     assert engine.compile(digest, script) is None
-    return engine.run(digest, (), arguments, work_out=work_out, protocol=2, seed=1, is_roomy=is_roomy)
+    return engine.run(
+        digest, (), arguments, execute_command=execute_command, protocol=2, seed=1, full_memory=full_memory
+    )
 
 
 @pytest.mark.parametrize(
@@ -129,8 +133,8 @@ def test_a_script_is_ended_when_its_cpu_time_is_used_up(script: str) -> None:
     ],
 )
 @pytest.mark.parametrize("is_roomy", [False, True])
-def test_a_script_that_needs_too_much_memory_is_ended(script: str, is_roomy: bool) -> None:
-    ended = run(script, is_roomy=is_roomy)
+def test_a_script_that_needs_too_much_memory_is_ended(script: str, full_memory: bool) -> None:
+    ended = run(script, full_memory=full_memory)
     assert ended.answer is None
     assert ended.stopped == "memory"
     assert run("return 1").answer == ":1\r\n"
@@ -139,13 +143,13 @@ def test_a_script_that_needs_too_much_memory_is_ended(script: str, is_roomy: boo
 def test_long_replies_count_as_memory_and_as_steps() -> None:
     script = "local found = {} for at = 1, 1e9 do found[at] = redis.call('long', at) end"
     assert run(script).stopped == "memory"
-    assert run(script, is_roomy=True).stopped == "steps"
+    assert run(script, full_memory=True).stopped == "steps"
 
 
 def test_a_script_with_much_memory_may_hold_long_texts() -> None:
     script = "local text = redis.call('long', 7) return #(text .. text .. text .. text)"
     assert run(script).stopped == "memory"
-    assert run(script, is_roomy=True).answer == ":4000000\r\n"
+    assert run(script, full_memory=True).answer == ":4000000\r\n"
 
 
 def test_what_a_command_raises_ends_the_script_and_comes_out() -> None:
@@ -153,7 +157,7 @@ def test_what_a_command_raises_ends_the_script_and_comes_out() -> None:
         raise ValueError(arguments[0])
 
     with pytest.raises(ValueError, match="get"):
-        run("pcall(redis.call, 'get') return redis.pcall('set')", work_out=fails)
+        run("pcall(redis.call, 'get') return redis.pcall('set')", execute_command=fails)
     assert run("return 1").answer == ":1\r\n"
 
 
@@ -184,7 +188,7 @@ def test_random_numbers_depend_on_the_seed_alone() -> None:
     ENGINE.compile(digest, script)
     drawn = {
         seed: {
-            ENGINE.run(digest, (), (), work_out=answered, protocol=2, seed=seed, is_roomy=False).answer
+            ENGINE.run(digest, (), (), execute_command=answered, protocol=2, seed=seed, full_memory=False).answer
             for _ in range(3)
         }
         for seed in range(1, 9)
@@ -250,7 +254,7 @@ def test_bits_of_what_is_too_large_for_them_are_those_that_redis_finds() -> None
 def test_tables_are_converted_without_their_metamethods(returned: str, reply: str) -> None:
     called = []
     script = f"local calls = {{__index = function() redis.call('incr', 'x') end}} return {returned}"
-    assert run(script, work_out=lambda _, arguments: called.append(arguments) or ":1\r\n").answer == reply
+    assert run(script, execute_command=lambda _, arguments: called.append(arguments) or ":1\r\n").answer == reply
     assert called == []
 
 
@@ -258,11 +262,11 @@ def test_tables_are_converted_without_their_metamethods(returned: str, reply: st
 def test_a_command_takes_all_that_unpack_returns(count: int) -> None:
     called = []
     script = f"local t = {{}} for at = 1, {count} do t[at] = at end redis.call('lpush', 'l', unpack(t)) redis.call('x')"
-    run(script, work_out=lambda _, arguments: called.append(arguments) or ":1\r\n")
+    run(script, execute_command=lambda _, arguments: called.append(arguments) or ":1\r\n")
     assert called == [("lpush", "l", *map(str, range(1, count + 1))), ("x",)]
 
 
 def test_a_chunk_that_needs_much_memory_to_compile_is_not_taken_for_a_wrong_one() -> None:
     script, chunk = "return loadstring(ARGV[1])()", "local a " + "a={} " * 190_000 + "return 1"
     assert run(script, chunk).stopped == "memory"
-    assert run(script, chunk, is_roomy=True).answer == ":1\r\n"
+    assert run(script, chunk, full_memory=True).answer == ":1\r\n"

@@ -36,7 +36,7 @@ BEFORE = "local t, up = {1.5, true, 'text'}, 1 local function f(a) return up == 
 def compile_errors(text: str) -> list[str | None]:
     """The error from each way to compile a text; the text is not run."""
     ways = ("loadstring(ARGV[1])", "load(function() return table.remove(ARGV) end)")
-    replies = [run(f"return (select(2, {way}))", text, is_roomy=True).answer for way in ways]
+    replies = [run(f"return (select(2, {way}))", text, full_memory=True).answer for way in ways]
     return [ENGINE.compile(sha1hex(text), text), *(reply.split("\r\n")[1] or None for reply in replies)]
 
 

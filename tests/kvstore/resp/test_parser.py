@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kvstore.resp.parser import STRANGERS, Limits, ProtocolError, Request, Requests
+from kvstore.resp.parser import UNAUTHENTICATED_LIMITS, Limits, ProtocolError, Request, RequestParser
 from tests.kvstore.commands.reference import request
 
 LIMITS = Limits()
@@ -20,7 +20,7 @@ MANY = b"".join(
 
 def read(pieces: list[bytes], limits: Limits = LIMITS) -> tuple[list[Request], str]:
     """What was asked for, and what was wrong behind that."""
-    requests, found = Requests(), []
+    requests, found = RequestParser(), []
     try:
         for piece in pieces:
             found += requests.receive(piece, limits)
@@ -42,11 +42,11 @@ def test_a_request_with_another_byte_is_the_same_whole_as_byte_by_byte(byte):
     whole = request("SET", "", "$1")
     for place in range(len(whole)):
         data = whole[:place] + bytes([byte]) + whole[place + 1 :]
-        assert read([data], STRANGERS) == read([bytes([each]) for each in data], STRANGERS)
+        assert read([data], UNAUTHENTICATED_LIMITS) == read([bytes([each]) for each in data], UNAUTHENTICATED_LIMITS)
 
 
 def test_a_short_request_that_comes_alone_has_the_same_limits():
-    assert read([request(*"abcdefghijk")], STRANGERS) == ([], "unauthenticated multibulk length")
+    assert read([request(*"abcdefghijk")], UNAUTHENTICATED_LIMITS) == ([], "unauthenticated multibulk length")
 
 
 @pytest.mark.parametrize("size", range(1, len(MANY) + 1))
@@ -98,8 +98,8 @@ def test_the_sum_of_all_arguments_is_bounded() -> None:
 
 
 def test_strangers_may_say_little() -> None:
-    assert read([request(*"abcdefghijk")], STRANGERS) == ([], "unauthenticated multibulk length")
-    assert read([request("a", "b" * 20_000)], STRANGERS) == ([], "unauthenticated bulk length")
+    assert read([request(*"abcdefghijk")], UNAUTHENTICATED_LIMITS) == ([], "unauthenticated multibulk length")
+    assert read([request("a", "b" * 20_000)], UNAUTHENTICATED_LIMITS) == ([], "unauthenticated bulk length")
 
 
 def test_a_long_value_in_small_pieces_is_not_read_again_and_again() -> None:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from kvstore.executor import Batch
+from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.resp import replies
 from kvstore.session.node_port import QuietNode
@@ -16,7 +16,7 @@ def connected() -> Session:
 
 
 def answer_to(call: Call, keyspace: Keyspace, memory_max: int | None = None) -> str:
-    batch = Batch(keyspace, index=2, now_ms=1, memory_max=memory_max)
+    batch = BatchExecutor(keyspace, index=2, now_ms=1, memory_max=memory_max)
     answer = batch.execute(call)
     keyspace.apply(batch.changes)
     return answer

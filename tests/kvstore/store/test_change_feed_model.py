@@ -8,8 +8,8 @@ import hiredis
 import pytest
 import redis
 
-from kvstore.commands.changes import wish_of
-from kvstore.executor import Batch
+from kvstore.commands.changes import parse_changes
+from kvstore.executor import BatchExecutor
 from kvstore.store import change_buffer, state_pages
 from kvstore.store.state import Records
 from messages.batch import Batch as Changes
@@ -47,7 +47,7 @@ class Cluster:
 
     def write(self, *commands: tuple[str, ...]) -> None:
         """Commit one entry, and note the state after it as ordinary commands read it."""
-        batch = Batch(self.records.keyspace, index=len(self.entries) + 1, now_ms=self.now_ms)
+        batch = BatchExecutor(self.records.keyspace, index=len(self.entries) + 1, now_ms=self.now_ms)
         for command in commands:
             batch.execute(call(*command))
         self.entries.append(Entry(term=1, batch=Changes(changes=batch.changes, answers=())))
@@ -55,7 +55,7 @@ class Cluster:
         self.states.append(self._state())
 
     def _state(self) -> dict:
-        batch = Batch(self.records.keyspace, index=0, now_ms=0)
+        batch = BatchExecutor(self.records.keyspace, index=0, now_ms=0)
 
         def ask(*words: str):
             return read(batch.execute(call(*words)))
@@ -116,7 +116,7 @@ class Cluster:
                 self._apply(store, len(self.entries))
         store, gateway = self.random.choice(self.nodes)
         self._apply(store, len(self.entries) - self.random.randrange(3))
-        since, prefix, _, cursor = wish_of(tuple(map(str, words)))
+        since, prefix, _, cursor = parse_changes(tuple(map(str, words)))
         follow = {"connection": 1, "number": len(self.replies), "db": 0, "protocol": 2, "waits": False}
         follow |= {"since": since, "prefix": prefix, "cursor": cursor}
         store.on_receive(Follow(**follow))

@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from kvstore.executor import Batch
+from kvstore.executor import BatchExecutor
 from kvstore.store.actor import SNAPSHOT_RECORDS
 from kvstore.store.state import Records
 from messages import batch as entries
@@ -33,7 +33,7 @@ COMMANDS = st.sampled_from(
 def test_changes_add_up_to_a_snapshot_of_all_records(batches: list[list[str]], every: int) -> None:
     records, saved = Records(), {}
     for index, commands in enumerate(batches, 1):
-        batch = Batch(records.keyspace, index=index, now_ms=index)
+        batch = BatchExecutor(records.keyspace, index=index, now_ms=index)
         for command in commands:
             batch.execute(Call(db=index % 2, protocol=2, arguments=tuple(command.split())))
         records.apply(Entry(term=1, batch=entries.Batch(changes=batch.changes, answers=())))
@@ -42,7 +42,7 @@ def test_changes_add_up_to_a_snapshot_of_all_records(batches: list[list[str]], e
     restored = Records()
     restored.add(sorted((name, content) for name, content in saved.items() if content is not None))
     assert dict(restored.keyspace.records()) == dict(records.keyspace.records())
-    assert restored.keyspace.take_left_over(10) == [], "nothing is kept that no database has"
+    assert restored.keyspace.take_garbage(10) == [], "nothing is kept that no database has"
 
 
 @pytest.mark.parametrize("forget", ["DEL h", "FLUSHALL"])
@@ -51,7 +51,7 @@ def test_what_is_filled_and_emptied_again_and_again_does_not_pile_up_on_the_disk
     fill = ["HSET", "h", *(text for number in range(SNAPSHOT_RECORDS) for text in (f"field{number}", "x"))]
     records, saved = Records(), {}
     for index in range(1, 41):
-        batch = Batch(records.keyspace, index=index, now_ms=index)
+        batch = BatchExecutor(records.keyspace, index=index, now_ms=index)
         batch.execute(Call(db=0, protocol=2, arguments=tuple(fill if index % 2 else forget.split())))
         records.apply(Entry(term=1, batch=entries.Batch(changes=batch.changes, answers=())))
         if records.changed_records >= SNAPSHOT_RECORDS:

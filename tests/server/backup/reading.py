@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from kvstore.executor import Batch
+from kvstore.executor import BatchExecutor
 from kvstore.store.state import Records
 from messages.call import Call
 from server.backup.format import Reader
@@ -19,5 +19,5 @@ def records_in(path: Path) -> Records:
 
 
 def ask(records: Records, *words: str, db: int = 0) -> str:
-    batch = Batch(records.keyspace, index=records.last_applied + 1, now_ms=0)
+    batch = BatchExecutor(records.keyspace, index=records.last_applied + 1, now_ms=0)
     return batch.execute(Call(db=db, protocol=2, arguments=words))
