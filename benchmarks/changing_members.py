@@ -31,7 +31,7 @@ from benchmarks.support.namespaces import Machines, machines, run_in_namespaces
 from benchmarks.support.nodes import Node, until
 from server.net.address import Address
 from typed_raft.cli.client import Access
-from typed_raft.cli.members import changed
+from typed_raft.cli.members import request_change
 
 NAMES: Final = ("db1", "db2", "db3", "db4", "db5")
 MOVED: Final = 7002
@@ -141,7 +141,7 @@ class _Scenario:
     def _remove(self, node: Node) -> None:
         first = self._nodes.all[0]
         next(clients.gaps for each, clients in self._groups if each is node).suspend([node])
-        refusal = changed("remove", self._nodes.name(node, first), Address.parse(first.name), self._access)
+        refusal = request_change("remove", self._nodes.name(node, first), Address.parse(first.name), self._access)
         if refusal is not None or node.wait() != 0:
             raise RuntimeError(refusal or f"The removed node exited with an error: {node.output}")
 
@@ -168,7 +168,7 @@ class _Scenario:
             for turn in range(self._turns):
                 known = others[turn % len(others)]
                 guest = self._nodes.joined(by=known)
-                refusal = changed("remove", self._named(guest, known), Address.parse(known.name), self._access)
+                refusal = request_change("remove", self._named(guest, known), Address.parse(known.name), self._access)
                 if refusal is not None or guest.wait() != 0:
                     raise RuntimeError(refusal or f"The removed node exited with an error: {guest.output}")
         print(f"{self._turns} members joined and left during {cutting.count} isolations.")

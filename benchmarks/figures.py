@@ -25,7 +25,7 @@ from benchmarks.support.prometheus import Prometheus, is_installed
 from server.net.address import Address
 from server.net.errors import ClusterError
 from storage.connection import read_only, state_of
-from typed_raft.cli.client import Access, Asking
+from typed_raft.cli.client import Access, NodeClient
 
 EVERY_S: Final = 10.0
 AWAY_S: Final = 3.0
@@ -73,7 +73,7 @@ class Load:
         while not self._is_over.wait(PAUSE_S):
             with (
                 contextlib.suppress(ClusterError),
-                contextlib.closing(Asking(Address.parse(node.name), Access())) as asking,
+                contextlib.closing(NodeClient(Address.parse(node.name), Access())) as asking,
             ):
                 while not self._is_over.wait(PAUSE_S):
                     number += 1

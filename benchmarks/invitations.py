@@ -37,7 +37,7 @@ from server.net.address import Address
 from server.net.tls import CREDENTIALS
 from server.security.credentials import Credentials
 from typed_raft.cli.client import Access
-from typed_raft.cli.members import changed
+from typed_raft.cli.members import request_change
 
 REPLIES: Final = 200
 """The number of successful requests to wait for after the last step."""
@@ -230,7 +230,7 @@ class _Scenario:
         one, _, three = self._nodes
         shutil.copytree(three.directory / CREDENTIALS, self._directory / "stolen")
         access = Access(password=self._access["password"], authority=Path(self._access["ssl_ca_certs"]))
-        refusal = changed("remove", "0003", Address.parse(one.name), access)
+        refusal = request_change("remove", "0003", Address.parse(one.name), access)
         if refusal is not None or three.wait(EXIT_TIMEOUT_S) != 0:
             raise RuntimeError(refusal or f"The removed node exited with an error: {three.output}")
         three.run()

@@ -29,7 +29,7 @@ from benchmarks.support.growing_cluster import GrowingCluster
 from benchmarks.support.nodes import Node
 from server.net.address import Address
 from typed_raft.cli.client import Access
-from typed_raft.cli.members import changed, members_of
+from typed_raft.cli.members import members_of, request_change
 
 TIMES: Final = 10
 GAP_MAX_MS: Final = 100.0
@@ -92,7 +92,7 @@ class Transfers:
 
         def to_the_next(leader: Node) -> None:
             following = self._nodes.all[(self._nodes.all.index(leader) + 1) % len(self._nodes.all)]
-            refusal = changed("transfer", names[following], Address.parse(leader.name), Access())
+            refusal = request_change("transfer", names[following], Address.parse(leader.name), Access())
             if refusal is not None:
                 raise RuntimeError(refusal)
 

@@ -27,21 +27,21 @@ from messages.versions import NEWEST
 from server.net.hello import Founded, Joiner, Later, Refusal, Reply, Sender
 from server.peers.identity import Identity
 
-ASKED_MAX: Final = 100
+REQUESTS_MAX: Final = 100
 """So many different questions are remembered."""
 
-ASKED: Final = "the leader is being asked"
+PENDING: Final = "the leader is being asked"
 """Nothing is known yet."""
 
 FRESH_S: Final = 3.0
 """What was decided before then was decided for somebody else."""
 
-Tell: TypeAlias = Callable[[ChangeMembers | Upgrade | HandOver], None]
-Leads: TypeAlias = Callable[[], tuple[Term, NodeId | None]]
-Silent: TypeAlias = Callable[[], Collection[NodeId]]
+SendToConsensus: TypeAlias = Callable[[ChangeMembers | Upgrade | HandOver], None]
+GetLeader: TypeAlias = Callable[[], tuple[Term, NodeId | None]]
+GetUnreachable: TypeAlias = Callable[[], Collection[NodeId]]
 
 
-class Administration:
+class MembershipAdmin:
     """Answers at once, from what Consensus has said of the question when it was asked last; on the core's thread.
 
     So nothing has to wait here, and who asks sees how it goes on: it is only the answer `done` that ends it, or
@@ -51,10 +51,10 @@ class Administration:
 
     def __init__(
         self,
-        tell: Tell,
-        leads: Leads,
+        tell: SendToConsensus,
+        leads: GetLeader,
         identity: Callable[[], Identity],
-        silent: Silent,
+        silent: GetUnreachable,
         met: Callable[[], Mapping[NodeId, Sender]] = dict,
     ) -> None:
         self._tell: Final = tell
@@ -70,7 +70,7 @@ class Administration:
         self.surveyed: Surveyed | None = None
         """How far the others are, while this node leads."""
 
-    def hear(self, message: Ruled) -> None:
+    def on_ruling(self, message: Ruled) -> None:
         """Consensus says what has come of a change so far."""
         if message.number in self._asked.values():
             self._ruled[message.number] = now(), message
@@ -111,9 +111,9 @@ class Administration:
         ruling, reason = self._ask(key, make)
         if ruling == "refused":
             return Refusal(reason=reason)
-        return Later(reason=self.missing() or reason, leader=self._elsewhere())
+        return Later(reason=self.missing() or reason, leader=self._remote_leader())
 
-    def tell_moves(self, told: Mapping[NodeId, str]) -> None:
+    def record_moves(self, told: Mapping[NodeId, str]) -> None:
         """Have the log say where members are, while this node leads; `told` is where they say it themselves."""
         _, leader = self._leads()
         if leader != self._identity().node:
@@ -134,24 +134,24 @@ class Administration:
         if verb == "upgrade":
             ruling, reason = self._upgrade(rest[0])
         else:
-            node, wish = NodeId(rest[0].upper()), rest[1]
-            ruling, reason = self._transfer(node) if verb == "transfer" else self._change(verb, node, wish)
-        leader = self._elsewhere()
+            node, request_id = NodeId(rest[0].upper()), rest[1]
+            ruling, reason = self._transfer(node) if verb == "transfer" else self._change(verb, node, request_id)
+        leader = self._remote_leader()
         if ruling not in {"done", "refused"} and (missing := self.missing()):
             reason, leader = missing, ""
         return json.dumps({"ruling": ruling, "reason": reason, "leader": leader})
 
-    def _change(self, verb: str, node: NodeId, wish: str) -> tuple[str, str]:
+    def _change(self, verb: str, node: NodeId, request_id: str) -> tuple[str, str]:
         kind = Remove if verb == "remove" else Promote
-        return self._ask((verb, node, wish), lambda number: kind(number=number, node=node, at=now()))
+        return self._ask((verb, node, request_id), lambda number: kind(number=number, node=node, at=now()))
 
-    def _upgrade(self, wish: str) -> tuple[str, str]:
+    def _upgrade(self, request_id: str) -> tuple[str, str]:
         """A leader of an older release could not be asked."""
         _, leader = self._leads()
         met = None if leader is None else self._met().get(leader)
         if met is not None and met.knows < NEWEST:
             return "refused", lagging(met.node, met.address, met.knows)
-        return self._ask(("upgrade", wish), lambda number: Upgrade(number=number, at=now()))
+        return self._ask(("upgrade", request_id), lambda number: Upgrade(number=number, at=now()))
 
     def _transfer(self, node: NodeId) -> tuple[str, str]:
         _, leader = self._leads()
@@ -211,11 +211,11 @@ class Administration:
         number = self._asked.get(key)
         if number is None:
             number = self._asked[key] = next(self._numbers)
-            if len(self._asked) > ASKED_MAX:
+            if len(self._asked) > REQUESTS_MAX:
                 _, oldest = self._asked.popitem(last=False)
                 self._ruled.pop(oldest, None)
         at, ruled = self._ruled.get(number, (Instant(0.0), None))
-        ruling, reason = "waits", ASKED
+        ruling, reason = "waits", PENDING
         if ruled is not None and now() - at <= FRESH_S:
             ruling, reason = ruled.ruling, ruled.reason
         if ruling == "refused":
@@ -224,7 +224,7 @@ class Administration:
             self._tell(make(number))
         return ruling, reason
 
-    def _elsewhere(self) -> str:
+    def _remote_leader(self) -> str:
         """Where the leader is, if that is not this node."""
         _, leader = self._leads()
         return "" if leader == self._identity().node else self._address(leader)

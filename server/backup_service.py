@@ -19,8 +19,8 @@ from kvstore.wiring import ServingActors
 from messages.gateway import ConfirmUsers
 from messages.ids import LogIndex
 from server.backup.dump import command
-from server.backup.image import Place
-from server.monitoring.core_query import Looking
+from server.backup.image import LogPosition
+from server.monitoring.core_query import CoreQuery
 from server.net.errors import ClusterError
 from server.net.hello import Backup, Ready, written
 from server.net.streams import SLICE_BYTES
@@ -28,29 +28,29 @@ from server.net.worker_threads import SILENT_S, Visitors
 from util.installation import child_environment
 from util.version import VERSION
 
-GUESS_S: Final = 1.0
+AUTH_DELAY_S: Final = 1.0
 """Who gives a wrong password waits for so long until he hears of it."""
 
 CATCH_UP_S: Final = 10.0
 PIPE_BYTES: Final = 1024 * 1024
 
 
-class Backups:
+class BackupService:
     """`take` is for the core's thread; all else happens on others."""
 
-    def __init__(self, *, directory: Path, cluster: str, serving: ServingActors, looking: Looking) -> None:
+    def __init__(self, *, directory: Path, cluster: str, serving: ServingActors, core_query: CoreQuery) -> None:
         """`directory` is that of the replica."""
         self._directory: Final = directory
         self._cluster: Final = cluster
         self._serving: Final = serving
-        self._looking: Final = looking
-        self._one: Final = threading.Lock()
-        self.take: Final = Visitors("backup", self._attend).take
+        self._core_query: Final = core_query
+        self._busy: Final = threading.Lock()
+        self.take: Final = Visitors("backup", self._serve).take
         """Give a backup to who asks on a connection, if he may have one."""
 
-    def _attend(self, stream: socket.socket, asked: Backup) -> None:
+    def _serve(self, stream: socket.socket, asked: Backup) -> None:
         self._check(asked)
-        self._give(stream)
+        self._send(stream)
 
     def _check(self, asked: Backup) -> None:
         """Raise ClusterError, late, unless the current users admit this user and password to all data."""
@@ -62,44 +62,44 @@ class Backups:
             time.sleep(0.01)
         name = asked.user.encode().decode("latin-1")  # the password comes in that form
         if not users.admits(name, asked.password):
-            time.sleep(GUESS_S)
+            time.sleep(AUTH_DELAY_S)
             raise ClusterError(f"it knows no user {asked.user} with that password")
         if not users.may_all(name):
             raise ClusterError(f"{asked.user} may not read everything")
 
-    def _give(self, stream: socket.socket) -> None:
+    def _send(self, stream: socket.socket) -> None:
         """One at a time: a second one would only make both slower."""
-        if not self._one.acquire(blocking=False):
+        if not self._busy.acquire(blocking=False):
             raise ClusterError("it is making another backup")
         try:
             until = self._caught_up()
             stream.sendall(written(Ready()))
             if stream.recv(1):
-                self._pass_on(stream, until)
+                self._stream_dump(stream, until)
         finally:
-            self._one.release()
+            self._busy.release()
 
-    def _caught_up(self) -> Place:
+    def _caught_up(self) -> LogPosition:
         """The last entry applied here, once that includes all that any client of this node has seen."""
         store, gateway = self._serving.store, self._serving.gateway
 
-        def look() -> tuple[LogIndex, Place]:
-            return gateway.tally.newest, Place(index=store.last_applied, term=store.records.last_term)
+        def look() -> tuple[LogIndex, LogPosition]:
+            return gateway.tally.newest, LogPosition(index=store.last_applied, term=store.records.last_term)
 
-        wanted, place = self._looking.at(look)
+        wanted, place = self._core_query.run(look)
         end = time.monotonic() + CATCH_UP_S
         while place.index < wanted:
             if time.monotonic() > end:
                 raise ClusterError("it is far behind the others: ask another node")
             time.sleep(0.02)
-            _, place = self._looking.at(look)
+            _, place = self._core_query.run(look)
         return place
 
-    def _pass_on(self, stream: socket.socket, until: Place) -> None:
+    def _stream_dump(self, stream: socket.socket, until: LogPosition) -> None:
         """Without TLS, the process that reads writes to the connection itself, and this one has nothing to do."""
         reads = command(self._directory, VERSION, self._cluster, until)
         if isinstance(stream, ssl.SSLSocket):
-            _encrypt(reads, stream)
+            _send_over_tls(reads, stream)
             return
         stream.settimeout(None)
         stream.setsockopt(socket.SOL_SOCKET, socket.SO_SNDTIMEO, struct.pack("ll", int(SILENT_S), 0))
@@ -108,7 +108,7 @@ class Backups:
         )
 
 
-def _encrypt(reads: list[str], stream: ssl.SSLSocket) -> None:
+def _send_over_tls(reads: list[str], stream: ssl.SSLSocket) -> None:
     """Pass on what a process reads."""
     with subprocess.Popen(  # noqa: S603  # our own program
         reads, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, env=child_environment()

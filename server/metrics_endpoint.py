@@ -5,12 +5,12 @@ from collections.abc import Callable, Mapping
 
 from kvstore.commands.acl_users import DEFAULT
 from kvstore.session.auth import Users
-from server.monitoring.auth import Guard
+from server.monitoring.auth import BasicAuth
 from server.monitoring.http_server import MetricsServer, Route
 from server.net.tls import Tls
 
 
-def metrics_on(
+def metrics_server_factory(
     listener: socket.socket, tls: Tls | None, *, is_open: bool
 ) -> Callable[[Mapping[str, Route], Users], MetricsServer]:
     """Serve on `listener` what is given later.
@@ -30,7 +30,7 @@ def metrics_on(
             listener,
             routes,
             context=None if tls is None else tls.accepting,
-            guard=Guard(admit),
+            guard=BasicAuth(admit),
             is_open=lambda: is_open and users.are_let_in and users.may(DEFAULT, "INFO"),
             knows_users=lambda: users.are_known,
         )

@@ -14,7 +14,7 @@ from kvstore.wiring import ServingActors
 from messages.ids import Instant, NodeId
 from messages.members import version_of
 from messages.versions import NEWEST
-from server.admin import Administration
+from server.admin import MembershipAdmin
 from server.monitoring.monitor import Monitor
 from server.net.address import Address
 from server.net.errors import ClusterError
@@ -26,16 +26,16 @@ from util.version import VERSION
 RAFT: Final = "raft"
 """The section of INFO that `typed-raft status` reads."""
 
-LOOK_EVERY_S: Final = 0.1
+QUORUM_CACHE_S: Final = 0.1
 """It shows no sooner that a node has fallen silent."""
 
 
-class Facts:
+class NodeInfo:
     """The port `sessions.Node`; used on the core's thread, where store and gateway run, too."""
 
     serving: ServingActors
     monitor: Monitor
-    administration: Administration
+    administration: MembershipAdmin
     network: Network
     guests: Guests
     """Given once they are built."""
@@ -125,7 +125,7 @@ class Facts:
 
     def missing(self) -> str:
         """Why nobody can lead, if that is because too few nodes are heard here; thousands may ask at once."""
-        if now() >= self._missing[0] + LOOK_EVERY_S:
+        if now() >= self._missing[0] + QUORUM_CACHE_S:
             self._missing = now(), self.administration.missing()
         return self._missing[1]
 

@@ -30,18 +30,18 @@ from messages.store import Identified
 from messages.versions import NEWEST
 from recording import Recorder, source_digest, wire_recorded
 from server import resources
-from server.admin import Administration
-from server.backup_service import Backups
+from server.admin import MembershipAdmin
+from server.backup_service import BackupService
 from server.log import Log
-from server.monitoring.core_query import Looking
-from server.monitoring.disk_usage import Space
+from server.monitoring.core_query import CoreQuery
+from server.monitoring.disk_usage import DiskUsage
 from server.monitoring.http_server import MetricsServer, Route
-from server.monitoring.metrics import Watched
-from server.monitoring.monitor import Monitor, SeenRuntime
-from server.monitoring.probes import Commits, TimedStorage, Turns
+from server.monitoring.metrics import MetricSources
+from server.monitoring.monitor import Monitor, MonitoredRuntime
+from server.monitoring.probes import CommitProbe, RequestProbe, TimedStorage
 from server.net.address import Address as Place
 from server.net.hello import Joiner, Reply
-from server.node_info import Facts
+from server.node_info import NodeInfo
 from server.peers.identity import Identity
 from server.peers.transport import TCP, Network
 from server.security.invite_port import Guests, Hosts, NoGuests, welcoming
@@ -53,7 +53,7 @@ from util.log_message import LogMessage
 from util.threads import stop_on_thread_failure
 from util.version import VERSION
 
-ENDS: Final = (signal.SIGTERM, signal.SIGINT)
+STOP_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
 """What ends a node; blocked before any thread starts, so that only the main thread gets them."""
 
 SETTINGS: Final = replace(
@@ -73,28 +73,28 @@ SETTINGS: Final = replace(
 )
 """The profile `cluster`, for a transport without datagrams, and machines that are busy now and then."""
 
-LAST_WORDS_S: Final = 0.2
+TRAIL_FLUSH_S: Final = 0.2
 """A node that is ended waits no longer for its trail to reach the file."""
 
-HAND_OVER_S: Final = 1.5
+TRANSFER_TIMEOUT_S: Final = 1.5
 """A leader that is ended waits no longer for another one."""
 
-LAST_ANSWERS_S: Final = 0.1
+DRAIN_REPLIES_S: Final = 0.1
 """What was under way is answered by the new leader within this, or not at all by this node."""
 
-SWITCH_S: Final = 0.0005
+GIL_SWITCH_S: Final = 0.0005
 """A thread that works gives way to another so soon, rather than after 5 ms: the log store's needs the interpreter a
 dozen times for each transaction, and all wait for that while the core applies large entries."""
 
-CLOCK_S: Final = 1.0
+HOUSEKEEPING_S: Final = 1.0
 """Interval of the periodic work: garbage collection, and the survey of members."""
 
-OF_REQUESTS: Final = frozenset({"entry.committed", "append.rejected", "append.goes_along", "datagram.rejected"})
+PER_REQUEST_EVENTS: Final = frozenset({"entry.committed", "append.rejected", "append.goes_along", "datagram.rejected"})
 """Events that come with each request, or may; only a full trail has them."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Options:
+class NodeOptions:
     """What the command line says of a node that is founded."""
 
     directory: Path
@@ -113,28 +113,28 @@ class Options:
 class NodeProcess:
     """One running node; it ends on SIGTERM, or when anything fails, with the reason (fail-stop)."""
 
-    def __init__(self, who: Identity, options: Options, log: Log) -> None:
+    def __init__(self, identity: Identity, options: NodeOptions, log: Log) -> None:
         self._log: Final = log
-        self._who: Final = who
+        self._identity: Final = identity
         self._options: Final = options
         self._seed: Final = secrets.token_hex(8)
-        self._process: Final = f"{who.node}.{secrets.token_hex(4)}"
-        self._peers: Final = tuple(node for node in who.members if node != who.node)
+        self._process: Final = f"{identity.node}.{secrets.token_hex(4)}"
+        self._peers: Final = tuple(node for node in identity.members if node != identity.node)
         self._storage: Final = TimedStorage.open(
-            options.directory, me=who.node, cluster=self._peers, version=VERSION_OF_CLUSTERS
+            options.directory, me=identity.node, cluster=self._peers, version=VERSION_OF_CLUSTERS
         )
-        bound = ClockBound(options.directory / who.node)
+        bound = ClockBound(options.directory / identity.node)
         self._clock: Final = LogicalClock(max(time.time_ns() // 1000, bound.value), bound.reserve)
         self._trail: Final = self._open_trail()
         self._audit: Final = audit_log(
-            self._write, node=who.node, clock=now, logical_clock=lambda: self._clock.value, level=options.trail
+            self._write, node=identity.node, clock=now, logical_clock=lambda: self._clock.value, level=options.trail
         )
         self._failing: Final = threading.Lock()
-        self._facts: Final = Facts(who, options.address, options.memory_max)
+        self._info: Final = NodeInfo(identity, options.address, options.memory_max)
         self._consensus: Address[ConsensusMessage]
         self._handed_over: Final[queue.SimpleQueue[HandedOver]] = queue.SimpleQueue()
         self._network: Network
-        self._administration: Administration
+        self._administration: MembershipAdmin
         self._guests: Guests
         self._is_removed = False
         self._last_elected: tuple[int, str] | None = None
@@ -144,7 +144,7 @@ class NodeProcess:
         if self._options.trail == "off":
             return None
         opening = Opening(
-            node=self._who.node,
+            node=self._identity.node,
             peers=self._peers,
             settings=self._options.settings,
             seed=self._seed,
@@ -158,30 +158,30 @@ class NodeProcess:
         return Trail(self._options.directory / "trail", opening, rotation=rotation, clock=now)
 
     def _write(self, record: EventDict) -> None:
-        if self._trail is not None and (self._options.trail == "full" or record["event"] not in OF_REQUESTS):
+        if self._trail is not None and (self._options.trail == "full" or record["event"] not in PER_REQUEST_EVENTS):
             self._trail.write(record)
 
     def run(self, network: Callable[[LogicalClock, "NodeProcess"], Network]) -> Never:
         """Serve until a signal comes, or until any thread fails."""
         stop_on_thread_failure(self.fail)
         intake = self._network = network(self._clock, self)
-        runtime = SeenRuntime(bound=intake.listener, clock=self._clock, fail_stop=self.fail, intake=intake)
+        runtime = MonitoredRuntime(bound=intake.listener, clock=self._clock, fail_stop=self.fail, intake=intake)
         self._wire(runtime, intake)
         self.audit.info("node.started", version=VERSION, port=self._options.address.port)
-        self._facts.serving.to_store.tell(Identified(cluster=self._who.cluster))
+        self._info.serving.to_store.tell(Identified(cluster=self._identity.cluster))
         intake.timekeeper.update()  # before anybody can ask for anything
-        resources.begin()
-        sys.setswitchinterval(SWITCH_S)
+        resources.tune_gc()
+        sys.setswitchinterval(GIL_SWITCH_S)
         runtime.run()
         intake.start()
         if self._options.metrics is not None:
-            self._options.metrics(self._facts.monitor.routes(), self._facts.serving.gateway.users).start()
-        threading.Thread(target=self._keep_time, args=(runtime,), name="time of day", daemon=True).start()
-        ended = signal.sigwait(ENDS)  # with a time limit, Python makes up a signal after SIGSTOP and SIGCONT
+            self._options.metrics(self._info.monitor.routes(), self._info.serving.gateway.users).start()
+        threading.Thread(target=self._housekeeping, args=(runtime,), name="time of day", daemon=True).start()
+        ended = signal.sigwait(STOP_SIGNALS)  # with a time limit, Python makes up a signal after SIGSTOP and SIGCONT
         name = signal.Signals(ended).name
         if not self._is_removed:
             self._log.say(LogMessage("info", "node.stopping", f"Received {name}, shutting down.", signal=name))
-        self._hand_over()
+        self._transfer_leadership()
         self.audit.info("node.stopped", signal=name)
         with self._failing:  # a failure in progress exits first, with its own code
             self._exit(0)
@@ -194,7 +194,7 @@ class NodeProcess:
             case Configured():
                 self._configured(message)
             case Ruled():
-                self._administration.hear(message)
+                self._administration.on_ruling(message)
             case Surveyed():
                 self._administration.surveyed = message
             case _:
@@ -205,12 +205,12 @@ class NodeProcess:
         self._network.timekeeper.configure(configuration)
         if not message.is_committed:
             return
-        if all(member.node != self._who.node for member in configuration.members):
-            if configuration.next > int(self._who.node, 16):
+        if all(member.node != self._identity.node for member in configuration.members):
+            if configuration.next > int(self._identity.node, 16):
                 self.removed()
             return
         self._network.configured(configuration)
-        self._facts.identity = self._network.register.identity
+        self._info.identity = self._network.register.identity
 
     def join(self, joiner: Joiner) -> Reply:
         """Somebody wants to be a member."""
@@ -222,7 +222,7 @@ class NodeProcess:
             self._is_removed = True
             self._guests.leave()
             text = (
-                f"Node {self._who.node} was removed from its cluster, and ends. To let it join again, delete "
+                f"Node {self._identity.node} was removed from its cluster, and ends. To let it join again, delete "
                 f"{self._options.directory}, and start it with --join or an invitation."
             )
             self._log.say(LogMessage("warning", "node.removed", text))
@@ -232,7 +232,9 @@ class NodeProcess:
         """Log each new leader, and the loss of a known one."""
         term, leader = message.term, message.leader
         if leader is not None:
-            text = f"Node {leader}{' (this node)' if leader == self._who.node else ''} became leader in term {term}."
+            text = (
+                f"Node {leader}{' (this node)' if leader == self._identity.node else ''} became leader in term {term}."
+            )
             if (term, leader) != self._last_elected:
                 self._log.say(LogMessage("info", "leader.elected", text, leader=leader, term=term))
             elif not self._has_leader:
@@ -243,111 +245,114 @@ class NodeProcess:
             self._log.say(LogMessage("warning", "leader.lost", f"No known leader in term {term}.", term=term))
         self._has_leader = leader is not None
 
-    def _hand_over(self) -> None:
+    def _transfer_leadership(self) -> None:
         """Let another node lead before this one stops, and answer what is under way (thesis §3.10)."""
         while not self._handed_over.empty():
             self._handed_over.get()  # what came of an earlier transfer
         self._consensus.tell(HandOver(at=now()))
         with contextlib.suppress(queue.Empty):
-            self._handed_over.get(timeout=HAND_OVER_S)
-        time.sleep(LAST_ANSWERS_S)
+            self._handed_over.get(timeout=TRANSFER_TIMEOUT_S)
+        time.sleep(DRAIN_REPLIES_S)
 
     @property
     def audit(self) -> FilteringBoundLogger:
         """Events of the process itself."""
         return self._audit.bind(actor="node")
 
-    def moved(self, who: Identity) -> None:
+    def moved(self, identity: Identity) -> None:
         """Another node is found elsewhere now."""
-        self._facts.identity = who
+        self._info.identity = identity
 
-    def _keep_time(self, runtime: SeenRuntime) -> Never:
-        anew_at = now() + resources.ANEW_EVERY_S
+    def _housekeeping(self, runtime: MonitoredRuntime) -> Never:
+        full_at = now() + resources.FULL_COLLECTION_S
         while True:
-            time.sleep(CLOCK_S)
-            is_anew = now() >= anew_at
-            runtime.on_core(resources.begin_anew if is_anew else resources.go_on)
-            if is_anew:
-                anew_at = now() + resources.ANEW_EVERY_S
+            time.sleep(HOUSEKEEPING_S)
+            is_full = now() >= full_at
+            runtime.on_core(resources.collect_all if is_full else resources.collect_recent)
+            if is_full:
+                full_at = now() + resources.FULL_COLLECTION_S
             versions = tuple((node, each.knows) for node, each in self._network.met().items())
             self._consensus.tell(Known(versions=versions, at=now()))
             self._consensus.tell(Survey(at=now()))
-            self._administration.tell_moves(self._network.told)
+            self._administration.record_moves(self._network.told)
 
-    def _wire(self, runtime: SeenRuntime, network: Network) -> None:
+    def _wire(self, runtime: MonitoredRuntime, network: Network) -> None:
         """Build the actors, around recording seams where all is recorded."""
-        turns, commits = Turns(network.connections), Commits(self._log_leadership)
-        self._facts.serving = serving = ServingActors(
+        requests, commits = RequestProbe(network.connections), CommitProbe(self._log_leadership)
+        self._info.serving = serving = ServingActors(
             process=self._process,
-            connections=turns,
-            node=self._facts,
+            connections=requests,
+            node=self._info,
             password=self._options.password,
             memory_max=self._options.memory_max,
         )
         application = commits.around(serving)
         replica = Replica(
-            me=self._who.node,
+            me=self._identity.node,
             peers=self._peers,
             settings=self._options.settings,
             seed=self._seed,
             audit=self._audit,
             datagrams=network,
             storage=self._storage,
-            restored=(Founded(configuration=self._who.last_configuration, knows=NEWEST), *self._storage.restored()),
+            restored=(
+                Founded(configuration=self._identity.last_configuration, knows=NEWEST),
+                *self._storage.restored(),
+            ),
             storage_waits=True,
             framing=TCP,
             superior=self,
         )
         if self._trail is not None and self._options.trail == "full":
-            recorder = Recorder(self._trail, node=self._who.node, clock=now, logical_clock=self._clock)
+            recorder = Recorder(self._trail, node=self._identity.node, clock=now, logical_clock=self._clock)
             self._consensus = wire_recorded(
                 runtime, replica, network, recorder, started_at=now(), application=application
             )
         else:
             self._consensus = wire(runtime, replica, started_at=now(), application=application)
-        self._administration = self._facts.administration = Administration(
+        self._administration = self._info.administration = MembershipAdmin(
             self._consensus.tell,
             lambda: serving.store.leads,
             lambda: network.register.identity,
             network.silent,
             network.met,
         )
-        self._facts.network = network
-        network.clients = turns.to(serving.to_gateway)
+        self._info.network = network
+        network.clients = requests.to(serving.to_gateway)
         network.timekeeper.tell_store = serving.to_store.tell
-        watched = Watched(
+        sources = MetricSources(
             serving=serving,
             standing=runtime.standing,
             linked=network.linked,
             commits=commits,
-            turns=turns,
+            requests=requests,
             storage=self._storage,
-            space=Space(self._options.directory / self._who.node),
+            space=DiskUsage(self._options.directory / self._identity.node),
             memory_max=self._options.memory_max or 0,
             log_lines_dropped=lambda: self._log.stream.dropped,
         )
-        self._let_look(watched, runtime, network)
+        self._wire_services(sources, runtime, network)
 
-    def _let_look(self, watched: Watched, runtime: SeenRuntime, network: Network) -> None:
+    def _wire_services(self, sources: MetricSources, runtime: MonitoredRuntime, network: Network) -> None:
         """Give backups, invitations and figures to who asks for them."""
-        looking = Looking(runtime.on_core)
+        core_query = CoreQuery(runtime.on_core)
 
-        def refused(who: str, reason: str) -> None:
-            runtime.on_core(lambda: network.refused(who, reason))
+        def refused(peer: str, reason: str) -> None:
+            runtime.on_core(lambda: network.refused(peer, reason))
 
-        backups = Backups(
-            directory=self._options.directory / self._who.node,
-            cluster=self._who.cluster,
-            serving=watched.serving,
-            looking=looking,
+        backups = BackupService(
+            directory=self._options.directory / self._identity.node,
+            cluster=self._identity.cluster,
+            serving=sources.serving,
+            core_query=core_query,
         )
-        self._facts.guests = self._guests = self._options.hosts(
-            lambda joiner: looking.at(lambda: network.admission.reply(joiner)), lambda: network.register.identity
+        self._info.guests = self._guests = self._options.hosts(
+            lambda joiner: core_query.run(lambda: network.admission.reply(joiner)), lambda: network.register.identity
         )
         network.visited_by(backups.take, welcoming(self._guests, refused))
-        build = {"version": VERSION, "cluster": self._who.cluster, "node": self._who.node}
-        self._facts.monitor = Monitor(
-            watched, looking, self._options.settings, build, lambda: self._facts.identity.members
+        build = {"version": VERSION, "cluster": self._identity.cluster, "node": self._identity.node}
+        self._info.monitor = Monitor(
+            sources, core_query, self._options.settings, build, lambda: self._info.identity.members
         )
 
     def fail(self, error: BaseException) -> None:
@@ -363,7 +368,7 @@ class NodeProcess:
     def _exit(self, code: int) -> Never:
         try:
             if self._trail is not None:
-                self._trail.close(within_s=LAST_WORDS_S)
+                self._trail.close(within_s=TRAIL_FLUSH_S)
             self._log.stream.drain()
         finally:
             os._exit(code)

@@ -17,26 +17,26 @@ _MIDDLE: Final = 10
 
 _NEVER: Final = 2**31 - 1
 
-ANEW_EVERY_S: Final = 3600.0
+FULL_COLLECTION_S: Final = 3600.0
 """Clients that leave in the middle of a request let some kilobytes lie until then."""
 
 
-def begin() -> None:
-    """From now on, nothing that is there is looked at, and what comes only while it is new, or by `go_on`."""
+def tune_gc() -> None:
+    """From now on, nothing that is there is looked at, and what comes only while it is new, or by `collect_recent`."""
     gc.freeze()
     gc.set_threshold(_YOUNG, _MIDDLE, _NEVER)
 
 
-def go_on() -> None:
+def collect_recent() -> None:
     """Look at what has come since the last time, and then no more; best when nothing is worked out."""
     gc.collect()
     gc.freeze()
 
 
-def begin_anew() -> None:
+def collect_all() -> None:
     """Look at everything: what refers to itself, and was in use whenever this has gone on, is free by now."""
     gc.unfreeze()
-    go_on()
+    collect_recent()
 
 
 _LIMITS: Final = (Path("/sys/fs/cgroup/memory.max"), Path("/sys/fs/cgroup/memory/memory.limit_in_bytes"))

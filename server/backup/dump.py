@@ -13,17 +13,17 @@ from pathlib import Path
 from typing import Final
 
 from messages.ids import LogIndex, Term
-from server.backup.image import Place, backup_of
+from server.backup.image import LogPosition, stream_backup
 from util.installation import python_command
 
 NICENESS: Final = 10
 """Not more: while it reads, the node's write-ahead log grows, so it has to get on with it on a busy machine, too."""
 
-BYTES_A_SECOND: Final = 45_000_000
+BYTES_PER_SECOND: Final = 45_000_000
 """No more is sent: those who serve clients use the same disk and processors."""
 
 
-def command(directory: Path, release: str, cluster: str, until: Place) -> list[str]:
+def command(directory: Path, release: str, cluster: str, until: LogPosition) -> list[str]:
     """The command line of the child process; start it with `child_environment()`."""
     return [*python_command(__name__), str(directory), release, cluster, str(until.index), str(until.term)]
 
@@ -34,10 +34,10 @@ def main() -> None:
     signal.pthread_sigmask(signal.SIG_SETMASK, ())
     os.nice(NICENESS)
     directory, release, cluster, index, term = sys.argv[1:]
-    until = Place(index=LogIndex(int(index)), term=Term(int(term)))
+    until = LogPosition(index=LogIndex(int(index)), term=Term(int(term)))
     try:
         with sys.stdout.buffer as out:
-            for piece in evenly(backup_of(Path(directory), release, cluster, until)):
+            for piece in throttle(stream_backup(Path(directory), release, cluster, until)):
                 out.write(piece)
                 if os.getppid() != node:
                     os._exit(1)
@@ -45,14 +45,14 @@ def main() -> None:
         os._exit(1)
 
 
-def evenly(pieces: Iterable[bytes]) -> Iterator[bytes]:
-    """The same, each so late that no more than `BYTES_A_SECOND` come."""
+def throttle(pieces: Iterable[bytes]) -> Iterator[bytes]:
+    """The same, each so late that no more than `BYTES_PER_SECOND` come."""
     due = time.monotonic()
     for piece in pieces:
         now = time.monotonic()
         if due > now:
             time.sleep(due - now)
-        due = max(due, now) + len(piece) / BYTES_A_SECOND
+        due = max(due, now) + len(piece) / BYTES_PER_SECOND
         yield piece
 
 

@@ -65,7 +65,7 @@ class Readable(Protocol):
         """So many bytes, and fewer only at the end."""
 
 
-def written(head: Head, rows: Iterable[Row]) -> Iterator[bytes]:
+def encode_backup(head: Head, rows: Iterable[Row]) -> Iterator[bytes]:
     """All of a backup, piece by piece; where `rows` raises BackupError, that is said in the place of the end."""
     yield MAGIC + b"%d\n" % FORMAT
     yield _block(0, b"h" + msgspec.json.encode(head))
@@ -88,7 +88,7 @@ def written(head: Head, rows: Iterable[Row]) -> Iterator[bytes]:
     yield _block(number, b"e" + msgspec.json.encode(End(records=records)))
 
 
-def refused(error: BackupError) -> Iterator[bytes]:
+def encode_error(error: BackupError) -> Iterator[bytes]:
     """A backup that never began, and why."""
     yield MAGIC + b"%d\n" % FORMAT
     yield _block(0, b"!" + str(error).encode())
@@ -102,7 +102,7 @@ def _checksum(number: int, content: bytes) -> int:
     return zlib.crc32(content, zlib.crc32(number.to_bytes(8, "big")))
 
 
-class Reader:
+class BackupReader:
     """Reads a backup from its beginning; whatever is wrong with it raises BackupError, which names `name`.
 
     Each block is given to `keep`, if there is one, with all that surrounds it, once it is known to be whole.

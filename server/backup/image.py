@@ -19,13 +19,13 @@ from messages.entry import Entry
 from messages.ids import LogIndex, NodeId, Term
 from messages.members import Configuration
 from messages.snapshot import Record
-from server.backup.format import BackupError, Head, Row, refused, written
-from server.backup.import_replica import converted
+from server.backup.format import BackupError, Head, Row, encode_backup, encode_error
+from server.backup.import_replica import convert_replica
 from storage.connection import check_version, entry_rows, identity_of, read_only, record_rows, state_of, version_of
 from storage.rows import AS_BYTES, Identity, RecordRow, State, entry_from, is_whole, record_from, shown
 from storage.schema import DATABASE, VERSIONS_OF_CLUSTERS
 
-PATIENCE_S: Final = 10.0
+ENTRY_TIMEOUT_S: Final = 10.0
 """What is committed is on the disk of a majority; on this one it may be later."""
 
 _TERM_AT: Final = "SELECT term FROM entries WHERE log_index = ?"
@@ -33,7 +33,7 @@ _CONTENT: Final = "SELECT content FROM records WHERE name = ?"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Place:
+class LogPosition:
     """An entry of the log."""
 
     index: LogIndex
@@ -49,7 +49,7 @@ class Image:
     """The latest members of its cluster that this replica knows, if they have ever changed."""
     version: int
     """Of the data directory that could hold them."""
-    last: Place
+    last: LogPosition
     rows: Iterator[Row]
 
     @property
@@ -61,7 +61,7 @@ class Image:
 
 
 @contextmanager
-def image_of(directory: Path, until: Place | None = None) -> Iterator[Image]:
+def open_image(directory: Path, until: LogPosition | None = None) -> Iterator[Image]:
     """What the directory of one replica says up to the entry `until`, which is committed, or to its end.
 
     It may include more, if that is committed. Whatever is wrong raises BackupError.
@@ -82,9 +82,9 @@ def image_of(directory: Path, until: Place | None = None) -> Iterator[Image]:
             connection.close()
 
 
-def _state(connection: sqlite3.Connection, directory: Path, until: Place | None) -> State:
+def _state(connection: sqlite3.Connection, directory: Path, until: LogPosition | None) -> State:
     """Begin to read at a moment at which the entry `until` is there."""
-    end = time.monotonic() + PATIENCE_S
+    end = time.monotonic() + ENTRY_TIMEOUT_S
     while True:
         connection.execute("BEGIN")
         state = state_of(connection)
@@ -101,7 +101,7 @@ def _state(connection: sqlite3.Connection, directory: Path, until: Place | None)
 
 
 def _image(
-    connection: sqlite3.Connection, directory: Path, identity: Identity, state: State, until: Place | None
+    connection: sqlite3.Connection, directory: Path, identity: Identity, state: State, until: LogPosition | None
 ) -> Image:
     version = version_of(connection)
     last = LogIndex(state.last_index if until is None else max(until.index, state.snapshot_index))
@@ -112,12 +112,12 @@ def _image(
         configuration = configuration or _configuration(connection, directory)
         rows = _rows(connection, directory, state, changes)
     else:
-        version, term, rows = converted(_records(connection, directory), state, entries)
+        version, term, rows = convert_replica(_records(connection, directory), state, entries)
     return Image(
         identity=identity,
         configuration=configuration,
         version=version,
-        last=Place(index=last, term=term),
+        last=LogPosition(index=last, term=term),
         rows=rows,
     )
 
@@ -204,11 +204,11 @@ def _records(connection: sqlite3.Connection, directory: Path) -> Iterator[Record
         yield record
 
 
-def backup_of(directory: Path, release: str, cluster: str, until: Place | None = None) -> Iterator[bytes]:
+def stream_backup(directory: Path, release: str, cluster: str, until: LogPosition | None = None) -> Iterator[bytes]:
     """All of a backup of it; what is wrong is said in it."""
     taken_at = datetime.now(UTC).isoformat(timespec="seconds")
     try:
-        with image_of(directory, until) as image:
+        with open_image(directory, until) as image:
             head = Head(
                 release=release,
                 version=image.version,
@@ -217,6 +217,6 @@ def backup_of(directory: Path, release: str, cluster: str, until: Place | None =
                 term=image.last.term,
                 taken_at=taken_at,
             )
-            yield from written(head, image.rows)
+            yield from encode_backup(head, image.rows)
     except BackupError as error:
-        yield from refused(error)
+        yield from encode_error(error)

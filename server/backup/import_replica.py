@@ -16,7 +16,9 @@ _VERSION: Final = 3
 """The first data directory that could hold plain strings under keys of Redis clients."""
 
 
-def converted(records: Iterable[Record], state: State, entries: Iterable[Entry]) -> tuple[int, Term, Iterator[Row]]:
+def convert_replica(
+    records: Iterable[Record], state: State, entries: Iterable[Entry]
+) -> tuple[int, Term, Iterator[Row]]:
     """The version of a data directory for it, the last term, and all keys as strings of database 0.
 
     Writes that were repeated count once, as they did there; all of it is in memory, as it was there.

@@ -11,7 +11,7 @@ _KEY: Final = KEY.encode()
 _GENERATION: Final = GENERATION.encode()
 
 
-class Keys:
+class KeyCounter:
     """Counts as records pass, in whatever order; `count` holds once all have."""
 
     def __init__(self) -> None:

@@ -13,21 +13,21 @@ from messages.ids import NodeId
 from messages.snapshot import Record
 from messages.versions import FIRST
 from server.backup.format import BackupError, Row
-from server.backup.image import Place
+from server.backup.image import LogPosition
 from storage import SqliteStorage, StorageError
 from storage.adopt import adopt
 from storage.connection import read_only, state_of, version_of
 from storage.schema import PRIVATE, VERSION_OF_CLUSTERS
 
 RESTORED: Final = "restored"
-_NOBODY: Final = NodeId("0000")
+_PLACEHOLDER_ID: Final = NodeId("0000")
 """Under that name it waits."""
 
-_TOGETHER: Final = 5_000
+_BATCH_RECORDS: Final = 5_000
 """So many records are written with each transaction."""
 
 
-def make(directory: Path, last: Place, rows: Iterable[Row], version: int) -> None:
+def restore_into(directory: Path, last: LogPosition, rows: Iterable[Row], version: int) -> None:
     """Keep all that `rows` say, as it was behind the entry `last`. Raises BackupError, StorageError.
 
     `version` is that of the data directory that they come from.
@@ -37,11 +37,11 @@ def make(directory: Path, last: Place, rows: Iterable[Row], version: int) -> Non
         directory.mkdir(PRIVATE, parents=True, exist_ok=True)
     found: list[Record] = []
     place, version = directory / RESTORED, max(version, VERSION_OF_CLUSTERS)
-    with closing(SqliteStorage.open(place, me=_NOBODY, cluster=(), version=version)) as storage:
+    with closing(SqliteStorage.open(place, me=_PLACEHOLDER_ID, cluster=(), version=version)) as storage:
         if storage.last_index():
             raise BackupError(f"{directory} has a backup already; name a new directory.")
         records = ((name.decode("latin-1"), content.decode("latin-1")) for name, content in rows)
-        while some := tuple(islice(records, _TOGETHER)):
+        while some := tuple(islice(records, _BATCH_RECORDS)):
             storage.stage_records(len(found), some)
             storage.sync()
             found += some
@@ -50,12 +50,12 @@ def make(directory: Path, last: Place, rows: Iterable[Row], version: int) -> Non
         storage.sync()
 
 
-def made(directory: Path) -> str:
+def restored_fingerprint(directory: Path) -> str:
     """What waits there: the same words wherever the same backup was restored, and none where nothing was.
 
     Raises StorageError.
     """
-    place = directory / RESTORED / _NOBODY
+    place = directory / RESTORED / _PLACEHOLDER_ID
     if not place.is_dir():
         return ""
     with closing(read_only(place)) as connection:
@@ -65,18 +65,18 @@ def made(directory: Path) -> str:
     return f"{state.snapshot_index}.{state.snapshot_term}.{state.records}.{state.records_checksum:x}"
 
 
-def version_in(directory: Path) -> int:
+def restored_version(directory: Path) -> int:
     """At which version of the data a cluster begins with what waits there. Raises StorageError."""
-    place = directory / RESTORED / _NOBODY
+    place = directory / RESTORED / _PLACEHOLDER_ID
     if not place.is_dir():
         return FIRST
     with closing(read_only(place)) as connection:
         return version_of(connection)
 
 
-def begin_with(directory: Path, me: NodeId, members: Iterable[NodeId]) -> None:
+def adopt_restored(directory: Path, me: NodeId, members: Iterable[NodeId]) -> None:
     """What waits there belongs to node `me` from now on, if there is anything. Raises StorageError."""
-    place = directory / RESTORED / _NOBODY
+    place = directory / RESTORED / _PLACEHOLDER_ID
     if place.is_dir():
         adopt(place, directory / me, me, tuple(sorted({me, *members})))
         place.parent.rmdir()

@@ -6,12 +6,12 @@ from pathlib import Path
 
 from actors.consensus.quorum import majority
 from server.backup.format import BackupError
-from server.backup.image import Image, image_of
+from server.backup.image import Image, open_image
 from storage.schema import replicas_in
 
 
 @contextmanager
-def taken_over(directories: Collection[Path], *, incomplete: bool) -> Iterator[Image]:
+def open_newest_image(directories: Collection[Path], *, incomplete: bool) -> Iterator[Image]:
     """What their cluster had acknowledged: in a majority, the log with the latest end has all of it (Raft §5.4.1).
 
     Raises BackupError; unless `incomplete`, also where fewer of them are there.
@@ -20,14 +20,14 @@ def taken_over(directories: Collection[Path], *, incomplete: bool) -> Iterator[I
     ends = {}
     founders: set[tuple[str, ...]] = set()
     for place in places:
-        with image_of(place) as image:
+        with open_image(place) as image:
             ends[image.identity.replica] = (image.last.term, image.last.index, place)
             if image.configuration is None:
                 founders.add(image.identity.members)
     if len(founders) > 1:
         raise BackupError("These directories belong to different clusters: name those of one.")
     _, _, best = max(ends.values())
-    with image_of(best) as image:
+    with open_image(best) as image:
         found = [node for node in image.voters if node in ends]
         if len(found) < majority(len(image.voters)) and not incomplete:
             raise BackupError(

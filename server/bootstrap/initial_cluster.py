@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Final
 
 from messages.ids import NodeId
-from server.backup.restore import made, version_in
+from server.backup.restore import restored_fingerprint, restored_version
 from server.bootstrap.join import Entrant, Entry
 from server.bootstrap.responder import Reception
 from server.net.address import Address
@@ -76,8 +76,10 @@ def found(
                 f"{directory} belongs to no cluster yet, and was to join one: start it as before, or name a new one."
             )
         else:
-            who = _founded(papers.disk, address, cluster or (address,), made(directory), listener, tls, say)
-            who = who.at_version(version_in(directory))
+            who = _founded(
+                papers.disk, address, cluster or (address,), restored_fingerprint(directory), listener, tls, say
+            )
+            who = who.at_version(restored_version(directory))
         who = replace(who, members={**who.members, who.node: address})
         if known is None:
             papers.keep(who, has_begun=False)

@@ -8,10 +8,10 @@ import time
 from collections.abc import Callable
 from typing import Final, TypeAlias
 
-GUESS_S: Final = 1.0
+AUTH_DELAY_S: Final = 1.0
 """Who gives a wrong password waits for so long until he hears of it."""
 
-GUESSES_MAX: Final = 8
+ATTEMPTS_MAX: Final = 8
 """So many may wait for that; meanwhile only passwords are looked at that were right before."""
 
 KNOWN_MAX: Final = 100
@@ -20,19 +20,19 @@ Admit: TypeAlias = Callable[[str, str], bool]
 """Whether somebody with that name and password may look."""
 
 
-class CrowdedError(Exception):
+class TooManyAttemptsError(Exception):
     """Too many guess at passwords for another one to be looked at."""
 
 
-class Guard:
+class BasicAuth:
     """Any thread may ask. Who guesses fast keeps nobody out who was let in before, such as Prometheus."""
 
     def __init__(self, admit: Admit) -> None:
         self._admit: Final = admit
-        self._room: Final = threading.Semaphore(GUESSES_MAX)
+        self._slots: Final = threading.Semaphore(ATTEMPTS_MAX)
         self._known: Final[set[bytes]] = set()
 
-    def lets_in(self, authorization: str) -> bool:
+    def admits(self, authorization: str) -> bool:
         """Whether that header of a request names a user who may look; late, when it does not. Raises CrowdedError."""
         given = _credentials(authorization)
         if given is None:
@@ -40,15 +40,15 @@ class Guard:
         digest = hashlib.sha256(authorization.encode()).digest()
         if digest in self._known and self._admit(*given):
             return True
-        if not self._room.acquire(blocking=False):
-            raise CrowdedError
+        if not self._slots.acquire(blocking=False):
+            raise TooManyAttemptsError
         try:
             if not self._admit(*given):
                 self._known.discard(digest)
-                time.sleep(GUESS_S)
+                time.sleep(AUTH_DELAY_S)
                 return False
         finally:
-            self._room.release()
+            self._slots.release()
         if len(self._known) >= KNOWN_MAX:
             self._known.clear()
         self._known.add(digest)

@@ -4,19 +4,19 @@ import queue
 from collections.abc import Callable
 from typing import Final, TypeVar
 
-PATIENCE_S: Final = 2.0
+TIMEOUT_S: Final = 2.0
 """A core that is busy for longer serves nobody."""
 
 T = TypeVar("T")
 
 
-class Looking:
+class CoreQuery:
     """`on_core` has the core's thread do something soon."""
 
     def __init__(self, on_core: Callable[[Callable[[], object]], None]) -> None:
         self._on_core: Final = on_core
 
-    def at(self, look: Callable[[], T]) -> T:
+    def run(self, look: Callable[[], T]) -> T:
         """What `look` finds there; raises what it raises, and TimeoutError when the core does not get to it."""
         found: queue.SimpleQueue[tuple[T | None, Exception | None]] = queue.SimpleQueue()
 
@@ -28,9 +28,9 @@ class Looking:
 
         self._on_core(do)
         try:
-            seen, error = found.get(timeout=PATIENCE_S)
+            seen, error = found.get(timeout=TIMEOUT_S)
         except queue.Empty:
-            raise TimeoutError(f"the core has not answered for {PATIENCE_S:.0f} s") from None
+            raise TimeoutError(f"the core has not answered for {TIMEOUT_S:.0f} s") from None
         if error is not None:
             raise error
         return seen  # type: ignore[return-value]  # it is what `look` has returned

@@ -7,7 +7,7 @@ from typing import Final
 import msgspec
 
 from messages.ids import NodeId
-from server.monitoring.metrics import Watched
+from server.monitoring.metrics import MetricSources
 
 PAGE: Final = Path(__file__).with_name("live.html")
 HEADERS: Final = {
@@ -26,7 +26,7 @@ class Member(msgspec.Struct, frozen=True, kw_only=True):
     lag: int | None
 
 
-class Live(msgspec.Struct, frozen=True, kw_only=True):
+class DashboardState(msgspec.Struct, frozen=True, kw_only=True):
     """What the page shows; nothing of it was stored by a client."""
 
     node: str
@@ -42,17 +42,19 @@ class Live(msgspec.Struct, frozen=True, kw_only=True):
     memory: int
 
 
-def live(watched: Watched, node: NodeId, cluster: str, addresses: Callable[[], Mapping[NodeId, object]]) -> Live:
+def dashboard_state(
+    sources: MetricSources, node: NodeId, cluster: str, addresses: Callable[[], Mapping[NodeId, object]]
+) -> DashboardState:
     """As it is now; on the core's thread."""
-    standing, linked, counts = watched.standing(), watched.linked(), watched.serving.gateway.tally.counts()
+    standing, linked, counts = sources.standing(), sources.linked(), sources.serving.gateway.tally.counts()
 
     def role(member: NodeId) -> str:
         if member != node and not linked.get(member, False):
             return "away"
         return "leader" if member == standing.leader else "follower"
 
-    keyspace = watched.serving.store.records.keyspace
-    return Live(
+    keyspace = sources.serving.store.records.keyspace
+    return DashboardState(
         node=node,
         cluster=cluster,
         term=standing.term,
@@ -61,8 +63,8 @@ def live(watched: Watched, node: NodeId, cluster: str, addresses: Callable[[], M
             for member, address in sorted(addresses().items())
         ),
         requests=counts.answered,
-        waits=watched.turns.durations.count,
-        waited_s=watched.turns.durations.total_s,
+        waits=sources.requests.durations.count,
+        waited_s=sources.requests.durations.total_s,
         clients=counts.clients,
         failed=sum(counts.failed.values()),
         keys=sum(keyspace.database(db).count for db in range(16)),

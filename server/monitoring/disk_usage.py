@@ -10,26 +10,26 @@ from typing import Final
 EVERY_S: Final = 5.0
 
 
-class Space:
+class DiskUsage:
     """Looks now, and then every few seconds."""
 
     def __init__(self, directory: Path) -> None:
         self.data_bytes = 0
         self.free_bytes = 0
         self._directory: Final = directory
-        self._look()
+        self._measure()
         self._is_over: Final = threading.Event()
-        threading.Thread(target=self._go_on, name="space", daemon=True).start()
+        threading.Thread(target=self._run, name="space", daemon=True).start()
 
     def close(self) -> None:
         """Look no more; for tests, a node just exits."""
         self._is_over.set()
 
-    def _go_on(self) -> None:
+    def _run(self) -> None:
         while not self._is_over.wait(EVERY_S):
-            self._look()
+            self._measure()
 
-    def _look(self) -> None:
+    def _measure(self) -> None:
         """A file that has gone meanwhile takes no room; what cannot be asked is as it was."""
         with contextlib.suppress(OSError):
             self.data_bytes = sum(_size(path) for path in os.scandir(self._directory))

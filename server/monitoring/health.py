@@ -13,7 +13,7 @@ BEHIND_MAX: Final = 10_000
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Finding:
+class CheckResult:
     """One thing that must hold, whether it does, and what was seen."""
 
     name: str
@@ -22,7 +22,7 @@ class Finding:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Condition:
+class ReadinessState:
     """What is looked at to say whether a node is ready, all at one instant."""
 
     at: Instant
@@ -30,50 +30,50 @@ class Condition:
     serves: Term
     """The newest term whose leader the store knows, and whose first entry it has applied."""
     applied: LogIndex
-    patience_s: float
+    leader_timeout_s: float
     """A follower that has not heard its leader for so long campaigns."""
 
 
-def readiness(condition: Condition) -> tuple[Finding, ...]:
+def readiness(condition: ReadinessState) -> tuple[CheckResult, ...]:
     """Whether clients of this node are served."""
     standing = condition.standing
     return (_leader(condition), _log(condition), _disk(standing))
 
 
-def _leader(condition: Condition) -> Finding:
+def _leader(condition: ReadinessState) -> CheckResult:
     standing = condition.standing
     leader = standing.leader
     silent_s = condition.at - standing.heard_at
     if leader is None:
-        return Finding(name="leader", holds=False, seen=f"nobody is known to lead term {standing.term}")
-    if silent_s > condition.patience_s:
-        return Finding(name="leader", holds=False, seen=f"{leader} was not heard for {silent_s:.1f} s")
+        return CheckResult(name="leader", holds=False, seen=f"nobody is known to lead term {standing.term}")
+    if silent_s > condition.leader_timeout_s:
+        return CheckResult(name="leader", holds=False, seen=f"{leader} was not heard for {silent_s:.1f} s")
     who = "this node" if standing.role is Role.LEADER else leader
-    return Finding(name="leader", holds=True, seen=f"{who} leads term {standing.term}")
+    return CheckResult(name="leader", holds=True, seen=f"{who} leads term {standing.term}")
 
 
-def _log(condition: Condition) -> Finding:
+def _log(condition: ReadinessState) -> CheckResult:
     behind = condition.standing.commit_index - condition.applied
     if condition.serves != condition.standing.term:
-        return Finding(name="log", holds=False, seen="what older leaders have committed is not all applied")
-    return Finding(name="log", holds=behind <= BEHIND_MAX, seen=f"{behind} committed entries are not applied")
+        return CheckResult(name="log", holds=False, seen="what older leaders have committed is not all applied")
+    return CheckResult(name="log", holds=behind <= BEHIND_MAX, seen=f"{behind} committed entries are not applied")
 
 
-def _disk(standing: Standing) -> Finding:
+def _disk(standing: Standing) -> CheckResult:
     seen = "nothing becomes durable: it is full, or hangs" if standing.disk_stands_still else "it takes what is written"
-    return Finding(name="disk", holds=not standing.disk_stands_still, seen=seen)
+    return CheckResult(name="disk", holds=not standing.disk_stands_still, seen=seen)
 
 
-def liveness(ask: Callable[[], float]) -> tuple[Finding, ...]:
+def liveness(ask: Callable[[], float]) -> tuple[CheckResult, ...]:
     """Whether the thread that everything depends on goes on: `ask` says how long it took to answer, or TimeoutError."""
     try:
         seen, holds = f"the core has answered within {ask() * 1000:.1f} ms", True
     except TimeoutError as error:
         seen, holds = str(error), False
-    return (Finding(name="core", holds=holds, seen=seen),)
+    return (CheckResult(name="core", holds=holds, seen=seen),)
 
 
-def as_text(findings: Iterable[Finding]) -> str:
+def as_text(findings: Iterable[CheckResult]) -> str:
     """A line each, and what comes of all."""
     findings = tuple(findings)
     lines = [f"[{'+' if each.holds else '-'}] {each.name}: {each.seen}" for each in findings]

@@ -17,54 +17,54 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from socketserver import BaseServer
 from typing import Final, TypeAlias
 
-from server.monitoring.auth import CrowdedError, Guard
+from server.monitoring.auth import BasicAuth, TooManyAttemptsError
 
-VISITORS_MAX: Final = 32
+CONNECTIONS_MAX: Final = 32
 """So many are answered at once."""
 
-LEAVES_WITHIN_S: Final = 0.1
+EVICTION_WAIT_S: Final = 0.1
 """Who was sent away is given so long to make room."""
 
 
-class Visitors:
+class ConnectionSlots:
     """By their addresses. Who has not shown yet that he may look makes room, the longest first: so health is reachable.
 
     One thread lets them in, and each of them has one of its own.
     """
 
     def __init__(self) -> None:
-        self._room: Final = threading.Semaphore(VISITORS_MAX)
+        self._slots: Final = threading.Semaphore(CONNECTIONS_MAX)
         self._lock: Final = threading.Lock()
-        self._strangers: Final[dict[object, socket.socket]] = {}
+        self._unauthenticated: Final[dict[object, socket.socket]] = {}
         """Another handle of each connection: TLS takes the first one over."""
 
     def enter(self, address: object, stream: socket.socket) -> bool:
         """Whether there is room for one more."""
-        if not self._room.acquire(blocking=False) and not self._make_room():
+        if not self._slots.acquire(blocking=False) and not self._evict_oldest():
             return False
         try:
             handle = stream.dup()
         except OSError:  # no more files can be opened now
-            self._room.release()
+            self._slots.release()
             return False
         with self._lock:
-            self._strangers[address] = handle
+            self._unauthenticated[address] = handle
         return True
 
-    def _make_room(self) -> bool:
+    def _evict_oldest(self) -> bool:
         while True:
             with self._lock:
-                oldest = next(iter(self._strangers), None)
+                oldest = next(iter(self._unauthenticated), None)
             if oldest is None:
                 return False
             self.known(oldest, is_welcome=False)
-            if self._room.acquire(timeout=LEAVES_WITHIN_S):
+            if self._slots.acquire(timeout=EVICTION_WAIT_S):
                 return True
 
     def known(self, address: object, *, is_welcome: bool = True) -> None:
         """This one may look, and stays until he is answered; or he may not, and is sent away."""
         with self._lock:
-            stream = self._strangers.pop(address, None)
+            stream = self._unauthenticated.pop(address, None)
         if stream is not None:
             if not is_welcome:
                 with contextlib.suppress(OSError):
@@ -74,13 +74,13 @@ class Visitors:
     def leave(self, address: object) -> None:
         """Give the place back."""
         self.known(address)
-        self._room.release()
+        self._slots.release()
 
 
-SILENT_S: Final = 10.0
+IDLE_TIMEOUT_S: Final = 10.0
 """Who says nothing, or reads nothing, for so long is closed."""
 
-CLOSES_WITHIN_S: Final = 0.5
+SHUTDOWN_POLL_S: Final = 0.5
 
 _LOG: Final = logging.getLogger("request.failed")
 
@@ -88,7 +88,7 @@ TEXT: Final = "text/plain; charset=utf-8"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Answer:
+class Response:
     """What one who looks is told; `more` follows, piece by piece, until it ends or he leaves."""
 
     body: bytes
@@ -98,7 +98,7 @@ class Answer:
     headers: Mapping[str, str] | None = None
 
 
-Route: TypeAlias = Callable[[Mapping[str, str]], Answer]
+Route: TypeAlias = Callable[[Mapping[str, str]], Response]
 """From the headers of a request to its answer."""
 
 IsOpen: TypeAlias = Callable[[], bool]
@@ -118,14 +118,14 @@ class MetricsServer:
         routes: Mapping[str, Route],
         *,
         context: ssl.SSLContext | None = None,
-        guard: Guard | None = None,
+        guard: BasicAuth | None = None,
         is_open: IsOpen = lambda: False,
         knows_users: Callable[[], bool] = lambda: True,
     ) -> None:
         self._server: Final = _Server(listener, routes, context, guard, is_open)
         self._server.knows_users = knows_users
         self._thread: Final = threading.Thread(
-            target=self._server.serve_forever, args=(CLOSES_WITHIN_S,), name="metrics", daemon=True
+            target=self._server.serve_forever, args=(SHUTDOWN_POLL_S,), name="metrics", daemon=True
         )
 
     def start(self) -> None:
@@ -147,7 +147,7 @@ class _Server(ThreadingHTTPServer):
         listener: socket.socket,
         routes: Mapping[str, Route],
         context: ssl.SSLContext | None,
-        guard: Guard | None,
+        guard: BasicAuth | None,
         is_open: IsOpen,
     ) -> None:
         super().__init__(listener.getsockname()[:2], _Handler, bind_and_activate=False)
@@ -157,18 +157,18 @@ class _Server(ThreadingHTTPServer):
         self.guard: Final = guard
         self.is_open: Final = is_open
         self._context: Final = context
-        self.visitors: Final = Visitors()
+        self.slots: Final = ConnectionSlots()
 
     def process_request(self, request: socket.socket | tuple[bytes, socket.socket], client_address: object) -> None:
         """On a thread of its own, if there is one left."""
         assert isinstance(request, socket.socket)
-        if not self.visitors.enter(client_address, request):
+        if not self.slots.enter(client_address, request):
             self.shutdown_request(request)
             return
         try:
             super().process_request(request, client_address)
         except RuntimeError:  # the thread could not be started, so it cannot release its slot
-            self.visitors.leave(client_address)
+            self.slots.leave(client_address)
             raise
 
     def process_request_thread(
@@ -178,12 +178,12 @@ class _Server(ThreadingHTTPServer):
         try:
             super().process_request_thread(request, client_address)
         finally:
-            self.visitors.leave(client_address)
+            self.slots.leave(client_address)
 
     def finish_request(self, request: socket.socket | tuple[bytes, socket.socket], client_address: object) -> None:
         """In TLS, if there is any."""
         assert isinstance(request, socket.socket)
-        request.settimeout(SILENT_S)
+        request.settimeout(IDLE_TIMEOUT_S)
         if self._context is None:
             _Handler(request, client_address, self)
             return
@@ -203,7 +203,7 @@ class _Handler(BaseHTTPRequestHandler):
 
     def __init__(self, request: socket.socket, client_address: object, server: BaseServer) -> None:
         assert isinstance(server, _Server)
-        self._visitors: Final = server.visitors
+        self._slots: Final = server.slots
         self._routes: Final = server.routes
         self._access: Final = server
         super().__init__(request, client_address, server)
@@ -227,42 +227,42 @@ class _Handler(BaseHTTPRequestHandler):
 
     do_HEAD = do_GET  # noqa: N815  # likewise
 
-    def _answer(self) -> Answer:
+    def _answer(self) -> Response:
         if not self._access.knows_users():
             return self._too_early()
         if (refusal := self._refusal()) is not None:
             return refusal
-        self._visitors.known(self.client_address)
+        self._slots.known(self.client_address)
         route = self._routes.get(self.path.partition("?")[0])
         if route is None:
             there = " ".join(self._routes)
-            return Answer(body=f"There is nothing here, but at {there}\n".encode(), status=HTTPStatus.NOT_FOUND)
+            return Response(body=f"There is nothing here, but at {there}\n".encode(), status=HTTPStatus.NOT_FOUND)
         return route(dict(self.headers.items()))
 
-    def _too_early(self) -> Answer:
+    def _too_early(self) -> Response:
         """The reply while no password can be checked. `/livez` must not fail for that: a restart would not help."""
         path, status = self.path.partition("?")[0], HTTPStatus.SERVICE_UNAVAILABLE
         if path == "/livez" and path in self._routes:
             status = self._routes[path]({}).status
-        return Answer(body=b"This node has not confirmed the current users with a leader yet.\n", status=status)
+        return Response(body=b"This node has not confirmed the current users with a leader yet.\n", status=status)
 
-    def _refusal(self) -> Answer | None:
+    def _refusal(self) -> Response | None:
         """What is answered to who may not look."""
         guard = None if self._access.is_open() else self._access.guard
         if guard is None:
-            if _names_a_machine(self.headers.get("Host", "")):
+            if _is_ip_or_localhost(self.headers.get("Host", "")):
                 return None
-            return Answer(body=b"Ask by address, or as localhost.\n", status=HTTPStatus.FORBIDDEN)
+            return Response(body=b"Ask by address, or as localhost.\n", status=HTTPStatus.FORBIDDEN)
         try:
-            if guard.lets_in(self.headers.get("Authorization", "")):
+            if guard.admits(self.headers.get("Authorization", "")):
                 return None
-        except CrowdedError:
-            return Answer(
+        except TooManyAttemptsError:
+            return Response(
                 body=b"Too many wrong passwords are given at the moment.\n",
                 status=HTTPStatus.TOO_MANY_REQUESTS,
                 headers={"Retry-After": "1"},
             )
-        return Answer(
+        return Response(
             body=b"Give the name and password of a user of this cluster.\n",
             status=HTTPStatus.UNAUTHORIZED,
             headers={"WWW-Authenticate": 'Basic realm="typed-raft", charset="UTF-8"'},
@@ -272,7 +272,7 @@ class _Handler(BaseHTTPRequestHandler):
         """Nobody reads it."""
 
 
-def _names_a_machine(host: str) -> bool:
+def _is_ip_or_localhost(host: str) -> bool:
     """Whether a request names this machine as only its own users do.
 
     A page from elsewhere can make a browser ask here, under a name of its own that it lets point to loopback.

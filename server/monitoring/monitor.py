@@ -14,18 +14,18 @@ from actors.runtime import Receives, ThreadRuntime
 from actors.settings import Settings
 from messages.address import Address
 from messages.ids import NodeId
-from server.monitoring.core_query import Looking
-from server.monitoring.dashboard import HEADERS, PAGE, live
-from server.monitoring.health import Condition, Finding, as_text, liveness, readiness
-from server.monitoring.http_server import Answer, Route
-from server.monitoring.metrics import Watched, as_info, figures
+from server.monitoring.core_query import CoreQuery
+from server.monitoring.dashboard import HEADERS, PAGE, dashboard_state
+from server.monitoring.health import CheckResult, ReadinessState, as_text, liveness, readiness
+from server.monitoring.http_server import Response, Route
+from server.monitoring.metrics import MetricSources, as_info, collect_metrics
 from server.monitoring.prometheus import Exposition
 
 P = ParamSpec("P")
 M = TypeVar("M")
 
 
-class SeenRuntime(ThreadRuntime):
+class MonitoredRuntime(ThreadRuntime):
     """The runtime on threads, of whose core it can be seen where it stands."""
 
     consensus: Consensus
@@ -50,26 +50,26 @@ class SeenRuntime(ThreadRuntime):
 
 
 class Monitor:
-    """Looks at what is `watched`, which is only touched on the core's thread; `build` says what runs here."""
+    """Looks at what is `sources`, which is only touched on the core's thread; `build` says what runs here."""
 
     def __init__(
         self,
-        watched: Watched,
-        looking: Looking,
+        sources: MetricSources,
+        core_query: CoreQuery,
         settings: Settings,
         build: Mapping[str, str],
         addresses: Callable[[], Mapping[NodeId, object]],
     ) -> None:
-        self._watched: Final = watched
-        self._looking: Final = looking
+        self._sources: Final = sources
+        self._core_query: Final = core_query
         self._build: Final = build
         self._addresses: Final = addresses
-        self._patience_s: Final = (settings.election_timeout_max_ms + settings.heartbeat_ms) / 1000
-        self._exposition: Final = Exposition(lambda: looking.at(lambda: figures(watched)), build)
+        self._leader_timeout_s: Final = (settings.election_timeout_max_ms + settings.heartbeat_ms) / 1000
+        self._exposition: Final = Exposition(lambda: core_query.run(lambda: collect_metrics(sources)), build)
 
     def info(self) -> Mapping[str, object]:
         """The figures for INFO; on the core's thread."""
-        return as_info(figures(self._watched))
+        return as_info(collect_metrics(self._sources))
 
     def routes(self) -> Mapping[str, Route]:
         """What there is to see by HTTP."""
@@ -81,51 +81,51 @@ class Monitor:
             "/readyz": self._readyz,
         }
 
-    def _page(self, _headers: Mapping[str, str]) -> Answer:
-        return Answer(body=PAGE.read_bytes(), kind="text/html; charset=utf-8", headers=HEADERS)
+    def _page(self, _headers: Mapping[str, str]) -> Response:
+        return Response(body=PAGE.read_bytes(), kind="text/html; charset=utf-8", headers=HEADERS)
 
-    def _live(self, _headers: Mapping[str, str]) -> Answer:
+    def _live(self, _headers: Mapping[str, str]) -> Response:
         node, cluster = NodeId(self._build["node"]), self._build["cluster"]
         try:
-            seen = self._looking.at(lambda: live(self._watched, node, cluster, self._addresses))
+            seen = self._core_query.run(lambda: dashboard_state(self._sources, node, cluster, self._addresses))
         except TimeoutError as error:
-            return Answer(body=f"{error}\n".encode(), status=HTTPStatus.SERVICE_UNAVAILABLE)
-        return Answer(body=msgspec.json.encode(seen), kind="application/json")
+            return Response(body=f"{error}\n".encode(), status=HTTPStatus.SERVICE_UNAVAILABLE)
+        return Response(body=msgspec.json.encode(seen), kind="application/json")
 
-    def _metrics(self, headers: Mapping[str, str]) -> Answer:
+    def _metrics(self, headers: Mapping[str, str]) -> Response:
         try:
             body, kind = self._exposition.written(headers.get("Accept", ""))
         except TimeoutError as error:
-            return Answer(body=f"{error}\n".encode(), status=HTTPStatus.SERVICE_UNAVAILABLE)
-        return Answer(body=body, kind=kind)
+            return Response(body=f"{error}\n".encode(), status=HTTPStatus.SERVICE_UNAVAILABLE)
+        return Response(body=body, kind=kind)
 
-    def _livez(self, _headers: Mapping[str, str]) -> Answer:
-        return _said(self._liveness())
+    def _livez(self, _headers: Mapping[str, str]) -> Response:
+        return _health_response(self._liveness())
 
-    def _liveness(self) -> tuple[Finding, ...]:
+    def _liveness(self) -> tuple[CheckResult, ...]:
         def ask() -> float:
             begun = time.monotonic()
-            self._looking.at(lambda: None)
+            self._core_query.run(lambda: None)
             return time.monotonic() - begun
 
         return liveness(ask)
 
-    def _readyz(self, _headers: Mapping[str, str]) -> Answer:
+    def _readyz(self, _headers: Mapping[str, str]) -> Response:
         live = self._liveness()
-        return _said((*live, *readiness(self._looking.at(self._condition))) if live[0].holds else live)
+        return _health_response((*live, *readiness(self._core_query.run(self._condition))) if live[0].holds else live)
 
-    def _condition(self) -> Condition:
-        store = self._watched.serving.store
-        return Condition(
+    def _condition(self) -> ReadinessState:
+        store = self._sources.serving.store
+        return ReadinessState(
             at=now(),
-            standing=self._watched.standing(),
+            standing=self._sources.standing(),
             serves=store.records.last_term,
             applied=store.last_applied,
-            patience_s=self._patience_s,
+            leader_timeout_s=self._leader_timeout_s,
         )
 
 
-def _said(findings: Iterable[Finding]) -> Answer:
+def _health_response(findings: Iterable[CheckResult]) -> Response:
     findings = tuple(findings)
     holds = all(each.holds for each in findings)
-    return Answer(body=as_text(findings).encode(), status=HTTPStatus.OK if holds else HTTPStatus.SERVICE_UNAVAILABLE)
+    return Response(body=as_text(findings).encode(), status=HTTPStatus.OK if holds else HTTPStatus.SERVICE_UNAVAILABLE)

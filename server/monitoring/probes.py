@@ -20,17 +20,17 @@ from messages.ids import Instant, LogIndex, Term
 from messages.leadership import Leadership, Propose
 from messages.state_machine import Apply
 from messages.store import StoreMessage
-from server.monitoring.histogram import Durations
+from server.monitoring.histogram import Histogram
 from storage import SqliteStorage
 from storage.opening import Opened
 
 
-class Commits:
+class CommitProbe:
     """Stands between the store and Consensus: how long entries take from their proposal until they are committed."""
 
     def __init__(self, on_leadership: Callable[[Leadership], None] = lambda _: None) -> None:
         self.on_leadership: Final = on_leadership
-        self.durations: Final = Durations()
+        self.durations: Final = Histogram()
         self.leaders_seen = 0
         """So often this node has heard of a new leader, itself included; one that was elected again counts again."""
         self._proposed: tuple[LogIndex, Term, Instant] | None = None
@@ -42,9 +42,9 @@ class Commits:
             within = copy(to)
             within.store = Forward()
             within.consensus = Forward()
-            within.consensus.bind(_Proposals(self, to.consensus))
+            within.consensus.bind(_ToConsensus(self, to.consensus))
             application(runtime, replica, within)
-            to.store.bind(_Decisions(self, within.store))
+            to.store.bind(_ToStore(self, within.store))
 
         return build
 
@@ -60,13 +60,13 @@ class Commits:
         if index < message.first + len(message.entries):
             self._proposed = None
             if index >= message.first and message.entries[index - message.first].term == term:
-                self.durations.took(now() - since)
+                self.durations.observe(now() - since)
 
 
-class _Proposals:
+class _ToConsensus:
     """What the store says to Consensus."""
 
-    def __init__(self, commits: Commits, consensus: Address[ConsensusMessage]) -> None:
+    def __init__(self, commits: CommitProbe, consensus: Address[ConsensusMessage]) -> None:
         self._commits: Final = commits
         self._consensus: Final = consensus
 
@@ -77,10 +77,10 @@ class _Proposals:
         self._consensus.tell(message)
 
 
-class _Decisions:
+class _ToStore:
     """What the store is told."""
 
-    def __init__(self, commits: Commits, store: Address[StoreMessage]) -> None:
+    def __init__(self, commits: CommitProbe, store: Address[StoreMessage]) -> None:
         self._commits: Final = commits
         self._store: Final = store
 
@@ -95,21 +95,21 @@ class _Decisions:
         self._store.tell(message)
 
 
-class Turns:
+class RequestProbe:
     """Stands between clients and their gateway: how long each waits from what it sends until it is sent anything.
 
     Whoever sends many requests at once waits for the first answer only, as far as this is concerned.
     """
 
     def __init__(self, connections: Connections) -> None:
-        self.durations: Final = Durations()
+        self.durations: Final = Histogram()
         self.connected = 0
         """So many clients have ever come."""
         self._connections: Final = connections
         self._since: Final[dict[int, Instant]] = {}
         self._gateway: Address[Traffic]
 
-    def to(self, gateway: Address[Traffic]) -> "Turns":
+    def to(self, gateway: Address[Traffic]) -> "RequestProbe":
         """Tell that gateway what clients do."""
         self._gateway = gateway
         return self
@@ -131,7 +131,7 @@ class Turns:
         """Pass on what a client is sent."""
         since = self._since.pop(connection, None)
         if since is not None:
-            self.durations.took(now() - since)
+            self.durations.observe(now() - since)
         self._connections.send(connection, data)
 
     def close(self, connection: int, /) -> None:
@@ -149,10 +149,10 @@ class TimedStorage(SqliteStorage):
 
     def __init__(self, place: Opened) -> None:
         super().__init__(place)
-        self.durations: Final = Durations()
+        self.durations: Final = Histogram()
 
     def sync(self) -> None:
         """Commit all that was written."""
         begun = now()
         super().sync()
-        self.durations.took(now() - begun)
+        self.durations.observe(now() - begun)

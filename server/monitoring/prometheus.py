@@ -8,8 +8,8 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Histo
 from prometheus_client.exposition import choose_encoder
 from prometheus_client.registry import Collector
 
-from server.monitoring.histogram import BOUNDS_S, Durations
-from server.monitoring.metrics import PREFIX, Figure
+from server.monitoring.histogram import BOUNDS_S, Histogram
+from server.monitoring.metrics import PREFIX, NodeMetric
 
 _BOUNDS: Final = (*map(str, BOUNDS_S), "+Inf")
 
@@ -17,9 +17,9 @@ _BOUNDS: Final = (*map(str, BOUNDS_S), "+Inf")
 class Exposition:
     """Writes what `take` gives, and what the system knows of this process; `build` says what runs here."""
 
-    def __init__(self, take: Callable[[], Iterable[Figure]], build: Mapping[str, str]) -> None:
+    def __init__(self, take: Callable[[], Iterable[NodeMetric]], build: Mapping[str, str]) -> None:
         self._registry: Final = CollectorRegistry(auto_describe=False)
-        self._registry.register(_Figures(take, build))
+        self._registry.register(_NodeCollector(take, build))
         ProcessCollector(registry=self._registry)
 
     def written(self, accept: str) -> tuple[bytes, str]:
@@ -28,8 +28,8 @@ class Exposition:
         return encode(self._registry), kind
 
 
-class _Figures(Collector):
-    def __init__(self, take: Callable[[], Iterable[Figure]], build: Mapping[str, str]) -> None:
+class _NodeCollector(Collector):
+    def __init__(self, take: Callable[[], Iterable[NodeMetric]], build: Mapping[str, str]) -> None:
         self._take: Final = take
         self._build: Final = dict(build)
 
@@ -39,15 +39,15 @@ class _Figures(Collector):
         yield from map(_family, self._take())
 
 
-def _family(figure: Figure) -> Metric:
-    name, value = PREFIX + figure.name, figure.value
-    if isinstance(value, Durations):
-        buckets = list(zip(_BOUNDS, value.within(), strict=True))
-        return HistogramMetricFamily(name, figure.help, buckets=buckets, sum_value=value.total_s)
-    family = CounterMetricFamily if figure.kind == "counter" else GaugeMetricFamily
+def _family(metric: NodeMetric) -> Metric:
+    name, value = PREFIX + metric.name, metric.value
+    if isinstance(value, Histogram):
+        buckets = list(zip(_BOUNDS, value.cumulative_counts(), strict=True))
+        return HistogramMetricFamily(name, metric.help, buckets=buckets, sum_value=value.total_s)
+    family = CounterMetricFamily if metric.kind == "counter" else GaugeMetricFamily
     if not isinstance(value, Mapping):
-        return family(name, figure.help, value=float(value))
-    several = family(name, figure.help, labels=(figure.label,))
+        return family(name, metric.help, value=float(value))
+    several = family(name, metric.help, labels=(metric.label,))
     for each, number in value.items():
         several.add_metric((each,), float(number))
     return several

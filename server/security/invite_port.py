@@ -42,7 +42,7 @@ class NoGuests:
 
 
 Join: TypeAlias = Callable[[Joiner], Reply]
-"""Has this node ask for a newcomer (`Administration.join`); may take a while, and raises TimeoutError."""
+"""Has this node ask for a newcomer (`MembershipAdmin.join`); may take a while, and raises TimeoutError."""
 
 Hosts: TypeAlias = Callable[[Join, Callable[[], Identity]], Guests]
 """Makes the port from what a running node has; the second one says who belongs to the cluster."""

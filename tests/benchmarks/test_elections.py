@@ -10,7 +10,7 @@ from benchmarks.support.elections import STALL_S, ElectionCheck, Stalls, Unexpec
 from benchmarks.support.nodes import Endpoint, Nodes, free_ports, until
 from server.net.address import Address
 from typed_raft.cli.client import Access
-from typed_raft.cli.members import changed, members_of
+from typed_raft.cli.members import members_of, request_change
 
 
 def begun(*terms: int | None, stall_s: float = 0.0) -> ElectionCheck:
@@ -61,7 +61,7 @@ def test_real_nodes_are_checked(tmp_path, monkeypatch: pytest.MonkeyPatch) -> No
         address = Address.parse(nodes.leader().name)
         known = members_of(address, Access())
         other = next(each["node"] for each in known["members"] if each["node"] != known["leader"])
-        return changed("transfer", other, address, Access()) is None
+        return request_change("transfer", other, address, Access()) is None
 
     endpoints = [Endpoint(port=port) for port in free_ports(2)]
     with pytest.raises(UnexpectedElectionError), Nodes(tmp_path, endpoints) as nodes:

@@ -21,7 +21,7 @@ from messages.call import Call
 from messages.consensus import RestoredChunk
 from messages.ids import NodeId
 from messages.members import version_of
-from server.backup.restore import begin_with
+from server.backup.restore import adopt_restored
 from server.net.address import Address
 from server.net.tls import CREDENTIALS, tls_from
 from server.peers.identity import Papers
@@ -136,7 +136,7 @@ def test_a_stored_directory_holds_all_that_it_held(archive, tmp_path) -> None:
 def test_a_backup_holds_all_that_the_cluster_held(archive, tmp_path) -> None:
     values = unpacked(archive, tmp_path)
     assert restore([str(tmp_path / "monday.backup"), str(tmp_path / "new")]) == 0
-    begin_with(tmp_path / "new", NodeId("0001"), ())
+    adopt_restored(tmp_path / "new", NodeId("0001"), ())
     holds(records_of_replica(tmp_path / "new", NodeId("0001"), ()), values, scripts(tmp_path))
 
 

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from messages.members import Configuration, Member, Ruled, Seen, Surveyed
-from server.admin import Administration
+from server.admin import MembershipAdmin
 from server.net.hello import Joiner, Later, Refusal
 from server.peers.identity import Identity
 from tests.server.stage import identity, names
@@ -22,7 +22,7 @@ class Known:
         )
         who: Identity = identity(A, {A: "a:1", B: "b:1", C: "c:1", D: "d:1"})
         self.told = []
-        self.administration = Administration(self.told.append, lambda: (1, leader), lambda: who, lambda: silent)
+        self.administration = MembershipAdmin(self.told.append, lambda: (1, leader), lambda: who, lambda: silent)
         self.administration.configuration = Configuration(members=members, next=5)
 
     def ask(self, *words) -> dict:
@@ -66,7 +66,7 @@ def test_what_was_refused_is_asked_anew_by_who_comes_again() -> None:
         return known.administration.join(joiner, pytest.fail)
 
     assert isinstance(join(), Later)
-    known.administration.hear(Ruled(number=known.told.pop().number, ruling="refused", reason="b:1 is taken"))
+    known.administration.on_ruling(Ruled(number=known.told.pop().number, ruling="refused", reason="b:1 is taken"))
     assert (join(), known.told) == (Refusal(reason="b:1 is taken"), [])
     assert isinstance(join(), Later)
     assert len(known.told) == 1

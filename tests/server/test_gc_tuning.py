@@ -25,29 +25,29 @@ def _as_before():
 
 def test_what_is_held_is_looked_at_once() -> None:
     held = [[str(number)] for number in range(10_000)]
-    resources.begin()
+    resources.tune_gc()
     held += [[str(number)] for number in range(10_000)]
     assert len(gc.get_objects()) > 9_000
-    resources.go_on()
+    resources.collect_recent()
     assert len(gc.get_objects()) < 1_000
     assert len(held) == 20_000
 
 
 def test_what_refers_to_itself_is_freed_all_the_same() -> None:
-    resources.begin()
+    resources.tune_gc()
     knot = Knot()
     gone = weakref.ref(knot)
     del knot
-    resources.go_on()
+    resources.collect_recent()
     assert gone() is None
 
 
 def test_what_was_in_use_is_freed_when_everything_is_looked_at() -> None:
     knot = Knot()
-    resources.begin()
+    resources.tune_gc()
     gone = weakref.ref(knot)
     del knot
-    resources.go_on()
+    resources.collect_recent()
     assert gone() is not None
-    resources.begin_anew()
+    resources.collect_all()
     assert gone() is None

@@ -8,7 +8,7 @@ from kvstore.gateway.stats import Tally
 from kvstore.store.state import Records
 from messages.ids import NodeId
 from server.net.address import Address
-from server.node_info import Facts
+from server.node_info import NodeInfo
 from server.peers.identity import Identity
 
 
@@ -16,7 +16,7 @@ def test_info_tells_of_keys_in_each_database_and_of_other_nodes() -> None:
     me, address, records = NodeId("0001"), Address(host="127.0.0.1", port=7001), Records()
     records.keyspace.apply([("k/3.0/a", "s1::"), ("k/3.0/b", "s1:4102444800000:")])
     identity = Identity(cluster="c", node=me, members={me: address}, disks={me: "d"})
-    facts = Facts(identity, address, None)
+    facts = NodeInfo(identity, address, None)
     store = SimpleNamespace(records=records, leads=(1, me), last_applied=1)
     counts = Tally({}, OpenRequests(), OldReads()).counts()
     facts.serving = SimpleNamespace(store=store, gateway=SimpleNamespace(tally=SimpleNamespace(counts=lambda: counts)))

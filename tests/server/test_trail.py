@@ -9,7 +9,7 @@ from audit.__main__ import main
 from server.net.address import Address
 from server.net.errors import ClusterError
 from tests.typed_raft.cli.test_demo import free_port
-from typed_raft.cli.client import Access, Asking
+from typed_raft.cli.client import Access, NodeClient
 
 PATIENCE_S = 30
 
@@ -18,9 +18,9 @@ def asking(address):
     """A connection, once the node listens."""
     deadline = time.monotonic() + PATIENCE_S
     while True:
-        with contextlib.suppress(ClusterError), contextlib.closing(Asking(address, Access())) as client:
+        with contextlib.suppress(ClusterError), contextlib.closing(NodeClient(address, Access())) as client:
             if client.ask("PING") == "PONG":
-                return Asking(address, Access())
+                return NodeClient(address, Access())
         assert time.monotonic() < deadline
 
 

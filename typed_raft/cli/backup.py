@@ -13,20 +13,20 @@ from typing import BinaryIO, Final
 
 import hiredis
 
-from server.backup.format import BackupError, Head, Reader
-from server.backup.key_count import Keys
+from server.backup.format import BackupError, BackupReader, Head
+from server.backup.key_count import KeyCounter
 from server.net.address import Address
 from server.net.errors import ClusterError
 from server.net.hello import Backup, Refusal, exchange
 from server.net.tls import trouble
 from server.peers.dialer import connected
 from storage.schema import sync
-from typed_raft.cli.client import Access, Asking, trusting
+from typed_raft.cli.client import Access, NodeClient, tls_context
 from typed_raft.cli.status import access_from, add_access
 from util.exit_codes import exit_code_of
 
 UNFINISHED: Final = ".part"
-SILENT_S: Final = 30.0
+IDLE_TIMEOUT_S: Final = 30.0
 NICENESS: Final = 5
 
 SYNC_BYTES: Final = 1_000_000
@@ -40,7 +40,7 @@ def main(arguments: list[str]) -> int:
 
     def do() -> int:
         head, keys, size = fetch(Address.parse(parsed.address), access_from(parsed), parsed.file)
-        sys.stdout.write(f"{parsed.file}: {described(head, keys, size)}\n")
+        sys.stdout.write(f"{parsed.file}: {describe_backup(head, keys, size)}\n")
         return 0
 
     return exit_code_of(do, ClusterError, BackupError)
@@ -59,7 +59,7 @@ def _parser() -> argparse.ArgumentParser:
     return parser
 
 
-def described(head: Head, keys: Keys, size: int) -> str:
+def describe_backup(head: Head, keys: KeyCounter, size: int) -> str:
     """What is in a backup, in a few words."""
     return (
         f"{keys}, {size / 1e6:,.1f} MB, of cluster {head.cluster[:8] or '(none)'} "
@@ -67,7 +67,7 @@ def described(head: Head, keys: Keys, size: int) -> str:
     )
 
 
-def fetch(address: Address, access: Access, path: Path) -> tuple[Head, Keys, int]:
+def fetch(address: Address, access: Access, path: Path) -> tuple[Head, KeyCounter, int]:
     """Keep a backup under `path`; what it says of itself, its keys, and how many bytes it has.
 
     It is checked as it comes, and there is no file of that name before it is whole. Raises ClusterError, BackupError.
@@ -75,14 +75,14 @@ def fetch(address: Address, access: Access, path: Path) -> tuple[Head, Keys, int
     if path.exists():
         raise BackupError(f"{path} is there already; name a new file.")
     part = path.with_name(path.name + UNFINISHED)
-    with closing(Asking(address, access)) as asking:  # all that was acknowledged by now will be in it
-        answer = asking.ask("TIME")
+    with closing(NodeClient(address, access)) as client:  # all that was acknowledged by now will be in it
+        answer = client.ask("TIME")
     if isinstance(answer, hiredis.ReplyError) and not str(answer).startswith("NOPERM"):
         raise ClusterError(f"{address} does not serve, so it cannot know whether it has everything: {answer}.")
     try:
-        with _sent(address, access) as stream, _private(part) as file:
-            reader = Reader(stream.makefile("rb"), f"What {address} sends", _Kept(file).write)
-            keys = Keys()
+        with _request_backup(address, access) as stream, _create_private(part) as file:
+            reader = BackupReader(stream.makefile("rb"), f"What {address} sends", _SyncingWriter(file).write)
+            keys = KeyCounter()
             deque(keys.among(reader.rows()), maxlen=0)
             file.flush()
             os.fsync(file.fileno())
@@ -101,7 +101,7 @@ def fetch(address: Address, access: Access, path: Path) -> tuple[Head, Keys, int
     return reader.head, keys, reader.bytes
 
 
-class _Kept:
+class _SyncingWriter:
     """A file that is durable as it grows: all of it at once would let others wait who use the same disk."""
 
     def __init__(self, file: BinaryIO) -> None:
@@ -117,20 +117,20 @@ class _Kept:
             os.fsync(self._file.fileno())
 
 
-def _private(path: Path) -> BinaryIO:
+def _create_private(path: Path) -> BinaryIO:
     """A new file; nobody else on this machine may read what clients have stored."""
     return os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb")
 
 
 @contextmanager
-def _sent(address: Address, access: Access) -> Iterator[socket.socket]:
+def _request_backup(address: Address, access: Access) -> Iterator[socket.socket]:
     """A connection on which the backup comes; raises ClusterError."""
     try:
         with connected(address) as plain:
-            plain.settimeout(SILENT_S)
+            plain.settimeout(IDLE_TIMEOUT_S)
             stream = plain
             if access.authority is not None:
-                stream = trusting(access.authority).wrap_socket(plain, server_hostname=address.host)
+                stream = tls_context(access.authority).wrap_socket(plain, server_hostname=address.host)
             with stream:
                 reply = exchange(
                     stream, Backup(user=access.user, password=(access.password or "").encode().decode("latin-1"))

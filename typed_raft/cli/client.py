@@ -15,7 +15,7 @@ from server.net.tls import trouble
 from server.net.tls_handshake import ONLY_TLS
 
 TIMEOUT_S: Final = 5.0
-TOO_EARLY: Final = "LOADING "
+LOADING: Final = "LOADING "
 """So begins what a node answers that belongs to no cluster yet."""
 
 
@@ -36,14 +36,14 @@ class Access:
     authority: Path | None = None
 
 
-class Asking:
+class NodeClient:
     """A connection to one node; raises ClusterError when it cannot be made, or breaks."""
 
     def __init__(self, address: Address, access: Access) -> None:
         self._address: Final = address
         self._reader: Final = hiredis.Reader(encoding="utf-8", errors="replace")
         self._access: Final = access
-        context = None if access.authority is None else trusting(access.authority)
+        context = None if access.authority is None else tls_context(access.authority)
         try:
             self._stream = socket.create_connection((address.host, address.port), timeout=TIMEOUT_S)
             if context is not None:
@@ -77,8 +77,8 @@ class Asking:
             raise ClusterError(self._locked_out())
         if isinstance(answer, hiredis.ReplyError) and str(answer).endswith(ONLY_TLS):
             raise ClusterError(f"{self._address} speaks TLS only: give --tls its authority.pem.")
-        if isinstance(answer, hiredis.ReplyError) and str(answer).startswith(TOO_EARLY):
-            raise ClusterError(f"{self._address} cannot be asked yet: {str(answer).removeprefix(TOO_EARLY)}.")
+        if isinstance(answer, hiredis.ReplyError) and str(answer).startswith(LOADING):
+            raise ClusterError(f"{self._address} cannot be asked yet: {str(answer).removeprefix(LOADING)}.")
         if isinstance(answer, hiredis.ReplyError) and str(answer).startswith(UNCONFIRMED):
             raise UnconfirmedError(self._address, str(answer).removeprefix(UNCONFIRMED).removeprefix("; "))
         return answer
@@ -96,7 +96,7 @@ class Asking:
         self._stream.close()
 
 
-def trusting(authority: Path) -> ssl.SSLContext:
+def tls_context(authority: Path) -> ssl.SSLContext:
     """TLS with nodes whose certificates are of that authority."""
     try:
         return ssl.create_default_context(cafile=authority)

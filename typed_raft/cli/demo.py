@@ -18,8 +18,8 @@ import hiredis
 
 from server.net.address import Address
 from server.net.errors import ClusterError
-from typed_raft.cli.client import Access, Asking
-from typed_raft.cli.members import changed, members_of
+from typed_raft.cli.client import Access, NodeClient
+from typed_raft.cli.members import members_of, request_change
 from typed_raft.cli.status import status_of
 from util.installation import child_environment, python_command
 
@@ -30,7 +30,7 @@ GROWN: Final = 6
 
 CLIENTS: Final = 4
 COUNTER: Final = "visits"
-PATIENCE_S: Final = 120.0
+STEP_TIMEOUT_S: Final = 120.0
 """Maximum time for one step. It only ends a demo that hangs, so it allows for a slow machine."""
 
 T = TypeVar("T")
@@ -93,7 +93,7 @@ class Nodes:
             process.kill()
 
 
-class Counting(threading.Thread):
+class CounterClient(threading.Thread):
     """A client that adds one again and again, and keeps what it was told."""
 
     def __init__(self, address: Address, is_over: threading.Event) -> None:
@@ -109,7 +109,7 @@ class Counting(threading.Thread):
         """Until the event is set."""
         last = time.monotonic()
         while not self._is_over.is_set():
-            with contextlib.suppress(ClusterError), contextlib.closing(Asking(self.address, Access())) as asking:
+            with contextlib.suppress(ClusterError), contextlib.closing(NodeClient(self.address, Access())) as asking:
                 while not self._is_over.is_set():
                     self.unknown += 1  # until it is known
                     answer = asking.ask("INCR", COUNTER)
@@ -138,10 +138,10 @@ def main(arguments: list[str]) -> int:
     nodes = Nodes(directory, _free_addresses(GROWN if parsed.grow else NODES))
     code = 128 + signal.SIGINT
     try:
-        held = (growing if parsed.grow else _story)(nodes)
+        held = (_growth_demo if parsed.grow else _failover_demo)(nodes)
         code = 0
         if not parsed.once:
-            _stay(nodes)
+            _keep_running(nodes)
     except ClusterError as error:
         sys.stderr.write(f"{error} The nodes' own words are in {directory}.\n")
         return 1
@@ -166,7 +166,7 @@ def _free_addresses(count: int) -> tuple[Address, ...]:
         return tuple(Address(host="127.0.0.1", port=each.getsockname()[1]) for each in sockets)
 
 
-def _story(nodes: Nodes) -> bool:
+def _failover_demo(nodes: Nodes) -> bool:
     first, *_ = nodes.addresses
     _say(f"Three nodes start: {', '.join(map(str, nodes.addresses))}.")
     for address in nodes.addresses:
@@ -175,7 +175,7 @@ def _story(nodes: Nodes) -> bool:
     leader = nodes.until(lambda: _leader(nodes, first), "a leader")
     _say(f"{leader} was elected. {CLIENTS} clients count, each at a node that does not lead.")
     ends = threading.Event()
-    clients = [Counting(leader, ends) for _ in range(CLIENTS)]
+    clients = [CounterClient(leader, ends) for _ in range(CLIENTS)]
     _direct(clients, [address for address in nodes.addresses if address != leader])
     for client in clients:
         client.start()
@@ -194,19 +194,19 @@ def _story(nodes: Nodes) -> bool:
     return _conclude(nodes, clients, ends, leader)
 
 
-def growing(nodes: Nodes) -> bool:
+def _growth_demo(nodes: Nodes) -> bool:
     """One node becomes five; the first is removed, and one that is lost is replaced."""
     first, second, third, *others, last = nodes.addresses
     nodes.start(first, "--cluster", str(first))
     nodes.until(lambda: _leader(nodes, first), "a leader")
     _say(f"One node starts, and is a cluster: {first}. {CLIENTS} clients count.")
     ends = threading.Event()
-    clients = [Counting(first, ends) for _ in range(CLIENTS)]
+    clients = [CounterClient(first, ends) for _ in range(CLIENTS)]
     for client in clients:
         client.start()
     for address in (second, third, *others):
         nodes.start(address, "--join", str(first))
-    nodes.until(lambda: _vote(first, GROWN - 1), "four nodes to join")
+    nodes.until(lambda: _has_voters(first, GROWN - 1), "four nodes to join")
     _say(f"Four more have joined, caught up, and vote, after {_counted(clients)} increments.")
     _direct(clients, [second, second, *others])
     has_led = _current_leader(nodes, second, first) == first
@@ -218,19 +218,19 @@ def growing(nodes: Nodes) -> bool:
     nodes.kill(third)
     _say(f"{third} is killed, and its disk is lost. A new node takes its place.")
     nodes.start(last, "--join", str(second), "--replace", name)
-    nodes.until(lambda: _vote(second, GROWN - 2, but=third), f"{last} to vote")
+    nodes.until(lambda: _has_voters(second, GROWN - 2, but=third), f"{last} to vote")
     _say(f"{last} has caught up, and votes; {third} belongs to the cluster no more.")
     _count_on(nodes, clients, 0)
     return _conclude(nodes, clients, ends, last)
 
 
-def _direct(clients: list[Counting], addresses: list[Address]) -> None:
+def _direct(clients: list[CounterClient], addresses: list[Address]) -> None:
     """Spread the next connections of the clients over these nodes."""
     for number, client in enumerate(clients):
         client.address = addresses[number % len(addresses)]
 
 
-def _count_on(nodes: Nodes, clients: list[Counting], seconds: float) -> None:
+def _count_on(nodes: Nodes, clients: list[CounterClient], seconds: float) -> None:
     """Let the clients count for at least so long, and until each has had another increment acknowledged."""
     before = [(client, client.acknowledged) for client in clients]
     time.sleep(seconds)
@@ -264,7 +264,7 @@ def _highest_applied(asked: Address) -> int | None:
     return max(node.applied_index for node in status.nodes)
 
 
-def _vote(asked: Address, count: int, but: Address | None = None) -> Address | None:
+def _has_voters(asked: Address, count: int, but: Address | None = None) -> Address | None:
     """Whether so many vote, and one does not belong any more."""
     known = members_of(asked, Access())["members"]
     voting = {each["address"] for each in known if each["standing"] == "voter"}
@@ -279,23 +279,23 @@ def _name(address: Address, asked: Address) -> str | None:
 def _remove(address: Address, asked: Address) -> bool | None:
     """Request the removal of a member; True once it is done. A refusal may be temporary, so it is None."""
     name = _name(address, asked)
-    return name is None or changed("remove", name, asked, Access()) is None or None
+    return name is None or request_change("remove", name, asked, Access()) is None or None
 
 
-def _conclude(nodes: Nodes, clients: list[Counting], ends: threading.Event, asked: Address) -> bool:
+def _conclude(nodes: Nodes, clients: list[CounterClient], ends: threading.Event, asked: Address) -> bool:
     """Stop the clients, and compare what they were told with the counter. An error reply says nothing about it."""
     ends.set()
     nodes.until(lambda: not any(client.is_alive() for client in clients) or None, "the clients to stop")
 
     def read() -> tuple[object] | None:
-        with contextlib.closing(Asking(asked, Access())) as asking:
+        with contextlib.closing(NodeClient(asked, Access())) as asking:
             reply = asking.ask("GET", COUNTER)
         return None if isinstance(reply, hiredis.ReplyError) else (reply,)
 
-    return _judge(clients, *nodes.until(read, "the value of the counter"))
+    return _check_counter(clients, *nodes.until(read, "the value of the counter"))
 
 
-def _judge(clients: list[Counting], value: object) -> bool:
+def _check_counter(clients: list[CounterClient], value: object) -> bool:
     acknowledged, unknown = _counted(clients), sum(client.unknown for client in clients)
     held = isinstance(value, str) and acknowledged <= int(value) <= acknowledged + unknown
     longest_ms = 1000 * max(client.longest_s for client in clients)
@@ -305,11 +305,11 @@ def _judge(clients: list[Counting], value: object) -> bool:
     return held
 
 
-def _counted(clients: list[Counting]) -> int:
+def _counted(clients: list[CounterClient]) -> int:
     return sum(client.acknowledged for client in clients)
 
 
-def _stay(nodes: Nodes) -> None:
+def _keep_running(nodes: Nodes) -> None:
     port = nodes.one().port
     _say(f"The nodes stay up until Ctrl-C. Try:  redis-cli -p {port} set greeting hello")
     _say(f"                             and:  typed-raft status 127.0.0.1:{port}")
@@ -328,10 +328,10 @@ def _leader(nodes: Nodes, asked: Address, but: Address | None = None) -> Address
 
 def until(look: Callable[[], T | None], what: str = "the cluster") -> T:
     """The first result of `look` that is not None; raises ClusterError, naming `what`, when that takes too long."""
-    deadline = time.monotonic() + PATIENCE_S
+    deadline = time.monotonic() + STEP_TIMEOUT_S
     while (found := look()) is None:
         if time.monotonic() > deadline:
-            raise ClusterError(f"Timed out after {PATIENCE_S:.0f} s waiting for {what}.")
+            raise ClusterError(f"Timed out after {STEP_TIMEOUT_S:.0f} s waiting for {what}.")
         time.sleep(0.1)
     return found
 

@@ -8,7 +8,7 @@ from server.net.address import Address
 from server.net.bind import out_of_reach
 from server.net.errors import ClusterError
 from server.security.invitation import Invitation
-from typed_raft.cli.members import ask
+from typed_raft.cli.members import raft_command
 from typed_raft.cli.status import access_from, add_access
 from util.program_name import COMMAND
 
@@ -35,7 +35,7 @@ def main(arguments: list[str]) -> int:
     add_access(parser)
     parsed = parser.parse_args(arguments)
     try:
-        found = ask(Address.parse(parsed.address), access_from(parsed), "INVITE")
+        found = raft_command(Address.parse(parsed.address), access_from(parsed), "INVITE")
     except ClusterError as error:
         sys.stderr.write(f"{error}\n")
         return 2

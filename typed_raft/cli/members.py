@@ -12,22 +12,22 @@ from typing import Any, Final
 
 from messages.ids import HEXADECIMAL, NOBODY
 from messages.versions import FIRST
-from server.admin import ASKED
+from server.admin import PENDING
 from server.net.address import Address
 from server.net.errors import ClusterError
-from typed_raft.cli.client import Access, Asking
+from typed_raft.cli.client import Access, NodeClient
 from typed_raft.cli.status import access_from, add_access, aligned
 from util.exit_codes import exit_code_of
 
-PATIENCE_S: Final = 30.0
+CHANGE_TIMEOUT_S: Final = 30.0
 """So long a change may wait; it goes on all the same, if the leader has begun with it."""
 
-AGAIN_S: Final = 0.02
-SILENT_MS: Final = 1000
+RETRY_S: Final = 0.02
+UNREACHABLE_MS: Final = 1000
 """Who was not heard for so long is called silent."""
 
 _TITLES: Final = ("node", "address", "standing", "behind", "silent for", "release", "knows")
-_STANDINGS: Final = {"voter": "votes", "newcomer": "catches up", "learner": "learns"}
+_ROLES: Final = {"voter": "votes", "newcomer": "catches up", "learner": "learns"}
 _DONE: Final = {
     "remove": "Node {} belongs to the cluster no more.",
     "promote": "Node {} votes, or will as soon as it has kept up for a moment.",
@@ -67,7 +67,7 @@ def upgrade(arguments: list[str]) -> int:
     )
     parsed = _parser("upgrade", description).parse_args(arguments)
     return exit_code_of(
-        lambda: _changed("upgrade", "", Address.parse(parsed.address), access_from(parsed)), ClusterError
+        lambda: _run_change("upgrade", "", Address.parse(parsed.address), access_from(parsed)), ClusterError
     )
 
 
@@ -83,7 +83,7 @@ def _change(verb: str, description: str, arguments: list[str]) -> int:
     parser.add_argument("node", metavar="NODE", help="such as 0003; `typed-raft members` names them")
     parsed = parser.parse_args(arguments)
     return exit_code_of(
-        lambda: _changed(verb, _name(parsed.node), Address.parse(parsed.address), access_from(parsed)), ClusterError
+        lambda: _run_change(verb, _name(parsed.node), Address.parse(parsed.address), access_from(parsed)), ClusterError
     )
 
 
@@ -94,24 +94,24 @@ def _name(text: str) -> str:
     return name
 
 
-def ask(address: Address, access: Access, *words: str) -> Mapping[str, Any]:
+def raft_command(address: Address, access: Access, *words: str) -> Mapping[str, Any]:
     """What a node answers to RAFT; raises ClusterError."""
-    with closing(Asking(address, access)) as asking:
-        said = asking.ask("RAFT", *words)
-    if str(said).startswith("NOPERM"):
+    with closing(NodeClient(address, access)) as client:
+        reply = client.ask("RAFT", *words)
+    if str(reply).startswith("NOPERM"):
         raise ClusterError(f"{address} refuses: {access.user} may not use RAFT {words[0].upper()}.")
-    if not isinstance(said, str):
-        raise ClusterError(f"{address} is no node whose members can be asked for: {said}.")
-    found: Mapping[str, Any] = json.loads(said)
+    if not isinstance(reply, str):
+        raise ClusterError(f"{address} is no node whose members can be asked for: {reply}.")
+    found: Mapping[str, Any] = json.loads(reply)
     return found
 
 
 def members_of(address: Address, access: Access) -> Mapping[str, Any]:
     """What the leader knows of all members, or, where nobody leads, what this node knows; raises ClusterError."""
-    found = ask(address, access, "MEMBERS")
+    found = raft_command(address, access, "MEMBERS")
     if found["leader_address"] and found["leader_address"] != str(address):
         try:
-            return ask(Address.parse(found["leader_address"]), access, "MEMBERS")
+            return raft_command(Address.parse(found["leader_address"]), access, "MEMBERS")
         except ClusterError:
             return found
     return found
@@ -120,24 +120,26 @@ def members_of(address: Address, access: Access) -> Mapping[str, Any]:
 # --- changes -------------------------------------------------------------------------------------------------------
 
 
-def changed(
+def request_change(
     verb: str, node: str, address: Address, access: Access, say: Callable[[str], object] = lambda _: None
 ) -> str | None:
     """Ask until it is done, the leader where somebody says who that is; `say` is told what is waited for.
 
     Why it was not done, where it was not; raises ClusterError when the node cannot be asked.
     """
-    wish, until, told = secrets.token_hex(4), time.monotonic() + PATIENCE_S, ""
+    request_id, until, told = secrets.token_hex(4), time.monotonic() + CHANGE_TIMEOUT_S, ""
     place, places = address, None
-    known = _places(address, access)  # before the change: the node that is asked may be the one that is removed
+    known = _member_addresses(
+        address, access
+    )  # before the change: the node that is asked may be the one that is removed
     while time.monotonic() < until:
         try:
-            found = ask(place, access, verb, *filter(None, (node, wish)))
+            found = raft_command(place, access, verb, *filter(None, (node, request_id)))
         except ClusterError:
             if places is None:
                 raise
             place = next(places)  # the other one may have been the leader, or the node that is removed
-            time.sleep(AGAIN_S)
+            time.sleep(RETRY_S)
             continue
         if found["ruling"] == "done":
             return None
@@ -146,25 +148,25 @@ def changed(
             return f"Refused: {found['reason']}."
         if found["leader"]:
             place = Address.parse(found["leader"])
-        elif found["reason"] not in {"", told, ASKED}:
+        elif found["reason"] not in {"", told, PENDING}:
             told = found["reason"]
             say(f"Waiting: {told}.\n")
-        time.sleep(AGAIN_S)
+        time.sleep(RETRY_S)
     why = f": {told}" if told else ""
-    return f"Nothing was decided within {PATIENCE_S:.0f} s{why}. `typed-raft members` shows how it is."
+    return f"Nothing was decided within {CHANGE_TIMEOUT_S:.0f} s{why}. `typed-raft members` shows how it is."
 
 
-def _places(address: Address, access: Access) -> list[Address]:
+def _member_addresses(address: Address, access: Access) -> list[Address]:
     """Where the members are, `address` first."""
     with suppress(ClusterError):
-        known = [Address.parse(each["address"]) for each in ask(address, access, "MEMBERS")["members"]]
+        known = [Address.parse(each["address"]) for each in raft_command(address, access, "MEMBERS")["members"]]
         return [address, *(each for each in known if each != address)]
     return [address]
 
 
-def _changed(verb: str, node: str, address: Address, access: Access) -> int:
+def _run_change(verb: str, node: str, address: Address, access: Access) -> int:
     try:
-        refusal = changed(verb, node, address, access, sys.stdout.write)
+        refusal = request_change(verb, node, address, access, sys.stdout.write)
     except KeyboardInterrupt:
         sys.stderr.write("Not waited for any longer: it may still be done. `typed-raft members` shows how it is.\n")
         raise
@@ -186,23 +188,23 @@ def _members(parsed: argparse.Namespace, access: Access) -> int:
 
 def _table(found: Mapping[str, Any]) -> str:
     rows = [_TITLES, *(_row(found["leader"], each) for each in found["members"])]
-    said = f"{found['leader']} leads" if found["leader"] else "nobody leads, as far as this node knows"
+    reply = f"{found['leader']} leads" if found["leader"] else "nobody leads, as far as this node knows"
     if missing := found.get("missing"):
-        said += f"{', but' if found['leader'] else ':'} {missing}"
+        reply += f"{', but' if found['leader'] else ':'} {missing}"
     version = found.get("data_version", FIRST)  # older nodes do not say it, nor what they know
     return "\n".join(
-        (f"cluster {found['cluster'][:8]}: {said}", *aligned(rows), f"The data are of version {version}.", "")
+        (f"cluster {found['cluster'][:8]}: {reply}", *aligned(rows), f"The data are of version {version}.", "")
     )
 
 
 def _row(leader: str, each: Mapping[str, Any]) -> tuple[str, ...]:
-    standing = "leads" if each["node"] == leader else _STANDINGS[each["standing"]]
+    standing = "leads" if each["node"] == leader else _ROLES[each["standing"]]
     if each["replaces"]:
         standing += f", replaces {each['replaces']}"
     behind = "" if each["behind"] is None else str(each["behind"])
     silent_ms = each["silent_ms"]
     knows = each.get("release", ""), str(each.get("knows") or "")
-    if silent_ms is None or silent_ms < SILENT_MS:
+    if silent_ms is None or silent_ms < UNREACHABLE_MS:
         return each["node"], each["address"], standing, behind, "", *knows
     behind = f"up to {behind}" if behind not in {"", "0"} else behind  # it may have more than it could say
     return each["node"], each["address"], standing, behind, f"{silent_ms / 1000:.0f} s", *knows

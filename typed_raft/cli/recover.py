@@ -54,9 +54,9 @@ def _recover(directory: Path, *, is_sure: bool) -> int:
             told = _WARNING.format(directory=directory, node=who.node, last=last, cluster=who.cluster[:8])
             sys.stdout.write(told)
             return 1
-        alone = _alone(who, storage)
+        alone = _single_node_identity(who, storage)
         papers.keep(alone)  # first: whoever crashes in between belongs to no cluster that others know
-        _say_so_in_the_log(storage, alone)
+        _append_configuration(storage, alone)
     sys.stdout.write(
         f"Node {who.node} is the cluster {alone.cluster[:8]} now, with the log up to entry {last}. Start it as before: "
         f"typed-raft start {directory}\nThe directories of the others are of no use any more: remove them, and let new "
@@ -65,7 +65,7 @@ def _recover(directory: Path, *, is_sure: bool) -> int:
     return 0
 
 
-def _alone(who: Identity, storage: SqliteStorage) -> Identity:
+def _single_node_identity(who: Identity, storage: SqliteStorage) -> Identity:
     """The same node, in a cluster of another name that has nobody else; no name is given again there, either."""
     known = [who.last_configuration]
     for part in storage.restored():
@@ -85,7 +85,7 @@ def _alone(who: Identity, storage: SqliteStorage) -> Identity:
     )
 
 
-def _say_so_in_the_log(storage: SqliteStorage, alone: Identity) -> None:
+def _append_configuration(storage: SqliteStorage, alone: Identity) -> None:
     """Behind all that is there: so all of it is committed when this node leads, which needs nobody else."""
     assert alone.configuration is not None
     term = Term(max(part.term for part in storage.restored() if isinstance(part, Restored)) + 1)

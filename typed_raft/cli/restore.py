@@ -7,15 +7,15 @@ from typing import Final
 
 from messages.ids import LogIndex, Term
 from messages.versions import NEWEST
-from server.backup.format import BackupError, Reader
-from server.backup.image import Place
-from server.backup.key_count import Keys
-from server.backup.restore import RESTORED, make
-from server.backup.salvage import taken_over
+from server.backup.format import BackupError, BackupReader
+from server.backup.image import LogPosition
+from server.backup.key_count import KeyCounter
+from server.backup.restore import RESTORED, restore_into
+from server.backup.salvage import open_newest_image
 from server.net.errors import ClusterError
 from server.peers.identity import FILE
 from storage import StorageError
-from typed_raft.cli.backup import described
+from typed_raft.cli.backup import describe_backup
 from util.exit_codes import exit_code_of
 
 EPILOG: Final = """\
@@ -35,7 +35,7 @@ def main(arguments: list[str]) -> int:
         parser.error("name a backup, or old directories with --from")
 
     def do() -> int:
-        sys.stdout.write(f"{_restored(parsed)}\n")
+        sys.stdout.write(f"{_restore(parsed)}\n")
         return 0
 
     return exit_code_of(do, ClusterError, BackupError, StorageError)
@@ -68,29 +68,29 @@ def _parser() -> argparse.ArgumentParser:
     return parser
 
 
-def _restored(parsed: argparse.Namespace) -> str:
+def _restore(parsed: argparse.Namespace) -> str:
     directory: Path = parsed.directory
     if (directory / FILE).exists():
         raise ClusterError(f"{directory} belongs to a node already; name a new directory.")
     if directory.exists() and (not directory.is_dir() or any(path.name != RESTORED for path in directory.iterdir())):
         raise ClusterError(f"{directory} is not empty; name a new directory.")
-    keys = Keys()
+    keys = KeyCounter()
     if parsed.file is None:
-        with taken_over(parsed.old, incomplete=parsed.incomplete) as image:
-            make(directory, image.last, keys.among(image.rows), image.version)
+        with open_newest_image(parsed.old, incomplete=parsed.incomplete) as image:
+            restore_into(directory, image.last, keys.among(image.rows), image.version)
         return f"{directory} begins with {keys} of {image.identity.replica}: typed-raft start {directory}"
     try:
         with parsed.file.open("rb") as file:
-            reader = Reader(file, str(parsed.file))
+            reader = BackupReader(file, str(parsed.file))
             head = reader.head
             if head.version > NEWEST:
                 raise BackupError(
                     f"{parsed.file} was made by version {head.release}: restore it with that, or a newer."
                 )
-            last = Place(index=LogIndex(head.index), term=Term(head.term))
-            make(directory, last, keys.among(reader.rows()), head.version)
+            last = LogPosition(index=LogIndex(head.index), term=Term(head.term))
+            restore_into(directory, last, keys.among(reader.rows()), head.version)
     except OSError as error:
         if isinstance(error, StorageError):
             raise
         raise BackupError(f"{parsed.file} cannot be read: {(error.strerror or str(error)).lower()}.") from None
-    return f"{directory} begins with {described(head, keys, reader.bytes)}: typed-raft start {directory}"
+    return f"{directory} begins with {describe_backup(head, keys, reader.bytes)}: typed-raft start {directory}"

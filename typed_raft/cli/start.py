@@ -15,24 +15,24 @@ from typing import Never
 
 from actors.logical_clock import LogicalClock
 from messages.ids import NodeId
-from server.backup.restore import RESTORED, begin_with
+from server.backup.restore import RESTORED, adopt_restored
 from server.bootstrap.initial_cluster import found
 from server.bootstrap.join import Joining
 from server.log import Log, process_log
-from server.metrics_endpoint import metrics_on
+from server.metrics_endpoint import metrics_server_factory
 from server.net.address import Address
 from server.net.bind import listen, out_of_reach
 from server.net.errors import ClusterError
 from server.net.tls import AUTHORITY, AUTHORITY_KEY, BESIDE, CREDENTIALS, KEY
 from server.peers.identity import FILE, Identity, Papers
 from server.peers.transport import Network
-from server.process import ENDS, SETTINGS, NodeProcess, Options
+from server.process import SETTINGS, STOP_SIGNALS, NodeOptions, NodeProcess
 from server.resources import memory_limit
 from storage import StorageError
 from storage.lock import Lock
 from storage.permissions import make_private
 from trail import TrailError
-from typed_raft.cli.start_options import Plan, parser, plan_of
+from typed_raft.cli.start_options import StartPlan, parser, plan_of
 from util.log_message import LogMessage
 from util.log_stream import open_standard_streams
 from util.version import VERSION
@@ -64,21 +64,21 @@ def _start(parsed: Namespace, log: Log) -> Never:
     metrics = None if plan.metrics is None else listen(plan.metrics, option="--metrics")
     listener = listen(plan.address, plan.listens_at)
     log.say(_starting(plan))
-    who = _entered(plan, listener, log)
+    who = _bootstrap(plan, listener, log)
     log.bind(node=who.node)
     _make_private(plan.directory, who.node, log)
-    begin_with(plan.directory, who.node, who.members)
-    signal.pthread_sigmask(signal.SIG_BLOCK, ENDS)  # before any thread of the node starts
+    adopt_restored(plan.directory, who.node, who.members)
+    signal.pthread_sigmask(signal.SIG_BLOCK, STOP_SIGNALS)  # before any thread of the node starts
     process = NodeProcess(who, _options(parsed, plan, metrics), log)
-    for remark in remarks(plan):
+    for remark in option_warnings(plan):
         log.say(LogMessage("warning", "start.notice", remark))
-    for message in _greetings(who, plan, is_secure=parsed.secure):
+    for message in _ready_messages(who, plan, is_secure=parsed.secure):
         log.say(message)
     plan.protection.keep_fresh(log.say)
     _serve(process, who, plan, listener, log)
 
 
-def _starting(plan: Plan) -> LogMessage:
+def _starting(plan: StartPlan) -> LogMessage:
     """The first line of the log, which tells a first start from a restart."""
     if plan.before is not None:
         what = f"restart of node {plan.before.node} from {plan.directory}"
@@ -102,7 +102,7 @@ def _make_private(directory: Path, node: NodeId, log: Log) -> None:
             log.say(LogMessage("warning", "file.not_private", text, path=error.filename, reason=reason))
 
 
-def _entered(plan: Plan, listener: socket.socket, log: Log) -> Identity:
+def _bootstrap(plan: StartPlan, listener: socket.socket, log: Log) -> Identity:
     """Who the node is, once it belongs to a cluster."""
     protection = plan.protection
     protection.begin()
@@ -120,22 +120,22 @@ def _entered(plan: Plan, listener: socket.socket, log: Log) -> Identity:
     return who
 
 
-def _options(parsed: Namespace, plan: Plan, metrics: socket.socket | None) -> Options:
+def _options(parsed: Namespace, plan: StartPlan, metrics: socket.socket | None) -> NodeOptions:
     protection = plan.protection
     is_open = protection.password is None
-    return Options(
+    return NodeOptions(
         directory=plan.directory,
         address=plan.address,
         trail=parsed.trail,
         password=protection.password,
         memory_max=parsed.memory or memory_limit(),
-        metrics=None if metrics is None else metrics_on(metrics, protection.tls, is_open=is_open),
+        metrics=None if metrics is None else metrics_server_factory(metrics, protection.tls, is_open=is_open),
         settings=replace(SETTINGS, lease_reads=int(parsed.reads == "lease")),
         hosts=protection.hosts(plan.address),
     )
 
 
-def _serve(process: NodeProcess, who: Identity, plan: Plan, listener: socket.socket, log: Log) -> Never:
+def _serve(process: NodeProcess, who: Identity, plan: StartPlan, listener: socket.socket, log: Log) -> Never:
     papers = Papers(plan.directory)
     papers.keep(who)
 
@@ -172,7 +172,7 @@ def check_stopped(data: Path, node: NodeId) -> None:
             raise ClusterError(f"{str(error).partition(';')[0]}: the node runs already.") from None
 
 
-def remarks(plan: Plan) -> Iterator[str]:
+def option_warnings(plan: StartPlan) -> Iterator[str]:
     """What somebody may have meant otherwise."""
     ignored = sorted(name for name in os.environ if name.startswith("RAFT_"))
     if ignored:
@@ -202,11 +202,11 @@ def remarks(plan: Plan) -> Iterator[str]:
         yield f"Node {before.node} has moved from {before.members[before.node]} to {plan.address}."
 
 
-def _greetings(who: Identity, plan: Plan, *, is_secure: bool) -> Iterator[LogMessage]:
+def _ready_messages(who: Identity, plan: StartPlan, *, is_secure: bool) -> Iterator[LogMessage]:
     """The node's addresses, and the commands to type next."""
     count = len(who.members)
     of = "a cluster of one" if count == 1 else f"a cluster of {count}"
-    client = _client(plan.address, plan.protection.folder, plan.protection.password_file)
+    client = _client_command(plan.address, plan.protection.folder, plan.protection.password_file)
     text = f"Node {who.node} of {of} serves {plan.address}. Connect with: {client}"
     yield LogMessage("info", "node.listening", text, address=str(plan.address), cluster=who.cluster, members=count)
     if plan.metrics is not None:
@@ -220,7 +220,7 @@ def _greetings(who: Identity, plan: Plan, *, is_secure: bool) -> Iterator[LogMes
         yield LogMessage("info", "start.notice", text)
 
 
-def _client(address: Address, tls: Path | None, password_file: Path | None) -> str:
+def _client_command(address: Address, tls: Path | None, password_file: Path | None) -> str:
     """What to type in a shell of this machine, to speak with the node."""
     host = "" if address.host in {"127.0.0.1", "localhost"} else f"-h {address.host} "
     safely = "" if tls is None else f" --tls --cacert {shlex.quote(str(tls / AUTHORITY))}"

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from messages.ids import HEXADECIMAL, NOBODY, NodeId
-from server.backup.restore import made
+from server.backup.restore import restored_fingerprint
 from server.bootstrap.join import Entry, Joining
 from server.net.address import Address
 from server.net.bind import own_address
@@ -59,8 +59,8 @@ def parser() -> argparse.ArgumentParser:
     parser.add_argument(
         "--listen", metavar="HOST:PORT", help="where it listens, if something stands between that and --address"
     )
-    _add_entries(parser)
-    _add_protection(parser)
+    _add_bootstrap_options(parser)
+    _add_security_options(parser)
     parser.add_argument(
         "--memory", metavar="MB", type=megabytes, help="records take so much at most (two fifths of what there is)"
     )
@@ -91,7 +91,7 @@ def parser() -> argparse.ArgumentParser:
     return parser
 
 
-def _add_entries(parser: argparse.ArgumentParser) -> None:
+def _add_bootstrap_options(parser: argparse.ArgumentParser) -> None:
     """How a new directory comes to belong to a cluster."""
     parser.add_argument("--cluster", metavar="A,B,C", default="", help="the addresses of all nodes, this one included")
     parser.add_argument("--join", metavar="A,B", default="", help="nodes of the cluster to join, any of them")
@@ -101,7 +101,7 @@ def _add_entries(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--replace", metavar="NODE", help="when it joins: the member that is gone for good, like 0003")
 
 
-def _add_protection(parser: argparse.ArgumentParser) -> None:
+def _add_security_options(parser: argparse.ArgumentParser) -> None:
     """What an address beyond loopback needs."""
     parser.add_argument(
         "--secure", action="store_true", help="begin a cluster that makes its certificates itself, in DIR/secure"
@@ -151,7 +151,7 @@ def addresses(text: str) -> tuple[Address, ...]:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Plan:
+class StartPlan:
     """`before` is who the node of `directory` was, if it ever was one; `joining` how it joins, if it has to.
 
     `is_to_join` says that the command line names a cluster to join, also where the node belongs to one already.
@@ -168,7 +168,7 @@ class Plan:
     metrics: Address | None
 
 
-def plan_of(parsed: argparse.Namespace) -> Plan:
+def plan_of(parsed: argparse.Namespace) -> StartPlan:
     """What the command line asks for; raises ClusterError when that cannot be."""
     try:
         return _plan_of(parsed)
@@ -178,12 +178,12 @@ def plan_of(parsed: argparse.Namespace) -> Plan:
         ) from None
 
 
-def _plan_of(parsed: argparse.Namespace) -> Plan:
+def _plan_of(parsed: argparse.Namespace) -> StartPlan:
     directory: Path = parsed.directory
-    _check_place(directory)
+    _check_directory(directory)
     cluster = addresses(parsed.cluster)
-    _check_entry(parsed, cluster)
-    before = _known(directory) if (directory / FILE).exists() else None
+    _check_bootstrap_options(parsed, cluster)
+    before = _stored_identity(directory) if (directory / FILE).exists() else None
     invitation = _invitation(parsed) if before is None else None
     address = _address(parsed, cluster, before, invitation)
     listens_at = Address.parse(parsed.listen) if parsed.listen else None
@@ -201,7 +201,7 @@ def _plan_of(parsed: argparse.Namespace) -> Plan:
             f"{address} would be this node's own address, so it cannot join there: give it another --address, or name "
             "another node to join."
         )
-    return Plan(
+    return StartPlan(
         directory=directory,
         before=before,
         address=address,
@@ -214,7 +214,7 @@ def _plan_of(parsed: argparse.Namespace) -> Plan:
     )
 
 
-def _check_place(directory: Path) -> None:
+def _check_directory(directory: Path) -> None:
     """Raise ClusterError for what is no node's directory, and is not to become one."""
     if directory.is_file():
         raise ClusterError(f"{directory} is a file; name a directory.")
@@ -223,7 +223,7 @@ def _check_place(directory: Path) -> None:
         raise ClusterError(f"{directory} is only a part of a node's directory; name {above} to start that node.")
 
 
-def _known(directory: Path) -> Identity | None:
+def _stored_identity(directory: Path) -> Identity | None:
     """Who the node of a directory is; raises ClusterError where what it has promised is gone."""
     papers = Papers(directory)
     who = papers.identity()
@@ -254,7 +254,7 @@ def _address(
 # --- how it comes to belong to a cluster ------------------------------------------------------------------------------
 
 
-def _check_entry(parsed: argparse.Namespace, cluster: tuple[Address, ...]) -> None:
+def _check_bootstrap_options(parsed: argparse.Namespace, cluster: tuple[Address, ...]) -> None:
     """Raise ClusterError for ways that exclude one another."""
     is_invited = _is_invited(parsed)
     if not (parsed.join or is_invited) and (parsed.learner or parsed.replace):
@@ -268,7 +268,7 @@ def _check_entry(parsed: argparse.Namespace, cluster: tuple[Address, ...]) -> No
             "--secure begins a cluster with one node, and makes its certificates: leave --cluster, --join and --tls "
             "out, and let the others join by what `typed-raft invite` prints."
         )
-    if (parsed.join or is_invited) and made(parsed.directory):
+    if (parsed.join or is_invited) and restored_fingerprint(parsed.directory):
         raise ClusterError(
             f"{parsed.directory} begins with a backup, and so founds a cluster: join with a new directory."
         )

@@ -16,7 +16,7 @@ from server.net.errors import ClusterError
 from server.net.tls import AUTHORITY, BESIDE
 from server.node_info import RAFT
 from server.peers.clock_skew import described
-from typed_raft.cli.client import Access, Asking, UnconfirmedError
+from typed_raft.cli.client import Access, NodeClient, UnconfirmedError
 from util.exit_codes import exit_code_of
 from util.text_files import text_of
 
@@ -104,9 +104,9 @@ def access_from(parsed: argparse.Namespace) -> Access:
 def status_of(address: Address, access: Access) -> ClusterStatus:
     """Ask one node for the others, and then all of them; raises ClusterError when that one cannot be asked."""
     try:
-        with closing(Asking(address, access)) as asking:
-            size = asking.ask("DBSIZE")
-            facts = facts_of(asking)  # by now, a leader that was lost has been missed
+        with closing(NodeClient(address, access)) as client:
+            size = client.ask("DBSIZE")
+            facts = node_info(client)  # by now, a leader that was lost has been missed
     except UnconfirmedError as error:
         only = NodeStatus(node="", address=str(address), trouble=str(error), is_unconfirmed=True)
         return ClusterStatus(cluster="", leader="", serves=False, nodes=(only,), missing=error.missing)
@@ -125,16 +125,16 @@ def status_of(address: Address, access: Access) -> ClusterStatus:
     )
 
 
-def _clocks(said: str) -> Mapping[str, int]:
-    return {node: int(ahead_ms) for node, ahead_ms in (each.split("=") for each in said.split(",") if each)}
+def _clocks(reply: str) -> Mapping[str, int]:
+    return {node: int(ahead_ms) for node, ahead_ms in (each.split("=") for each in reply.split(",") if each)}
 
 
-def facts_of(asking: Asking) -> dict[str, str]:
+def node_info(client: NodeClient) -> dict[str, str]:
     """What a node says of itself and its cluster; raises ClusterError when it is none of ours."""
-    said = asking.ask("INFO", "server", RAFT)
-    if isinstance(said, hiredis.ReplyError):
-        raise ClusterError(f"This node does not say who it is: {said}.")
-    lines = said.splitlines() if isinstance(said, str) else []
+    reply = client.ask("INFO", "server", RAFT)
+    if isinstance(reply, hiredis.ReplyError):
+        raise ClusterError(f"This node does not say who it is: {reply}.")
+    lines = reply.splitlines() if isinstance(reply, str) else []
     facts = dict(line.split(":", 1) for line in lines if ":" in line)
     if "cluster" not in facts:
         raise ClusterError("This is no node of Typed Raft: it does not say to which cluster it belongs.")
@@ -143,8 +143,8 @@ def facts_of(asking: Asking) -> dict[str, str]:
 
 def _node(node: str, place: str, access: Access) -> NodeStatus:
     try:
-        with closing(Asking(Address.parse(place), access)) as asking:
-            facts: Mapping[str, str] = facts_of(asking)
+        with closing(NodeClient(Address.parse(place), access)) as client:
+            facts: Mapping[str, str] = node_info(client)
     except ClusterError as error:
         return NodeStatus(
             node=node, address=place, trouble=str(error), is_unconfirmed=isinstance(error, UnconfirmedError)
@@ -163,12 +163,12 @@ def _node(node: str, place: str, access: Access) -> NodeStatus:
 def _table(status: ClusterStatus) -> str:
     last = max(node.applied_index for node in status.nodes)
     rows = [_TITLES, *(_row(status, node, last) for node in status.nodes)]
-    said = f"{status.leader} leads" if status.leader else "nobody leads"
+    reply = f"{status.leader} leads" if status.leader else "nobody leads"
     serves = "it serves" if status.serves else ": ".join(filter(None, ("it does not serve", status.missing)))
     if not status.cluster:
         return f"{serves}\n{status.nodes[0].address} shows more when a leader has confirmed its users.\n"
     clocks = (f"{described(node, ms)} that of the node that was asked." for node, ms in status.clocks_ahead_ms.items())
-    return "\n".join((f"cluster {status.cluster[:8]}: {said}, and {serves}", *aligned(rows), *clocks, ""))
+    return "\n".join((f"cluster {status.cluster[:8]}: {reply}, and {serves}", *aligned(rows), *clocks, ""))
 
 
 def aligned(rows: Sequence[Sequence[str]]) -> Iterator[str]:

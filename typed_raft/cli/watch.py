@@ -14,13 +14,13 @@ import msgspec
 from kvstore.commands.changes import CLUSTER_DIGITS, CURSOR_BLOCK_MS_MAX, INDEX_MAX, parse_cursor
 from server.net.address import Address
 from server.net.errors import ClusterError
-from typed_raft.cli.client import Access, Asking
-from typed_raft.cli.status import access_from, add_access, facts_of
+from typed_raft.cli.client import Access, NodeClient
+from typed_raft.cli.status import access_from, add_access, node_info
 from util.exit_codes import exit_code_of
 
 BLOCK_MS: Final = CURSOR_BLOCK_MS_MAX
 """Maximum wait for a change: the empty reply shows that the node is alive."""
-AGAIN_S: Final = 0.2
+RETRY_S: Final = 0.2
 MEMBERS_EVERY_S: Final = 0.25
 """Interval at which the member list is read while changes keep arriving."""
 ROUNDS_MAX: Final = 5
@@ -97,31 +97,31 @@ class Watcher:
         self.cursor = _INITIAL if initial else None
         if cursor is not None:
             self._move_to(cursor)
-        with closing(self._connected(address)) as asking:
-            facts = self._facts(asking)
+        with closing(self._connected(address)) as client:
+            facts = self._facts(client)
             self._cluster = self._cluster or facts.get("cluster", "")[:CLUSTER_DIGITS]
             self._learn_members(facts)
-            self._start(asking, is_now=since is None and self.cursor is None)
+            self._start(client, is_now=since is None and self.cursor is None)
 
-    def _connected(self, address: Address) -> Asking:
-        asking = Asking(address, self._access)
+    def _connected(self, address: Address) -> NodeClient:
+        client = NodeClient(address, self._access)
         try:
-            if self._db and isinstance(refusal := asking.ask("SELECT", str(self._db)), hiredis.ReplyError):
+            if self._db and isinstance(refusal := client.ask("SELECT", str(self._db)), hiredis.ReplyError):
                 raise ClusterError(f"Database {self._db} cannot be watched: {refusal}.")  # noqa: TRY301 - closes, too
         except ClusterError:
-            asking.close()
+            client.close()
             raise
-        return asking
+        return client
 
-    def _start(self, asking: Asking, *, is_now: bool) -> None:
+    def _start(self, client: NodeClient, *, is_now: bool) -> None:
         """Check that the prefix may be followed, and find out which index "now" is."""
-        said = asking.ask("CHANGES", "$", "PREFIX", self._prefix)
-        if not isinstance(said, list):
-            raise ClusterError(f"This node tells no changes: {said}.")
+        reply = client.ask("CHANGES", "$", "PREFIX", self._prefix)
+        if not isinstance(reply, list):
+            raise ClusterError(f"This node tells no changes: {reply}.")
         if is_now:
-            self.since = int(said[0])
-            if isinstance(said := asking.ask("CHANGES", "$", "PREFIX", self._prefix, "WITHCURSOR"), list):
-                self._move_to(said[0])
+            self.since = int(reply[0])
+            if isinstance(reply := client.ask("CHANGES", "$", "PREFIX", self._prefix, "WITHCURSOR"), list):
+                self._move_to(reply[0])
 
     def _move_to(self, position: int | str) -> None:
         if isinstance(position, int):
@@ -132,11 +132,11 @@ class Watcher:
         self.since, self.cursor = parsed[0], position
         self._cluster, self._is_complete = parsed[1].cluster, not parsed[1].pending
 
-    def _facts(self, asking: Asking) -> dict[str, str]:
+    def _facts(self, client: NodeClient) -> dict[str, str]:
         """The node's `INFO`; empty if the user may not run it."""
         self._members_at = time.monotonic()
         try:
-            return facts_of(asking)
+            return node_info(client)
         except ClusterError as error:
             if "NOPERM" in str(error):
                 return {}
@@ -160,8 +160,8 @@ class Watcher:
         while True:
             address = self._places[0]
             try:
-                with closing(self._connected(address)) as asking:
-                    for events in self._replies(asking):
+                with closing(self._connected(address)) as client:
+                    for events in self._replies(client):
                         refused.clear()
                         failures.clear()
                         yield from events
@@ -171,14 +171,14 @@ class Watcher:
                 failures[address] = failures.get(address, 0) + 1
                 if not refused and all(place in failures for place in self._places):
                     self._tell(f"no node can be asked: {error}".removesuffix("."))
-                time.sleep(AGAIN_S)
+                time.sleep(RETRY_S)
             if refused and all(place in refused or failures.get(place, 0) >= ROUNDS_MAX for place in self._places):
                 raise next(reversed(refused.values()))
             self._places.append(self._places.pop(0))
 
-    def _replies(self, asking: Asking) -> Iterator[Iterator[Change | Checkpoint]]:
+    def _replies(self, client: NodeClient) -> Iterator[Iterator[Change | Checkpoint]]:
         """The events of each reply of one node, until it fails, or is missing a majority."""
-        cluster = self._facts(asking).get("cluster", "")[:CLUSTER_DIGITS]
+        cluster = self._facts(client).get("cluster", "")[:CLUSTER_DIGITS]
         if cluster and self._cluster and cluster != self._cluster:
             raise NotKeptError(
                 f"The position belongs to cluster {self._cluster}, and {self._places[0]} is in cluster {cluster}: "
@@ -187,7 +187,7 @@ class Watcher:
         has_cursors = True
         while True:
             try:
-                position, found = self._next(asking, has_cursors=has_cursors)
+                position, found = self._next(client, has_cursors=has_cursors)
             except _NoCursorsError:
                 if not has_cursors or not self._is_complete:
                     raise
@@ -195,7 +195,7 @@ class Watcher:
                 continue
             missing = ""
             if not found or time.monotonic() >= self._members_at + MEMBERS_EVERY_S:
-                facts = self._facts(asking)
+                facts = self._facts(client)
                 self._learn_members(facts)
                 missing = "" if found else facts.get("missing", "")
             self._tell(missing)
@@ -203,25 +203,25 @@ class Watcher:
             if missing:
                 return
 
-    def _next(self, asking: Asking, *, has_cursors: bool) -> tuple[int | str, list[Change]]:
+    def _next(self, client: NodeClient, *, has_cursors: bool) -> tuple[int | str, list[Change]]:
         """The next position, and the changes up to it. An index is exchanged for a cursor without waiting."""
         block = ("BLOCK", str(BLOCK_MS))
         if not has_cursors:
-            said = asking.ask("CHANGES", str(self.since), "PREFIX", self._prefix, *block)
+            reply = client.ask("CHANGES", str(self.since), "PREFIX", self._prefix, *block)
         elif self.cursor is None:
-            said = asking.ask("CHANGES", str(self.since), "PREFIX", self._prefix, "WITHCURSOR")
+            reply = client.ask("CHANGES", str(self.since), "PREFIX", self._prefix, "WITHCURSOR")
         else:
-            said = asking.ask("CHANGES", self.cursor, "PREFIX", self._prefix, *block)
-        if isinstance(said, list):
-            return said[0], [
+            reply = client.ask("CHANGES", self.cursor, "PREFIX", self._prefix, *block)
+        if isinstance(reply, list):
+            return reply[0], [
                 Change(index=index, key=key, type=type_, ends_ms=ends_ms, what=what)
-                for index, key, type_, ends_ms, what in said[1]
+                for index, key, type_, ends_ms, what in reply[1]
             ]
-        text = str(said)
+        text = str(reply)
         if text.startswith(_NO_CURSORS):
             raise _NoCursorsError(f"{self._places[0]} runs a release that cannot send the state: upgrade it.")
-        if not isinstance(said, hiredis.ReplyError) or text.startswith("UNAVAILABLE"):
-            if missing := self._facts(asking).get("missing"):
+        if not isinstance(reply, hiredis.ReplyError) or text.startswith("UNAVAILABLE"):
+            if missing := self._facts(client).get("missing"):
                 self._tell(missing)
             raise ClusterError(f"{self._places[0]}: {text.removeprefix('UNAVAILABLE ')}.")
         text = text.removeprefix("ERR ").removeprefix("RESYNC ")

@@ -5,13 +5,13 @@ from pathlib import Path
 from kvstore.executor import BatchExecutor
 from kvstore.store.state import Records
 from messages.call import Call
-from server.backup.format import Reader
+from server.backup.format import BackupReader
 
 
 def records_in(path: Path) -> Records:
     records = Records()
     with path.open("rb") as file:
-        reader = Reader(file, path.name)
+        reader = BackupReader(file, path.name)
         rows = sorted((name.decode("latin-1"), content.decode("latin-1")) for name, content in reader.rows())
     records.add(rows)
     records.include(reader.head.index)

@@ -21,9 +21,9 @@ class Clock:
 def test_what_is_sent_comes_evenly_and_a_pause_is_not_made_up_for(monkeypatch) -> None:
     clock = Clock()
     monkeypatch.setattr(dump, "time", clock)
-    second = bytes(dump.BYTES_A_SECOND // 10)
+    second = bytes(dump.BYTES_PER_SECOND // 10)
     came = []
-    for _ in dump.evenly([second] * 30):
+    for _ in dump.throttle([second] * 30):
         came.append(clock.now - 100.0)
         if len(came) == 10:
             clock.now += 5.0

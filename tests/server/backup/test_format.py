@@ -4,29 +4,38 @@ import io
 
 import pytest
 
-from server.backup.format import BLOCK_BYTES, FORMAT, MAGIC, BackupError, Head, Reader, refused, written
+from server.backup.format import (
+    BLOCK_BYTES,
+    FORMAT,
+    MAGIC,
+    BackupError,
+    BackupReader,
+    Head,
+    encode_backup,
+    encode_error,
+)
 
 HEAD = Head(release="1", version=5, cluster="c", index=7, term=2, taken_at="2026-01-01T00:00:00+00:00")
 ROWS = [(b"a", b""), (b"b", bytes(range(256))), (b"c" * 300, b"x")]
 
 
 def read(data: bytes) -> list[tuple[bytes, bytes]]:
-    reader = Reader(io.BytesIO(data), "monday")
+    reader = BackupReader(io.BytesIO(data), "monday")
     assert reader.head == HEAD
     return list(reader.rows())
 
 
 def test_what_is_written_is_read_also_over_many_blocks() -> None:
     rows = [(b"%d" % number, b"y" * (BLOCK_BYTES // 3)) for number in range(10)]
-    pieces = list(written(HEAD, rows))
+    pieces = list(encode_backup(HEAD, rows))
     assert len(pieces) > 5
     assert read(b"".join(pieces)) == rows
-    assert read(b"".join(written(HEAD, ROWS))) == ROWS
-    assert read(b"".join(written(HEAD, ()))) == []
+    assert read(b"".join(encode_backup(HEAD, ROWS))) == ROWS
+    assert read(b"".join(encode_backup(HEAD, ()))) == []
 
 
 def test_no_byte_can_change_and_none_can_be_missing() -> None:
-    data = b"".join(written(HEAD, ROWS))
+    data = b"".join(encode_backup(HEAD, ROWS))
     for place in range(len(data)):
         with pytest.raises(BackupError, match="monday "):
             read(data[:place])
@@ -37,7 +46,7 @@ def test_no_byte_can_change_and_none_can_be_missing() -> None:
 
 
 def test_blocks_keep_their_order() -> None:
-    magic, head, *blocks, end = written(HEAD, [(b"%d" % number, b"y" * BLOCK_BYTES) for number in range(3)])
+    magic, head, *blocks, end = encode_backup(HEAD, [(b"%d" % number, b"y" * BLOCK_BYTES) for number in range(3)])
     assert len(blocks) == 3
     for wrong in ((blocks[1], blocks[0], blocks[2]), (blocks[0], blocks[2]), (blocks[0], *blocks)):
         with pytest.raises(BackupError, match="is damaged"):
@@ -53,8 +62,8 @@ def test_blocks_keep_their_order() -> None:
             MAGIC + b"%d\n" % (FORMAT + 1),
             "monday has format '2', and this program knows only format 1: use a newer one.",
         ),
-        (b"".join(written(HEAD, ROWS))[:60], "monday is not whole: it ends in the middle, behind 20 good bytes."),
-        (b"".join(refused(BackupError("The disk is full."))), "The disk is full."),
+        (b"".join(encode_backup(HEAD, ROWS))[:60], "monday is not whole: it ends in the middle, behind 20 good bytes."),
+        (b"".join(encode_error(BackupError("The disk is full."))), "The disk is full."),
     ],
 )
 def test_what_is_wrong_is_said(data, sentence) -> None:
@@ -69,4 +78,4 @@ def test_who_cannot_go_on_says_why() -> None:
         raise BackupError("The disk is broken.")
 
     with pytest.raises(BackupError, match=r"^The disk is broken\.$"):
-        read(b"".join(written(HEAD, rows())))
+        read(b"".join(encode_backup(HEAD, rows())))

@@ -8,7 +8,7 @@ from messages.batch import Batch
 from messages.entry import Entry
 from server.backup import image
 from server.backup.format import BackupError
-from server.backup.image import Place, image_of
+from server.backup.image import LogPosition, open_image
 from storage import SqliteStorage
 from storage.schema import VERSION_OF_CLUSTERS
 
@@ -31,8 +31,8 @@ def storage(tmp_path):
         yield storage
 
 
-def seen(directory, until: Place | None = None) -> dict[str, str]:
-    with image_of(directory / "0001", until) as found:
+def seen(directory, until: LogPosition | None = None) -> dict[str, str]:
+    with open_image(directory / "0001", until) as found:
         rows = list(found.rows)
     records = {name.decode("latin-1"): content.decode("latin-1") for name, content in rows}
     assert len(records) == len(rows)
@@ -43,14 +43,14 @@ SNAPSHOT = {"c": "3", "long": LONG, "ö": "name"}
 
 
 def test_the_log_stands_above_the_snapshot_up_to_what_is_committed(storage, tmp_path) -> None:
-    assert seen(tmp_path, Place(index=3, term=1)) == {**SNAPSHOT, "a": "1", "b": "ü"}
-    assert seen(tmp_path, Place(index=1, term=1)) == {**SNAPSHOT, "a": "1", "b": "ü"}, "the snapshot is committed"
-    assert seen(tmp_path, Place(index=4, term=1)) == {**SNAPSHOT, "a": "4", "b": "ü"}
+    assert seen(tmp_path, LogPosition(index=3, term=1)) == {**SNAPSHOT, "a": "1", "b": "ü"}
+    assert seen(tmp_path, LogPosition(index=1, term=1)) == {**SNAPSHOT, "a": "1", "b": "ü"}, "the snapshot is committed"
+    assert seen(tmp_path, LogPosition(index=4, term=1)) == {**SNAPSHOT, "a": "4", "b": "ü"}
     assert seen(tmp_path) == {**SNAPSHOT, "a": "6", "d": "5", "t/0000000000000005": "2"}
 
 
 def test_what_is_written_while_it_is_read_is_not_in_it(storage, tmp_path) -> None:
-    with image_of(tmp_path / "0001") as found:
+    with open_image(tmp_path / "0001") as found:
         first = next(found.rows)
         storage.append((entry(2, c="7", e="8"),))
         storage.save_snapshot(7, (("c", "7"), ("e", "8")), 8)
@@ -72,11 +72,11 @@ def test_an_entry_that_was_not_committed_is_waited_for_to_go(storage, tmp_path, 
         storage.sync()
 
     monkeypatch.setattr(image.time, "sleep", replace)
-    assert seen(tmp_path, Place(index=6, term=3))["a"] == "new"
+    assert seen(tmp_path, LogPosition(index=6, term=3))["a"] == "new"
     assert looks == [1]
-    monkeypatch.setattr(image, "PATIENCE_S", -1)
+    monkeypatch.setattr(image, "ENTRY_TIMEOUT_S", -1)
     with pytest.raises(BackupError, match="lacks entry 9: its disk is full, or too slow"):
-        seen(tmp_path, Place(index=9, term=3))
+        seen(tmp_path, LogPosition(index=9, term=3))
 
 
 @pytest.mark.parametrize(

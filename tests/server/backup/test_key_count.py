@@ -1,6 +1,6 @@
 """Keys among the records of a backup are counted as DBSIZE counts them."""
 
-from server.backup.key_count import Keys
+from server.backup.key_count import KeyCounter
 
 ROWS = [
     (b"g/2", b"1"),
@@ -18,6 +18,6 @@ ROWS = [
 
 def test_fields_scripts_and_former_generations_are_no_keys() -> None:
     for rows in (ROWS, ROWS[::-1]):
-        keys = Keys()
+        keys = KeyCounter()
         assert (list(keys.among(rows)), keys.count) == (rows, 3)
-    assert [str(Keys()), str(keys)] == ["0 keys", "3 keys"]
+    assert [str(KeyCounter()), str(keys)] == ["0 keys", "3 keys"]

@@ -8,8 +8,8 @@ from actors.snapshot import configuration_record
 from kvstore.store.state import Records
 from messages.entry import Entry, Write
 from messages.members import Configuration, Member
-from server.backup.image import image_of
-from server.backup.restore import begin_with, made
+from server.backup.image import open_image
+from server.backup.restore import adopt_restored, restored_fingerprint
 from storage import SqliteStorage
 from storage.schema import VERSION_OF_CLUSTERS
 from tests.released.test_released import CLUSTERS, REPLICAS, holds, records_of_replica, scripts, unpacked
@@ -29,7 +29,7 @@ def wrote(directory, me: str, term: int, *values: str) -> None:
 
 
 def began(directory) -> Records:
-    begin_with(directory, "0001", ("0002",))
+    adopt_restored(directory, "0001", ("0002",))
     return records_of_replica(directory, "0001", ("0002",))
 
 
@@ -67,7 +67,7 @@ def test_a_majority_is_one_of_the_latest_members_and_the_new_cluster_has_its_own
     assert main(["--from", str(tmp_path / "4"), *arguments]) == 2
     changed(tmp_path / "2", "0002", ("0001", "0002"), "voter", "voter", "voter", "learner")
     assert main(["--from", str(tmp_path / "2"), *arguments]) == 0
-    with image_of(tmp_path / "new" / "restored" / "0000") as image:
+    with open_image(tmp_path / "new" / "restored" / "0000") as image:
         assert image.configuration is None
 
 
@@ -79,7 +79,7 @@ def test_a_snapshot_that_knows_the_members_tells_no_new_cluster_of_them(tmp_path
         storage.stage_records(0, records)
         storage.install_snapshot(5, 1, records)
         storage.sync()
-    with image_of(tmp_path / "0001") as image:
+    with open_image(tmp_path / "0001") as image:
         assert image.voters == ("0001", "0002")
         assert [name for name, _ in image.rows] == [b"t/0000000000000001"]
 
@@ -126,4 +126,9 @@ def test_directories_with_the_same_backup_know_it(tmp_path) -> None:
     wrote(tmp_path / "old", "0001", 2, "a")
     for name in ("one", "two"):
         assert main(["--incomplete", "--from", str(tmp_path / "old"), str(tmp_path / name)]) == 0
-    assert made(tmp_path / "one") == made(tmp_path / "two") != made(tmp_path / "none") == ""
+    assert (
+        restored_fingerprint(tmp_path / "one")
+        == restored_fingerprint(tmp_path / "two")
+        != restored_fingerprint(tmp_path / "none")
+        == ""
+    )

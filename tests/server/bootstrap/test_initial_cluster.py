@@ -12,8 +12,8 @@ import pytest
 from messages.ids import LogIndex, NodeId, Term
 from messages.members import version_of
 from messages.versions import NEWEST
-from server.backup.image import Place
-from server.backup.restore import make
+from server.backup.image import LogPosition
+from server.backup.restore import restore_into
 from server.bootstrap.initial_cluster import found
 from server.net.address import Address
 from server.net.errors import ClusterError
@@ -24,7 +24,7 @@ from tests.server.bootstrap.founders import Crash, Founders
 from tests.server.secured import credentials
 from tests.server.stage import address_of, listening
 
-LAST = Place(index=LogIndex(1), term=Term(1))
+LAST = LogPosition(index=LogIndex(1), term=Term(1))
 
 
 @pytest.fixture
@@ -101,7 +101,9 @@ def test_a_node_whose_disk_is_lost_founds_no_cluster_where_its_own_one_looks_for
         assert one.found(0, cluster=()).node == "0001", "nobody looks for it any more"
 
 
-@pytest.mark.parametrize("maker", [Papers, lambda new: credentials(new / "secure"), lambda new: make(new, LAST, (), 9)])
+@pytest.mark.parametrize(
+    "maker", [Papers, lambda new: credentials(new / "secure"), lambda new: restore_into(new, LAST, (), 9)]
+)
 def test_no_other_user_of_the_machine_can_read_what_clients_store(
     tmp_path: Path, maker: Callable[[Path], object]
 ) -> None:
@@ -176,7 +178,7 @@ def test_a_file_that_cannot_be_understood_is_left_alone(three: Founders, content
 
 def test_a_cluster_begins_at_the_version_of_its_backup(tmp_path: Path) -> None:
     """Or a release could join that knows less than is in it."""
-    make(tmp_path, Place(index=LogIndex(7), term=Term(1)), (), version=NEWEST)
+    restore_into(tmp_path, LogPosition(index=LogIndex(7), term=Term(1)), (), version=NEWEST)
     with listening() as bound:
         for _ in range(2):
             who = found(tmp_path, address=address_of(bound), cluster=(), listener=bound, say=print)

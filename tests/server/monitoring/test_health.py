@@ -7,10 +7,10 @@ import pytest
 
 from actors.consensus.role import Role
 from actors.consensus.standing import Standing
-from server.monitoring.core_query import Looking
-from server.monitoring.health import BEHIND_MAX, Condition, as_text, liveness, readiness
+from server.monitoring.core_query import CoreQuery
+from server.monitoring.health import BEHIND_MAX, ReadinessState, as_text, liveness, readiness
 
-FOLLOWS = Condition(
+FOLLOWS = ReadinessState(
     at=100.0,
     standing=Standing(
         role=Role.FOLLOWER,
@@ -24,7 +24,7 @@ FOLLOWS = Condition(
     ),
     serves=3,
     applied=9,
-    patience_s=1.0,
+    leader_timeout_s=1.0,
 )
 
 
@@ -54,12 +54,12 @@ def test_what_keeps_clients_waiting_is_named(condition, standing, reason) -> Non
 
 
 def test_a_core_that_stands_still_is_not_alive(monkeypatch) -> None:
-    monkeypatch.setattr("server.monitoring.core_query.PATIENCE_S", 0.01)
+    monkeypatch.setattr("server.monitoring.core_query.TIMEOUT_S", 0.01)
     asked = []
 
     def ask() -> float:
         begun = time.monotonic()
-        Looking(asked.append).at(lambda: None)
+        CoreQuery(asked.append).run(lambda: None)
         return time.monotonic() - begun
 
     assert as_text(liveness(ask)) == "[-] core: the core has not answered for 0 s\nnot ok\n"
@@ -67,7 +67,7 @@ def test_a_core_that_stands_still_is_not_alive(monkeypatch) -> None:
 
 
 def test_what_fails_while_it_looks_fails_for_who_asks_and_not_for_the_core() -> None:
-    looking = Looking(lambda do: do())
-    assert looking.at(lambda: 5) == 5
+    core_query = CoreQuery(lambda do: do())
+    assert core_query.run(lambda: 5) == 5
     with pytest.raises(ZeroDivisionError):
-        looking.at(lambda: 1 // 0)
+        core_query.run(lambda: 1 // 0)

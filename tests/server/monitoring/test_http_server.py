@@ -13,8 +13,8 @@ import pytest
 from kvstore.commands.acl_users import password_hash
 from kvstore.session.auth import Users
 from server.monitoring import auth, http_server
-from server.monitoring.auth import Guard
-from server.monitoring.http_server import Answer, MetricsServer
+from server.monitoring.auth import BasicAuth
+from server.monitoring.http_server import MetricsServer, Response
 from server.net.tls import tls_from
 from tests.server.certificates import Authority
 from tests.server.stage import listening
@@ -26,7 +26,7 @@ class Served:
     def __init__(self, routes=None, **protection) -> None:
         listener = listening()
         self.port = listener.getsockname()[1]
-        self.server = MetricsServer(listener, routes or {"/page": lambda _: Answer(body=b"seen")}, **protection)
+        self.server = MetricsServer(listener, routes or {"/page": lambda _: Response(body=b"seen")}, **protection)
         self.server.start()
 
     def ask(self, path="/page", method="GET", context=None, **headers) -> tuple[int, bytes]:
@@ -45,7 +45,7 @@ class Served:
 
 @pytest.fixture
 def serve(request, monkeypatch):
-    monkeypatch.setattr(http_server, "CLOSES_WITHIN_S", 0.01)
+    monkeypatch.setattr(http_server, "SHUTDOWN_POLL_S", 0.01)
 
     def begin(**protection) -> Served:
         served = Served(**protection)
@@ -78,14 +78,14 @@ def basic(given: str) -> str:
 def test_a_password_is_asked_for_and_who_guesses_waits(serve, monkeypatch) -> None:
     waits = []
     monkeypatch.setattr(auth.time, "sleep", waits.append)
-    served = serve(guard=Guard(lambda user, password: (user, password) == ("ann", "a:b")))
+    served = serve(guard=BasicAuth(lambda user, password: (user, password) == ("ann", "a:b")))
 
     def with_(given: str) -> int:
         return served.ask(Host="db1", Authorization=basic(given))[0]
 
     assert served.ask()[0] == 401
     assert (with_("ann:a:b"), waits) == (200, [])
-    assert (with_("ann:a"), waits) == (401, [auth.GUESS_S])
+    assert (with_("ann:a"), waits) == (401, [auth.AUTH_DELAY_S])
     assert served.ask(Authorization="Basic ?")[0] == served.ask(Authorization="Bearer x")[0] == 401
 
 
@@ -94,10 +94,10 @@ def test_while_many_guess_those_look_who_did_before(serve, monkeypatch) -> None:
     right, guess = {"Authorization": basic("ann:right")}, {"Authorization": basic("ann:guess")}
     passwords, over, guessing = ["right", "new"], threading.Event(), threading.Semaphore(0)
     monkeypatch.setattr(auth.time, "sleep", lambda _: (guessing.release(), over.wait(30)))
-    served = serve(guard=Guard(lambda _, password: password in passwords))
+    served = serve(guard=BasicAuth(lambda _, password: password in passwords))
     assert served.ask(**right)[0] == 200
-    with ThreadPoolExecutor(auth.GUESSES_MAX) as pool:
-        guesses = [pool.submit(served.ask, **guess) for _ in range(auth.GUESSES_MAX)]
+    with ThreadPoolExecutor(auth.ATTEMPTS_MAX) as pool:
+        guesses = [pool.submit(served.ask, **guess) for _ in range(auth.ATTEMPTS_MAX)]
         for _ in guesses:
             assert guessing.acquire(timeout=30)
         assert served.ask(**right) == (200, b"seen")
@@ -111,7 +111,7 @@ def test_while_many_guess_those_look_who_did_before(serve, monkeypatch) -> None:
 
 def test_as_soon_as_a_password_is_needed_it_is_asked_for(serve) -> None:
     users = Users()
-    served = serve(guard=Guard(users.admits), is_open=lambda: users.are_let_in)
+    served = serve(guard=BasicAuth(users.admits), is_open=lambda: users.are_let_in)
     assert served.ask()[0] == 200
     users.records = {"default": f"on #{password_hash('secret')} ~* &* +@all"}
     assert (served.ask()[0], served.ask(Authorization=basic("default:secret"))[0]) == (401, 200)
@@ -129,7 +129,7 @@ def test_whoever_speaks_no_tls_where_it_is_needed_disturbs_nobody(serve, tmp_pat
 
 @pytest.mark.parametrize("is_safe", [False, True])
 def test_whoever_only_holds_a_place_makes_room(serve, monkeypatch, tmp_path, is_safe) -> None:
-    monkeypatch.setattr(http_server, "VISITORS_MAX", 2)
+    monkeypatch.setattr(http_server, "CONNECTIONS_MAX", 2)
     tls = tls_from(Authority().directory(tmp_path / "tls"))
     served = serve(context=tls.accepting if is_safe else None)
     context = ssl.create_default_context(cafile=tmp_path / "tls" / "authority.pem") if is_safe else None
@@ -143,8 +143,8 @@ def test_whoever_only_holds_a_place_makes_room(serve, monkeypatch, tmp_path, is_
 
 
 def test_who_comes_while_no_file_can_be_opened_takes_no_place_for_ever(monkeypatch) -> None:
-    monkeypatch.setattr(http_server, "VISITORS_MAX", 1)
-    places, (one, other) = http_server.Visitors(), socket.socketpair()
+    monkeypatch.setattr(http_server, "CONNECTIONS_MAX", 1)
+    places, (one, other) = http_server.ConnectionSlots(), socket.socketpair()
     with one, other:
         closed = socket.socket()
         closed.close()  # the system has no second handle for this one, either
@@ -153,13 +153,13 @@ def test_who_comes_while_no_file_can_be_opened_takes_no_place_for_ever(monkeypat
 
 
 def test_who_is_being_answered_stays_and_the_next_one_is_closed(serve, monkeypatch) -> None:
-    monkeypatch.setattr(http_server, "VISITORS_MAX", 1)
+    monkeypatch.setattr(http_server, "CONNECTIONS_MAX", 1)
     begun, over = threading.Event(), threading.Event()
 
-    def slow(_) -> Answer:
+    def slow(_) -> Response:
         begun.set()
         over.wait(30)
-        return Answer(body=b"at last")
+        return Response(body=b"at last")
 
     served = serve(routes={"/page": slow})
     with ThreadPoolExecutor(1) as pool:

@@ -6,17 +6,23 @@ from messages.entry import Entry
 from messages.gateway import Connected, Disconnected, Received, Traffic
 from messages.leadership import Leadership, Propose
 from messages.state_machine import Apply
-from server.monitoring.histogram import BOUNDS_S, Durations
-from server.monitoring.probes import Commits, Turns
+from server.monitoring.histogram import BOUNDS_S, Histogram
+from server.monitoring.probes import CommitProbe, RequestProbe
 from tests.actors.probes import Probe
 
 
 def test_each_duration_is_within_all_bounds_that_are_no_less() -> None:
-    durations = Durations()
+    durations = Histogram()
     for seconds in (0.001, 0.0011, 99.0):
-        durations.took(seconds)
-    within = dict(zip((*BOUNDS_S, None), durations.within(), strict=True))
-    assert (within[0.0005], within[0.001], within[0.002], within[5.0], within[None]) == (0, 1, 2, 2, 3)
+        durations.observe(seconds)
+    cumulative_counts = dict(zip((*BOUNDS_S, None), durations.cumulative_counts(), strict=True))
+    assert (
+        cumulative_counts[0.0005],
+        cumulative_counts[0.001],
+        cumulative_counts[0.002],
+        cumulative_counts[5.0],
+        cumulative_counts[None],
+    ) == (0, 1, 2, 2, 3)
     assert (durations.count, durations.total_s) == (3, 99.0021)
 
 
@@ -24,7 +30,7 @@ class Measured:
     """A store and a Consensus that are stand-ins, with the seam between them."""
 
     def __init__(self) -> None:
-        self.commits, self.to = Commits(), Addresses()
+        self.commits, self.to = CommitProbe(), Addresses()
         self.store, self.consensus = Probe(), Probe()
         self.to.consensus.bind(self.consensus)
 
@@ -72,7 +78,7 @@ def test_a_client_waits_from_what_it_sends_until_it_is_answered() -> None:
         def close(self, connection) -> None:
             sent.append((connection, None))
 
-    turns = Turns(Door()).to(gateway)
+    turns = RequestProbe(Door()).to(gateway)
     events = (Connected(connection=1, address=""), Received(connection=1, data=b"a"), Received(connection=2, data=b"b"))
     turns.tell(Traffic(events=events, at=0.0))
     turns.tell(Traffic(events=(Received(connection=1, data=b"c"), Disconnected(connection=2)), at=0.0))

@@ -73,7 +73,7 @@ def test_no_invitation_outlives_the_process_that_has_made_it(made: Invitations) 
 @pytest.mark.parametrize(("host", "lines"), [("db1", 1), ("127.0.0.1", 2)])
 def test_who_invites_to_where_no_other_machine_comes_is_told_so(host, lines, monkeypatch, capsys) -> None:
     invitation = str(replace(INVITATION, address=Address(host=host, port=7001)))
-    monkeypatch.setattr("typed_raft.cli.invite.ask", lambda *_: {"invitation": invitation})
+    monkeypatch.setattr("typed_raft.cli.invite.raft_command", lambda *_: {"invitation": invitation})
     assert main([f"{host}:7001"]) == 0
     said = capsys.readouterr()
     assert said.out == f"typed-raft start data --invitation {invitation}\n"

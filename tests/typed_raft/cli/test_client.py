@@ -14,8 +14,8 @@ from server.net.errors import ClusterError
 from server.net.tls import trouble
 from tests.server.certificates import Authority
 from tests.server.stage import address_of
-from typed_raft.cli.client import Access, Asking, trusting
-from typed_raft.cli.members import ask
+from typed_raft.cli.client import Access, NodeClient, tls_context
+from typed_raft.cli.members import raft_command
 
 
 @contextmanager
@@ -40,7 +40,7 @@ def answering(answer: bytes) -> Iterator[Address]:
 def test_who_speaks_in_clear_with_a_node_that_has_tls_is_told_what_to_give() -> None:
     with (
         answering(b"-ERR this node speaks TLS only\r\n") as address,
-        closing(Asking(address, Access())) as asking,
+        closing(NodeClient(address, Access())) as asking,
         pytest.raises(ClusterError, match=r"speaks TLS only: give --tls its authority\.pem\."),
     ):
         asking.ask("INFO")
@@ -50,7 +50,7 @@ def test_whoever_speaks_another_protocol_is_no_node() -> None:
     """Such as a node's own figures for Prometheus."""
     with (
         answering(b"HTTP/1.1 400 Bad Request\r\n\r\n") as address,
-        closing(Asking(address, Access())) as asking,
+        closing(NodeClient(address, Access())) as asking,
         pytest.raises(ClusterError, match=r"does not speak the Redis protocol"),
     ):
         asking.ask("INFO")
@@ -59,7 +59,7 @@ def test_whoever_speaks_another_protocol_is_no_node() -> None:
 def test_a_node_that_waits_for_its_cluster_says_so() -> None:
     with (
         answering(LOADING) as address,
-        closing(Asking(address, Access())) as asking,
+        closing(NodeClient(address, Access())) as asking,
         pytest.raises(ClusterError, match=r"cannot be asked yet: this node belongs to no cluster yet\.$"),
     ):
         asking.ask("DBSIZE")
@@ -69,14 +69,14 @@ def test_a_user_who_may_not_change_members_is_told_so() -> None:
     refusal = b"-NOPERM this user has no permissions to run the 'raft|remove' command\r\n"
     sentence = r":\d+ refuses: default may not use RAFT REMOVE\.$"
     with answering(refusal) as address, pytest.raises(ClusterError, match=sentence):
-        ask(address, Access(), "remove", "0002")
+        raft_command(address, Access(), "remove", "0002")
 
 
 def test_who_speaks_tls_with_a_node_that_has_none_is_told_so(tmp_path) -> None:
     access = Access(authority=Authority().directory(tmp_path / "a") / "authority.pem")
     sentence = "speaks no TLS: ask it without --tls"
     with answering(b"-ERR unknown command\r\n") as address, pytest.raises(ClusterError, match=sentence):
-        Asking(address, access)
+        NodeClient(address, access)
 
 
 @pytest.mark.parametrize("dialled", ["db1", "10.0.0.9"])
@@ -86,7 +86,7 @@ def test_a_certificate_of_another_machine_is_told_in_a_sentence(dialled, tmp_pat
     context.load_cert_chain(files / "node.pem", files / "node.key")
     there, back = ssl.MemoryBIO(), ssl.MemoryBIO()
     server = context.wrap_bio(there, back, server_side=True)
-    client = trusting(files / "authority.pem").wrap_bio(back, there, server_hostname=dialled)
+    client = tls_context(files / "authority.pem").wrap_bio(back, there, server_hostname=dialled)
 
     def shake_hands() -> None:
         for side in (client, server) * 3:
@@ -102,4 +102,4 @@ def test_a_certificate_of_another_machine_is_told_in_a_sentence(dialled, tmp_pat
 def test_a_file_that_is_of_no_use_is_named(name, sentence, tmp_path) -> None:
     (tmp_path / "x").write_text("x")
     with pytest.raises(ClusterError, match=sentence):
-        Asking(Address(host="127.0.0.1", port=1), Access(authority=tmp_path / name))
+        NodeClient(Address(host="127.0.0.1", port=1), Access(authority=tmp_path / name))

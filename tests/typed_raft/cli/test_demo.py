@@ -56,8 +56,10 @@ def test_a_node_has_caught_up_only_when_it_replies_and_has_applied_what_the_othe
 @pytest.mark.parametrize(("value", "held"), [("7", True), ("6", False), (None, False)])
 def test_the_verdict_rests_on_a_value_and_not_on_an_error_reply(value, held, tmp_path, monkeypatch) -> None:
     replies = [hiredis.ReplyError("UNAVAILABLE no leader"), value]
-    monkeypatch.setattr(demo, "Asking", lambda *_: SimpleNamespace(ask=lambda *_: replies.pop(0), close=lambda: None))
-    client = demo.Counting(ADDRESSES[0], ends := threading.Event())
+    monkeypatch.setattr(
+        demo, "NodeClient", lambda *_: SimpleNamespace(ask=lambda *_: replies.pop(0), close=lambda: None)
+    )
+    client = demo.CounterClient(ADDRESSES[0], ends := threading.Event())
     client.acknowledged = 7
     assert demo._conclude(demo.Nodes(tmp_path, ADDRESSES), [client], ends, ADDRESSES[0]) is held
     assert replies == []
@@ -76,7 +78,7 @@ def test_a_story_that_is_broken_off_has_not_shown_anything(monkeypatch) -> None:
     def interrupted(nodes) -> bool:
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(demo, "_story", interrupted)
+    monkeypatch.setattr(demo, "_failover_demo", interrupted)
     assert demo.main(["--once"]) == 130
 
 

@@ -64,7 +64,7 @@ def test_who_stops_waiting_hears_that_it_may_still_be_done(monkeypatch, capfd) -
     def interrupted(*_) -> None:
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(members, "ask", interrupted)
+    monkeypatch.setattr(members, "raft_command", interrupted)
     assert members.remove(["127.0.0.1:7001", "0003"]) == 130
     assert "it may still be done. `typed-raft members` shows" in capfd.readouterr().err
 

@@ -16,7 +16,7 @@ from server.security.provider import password_in
 from storage.lock import Lock
 from storage.schema import DATABASE
 from tests.server.secured import credentials
-from typed_raft.cli.start import _options, check_stopped, main, remarks
+from typed_raft.cli.start import _options, check_stopped, main, option_warnings
 from typed_raft.cli.start_options import parser, plan_of
 from typed_raft.cli.status import access_from
 
@@ -143,7 +143,7 @@ def test_a_file_is_no_directory(tmp_path, capfd) -> None:
 
 def test_what_was_meant_otherwise_is_told(tmp_path, monkeypatch) -> None:
     def told(*arguments) -> list[str]:
-        return list(remarks(plan_of(parser().parse_args([str(tmp_path), *arguments]))))
+        return list(option_warnings(plan_of(parser().parse_args([str(tmp_path), *arguments]))))
 
     here, there = Address(host="127.0.0.1", port=7001), Address(host="127.0.0.1", port=7002)
     assert told("--cluster", f"{here},{there}", "--address", str(here)) == []

@@ -43,7 +43,7 @@ class Node:
 @pytest.fixture
 def said(monkeypatch, capsys):
     def run(**how) -> tuple[int, list[str]]:
-        monkeypatch.setattr(status, "Asking", type("Some", (Node,), how))
+        monkeypatch.setattr(status, "NodeClient", type("Some", (Node,), how))
         code, told = status.main([NODES["0001"]]), capsys.readouterr()
         return code, (told.out + told.err).splitlines()
 

@@ -55,8 +55,8 @@ said: list[str] = []
 
 def watch(monkeypatch: pytest.MonkeyPatch, *nodes: Node, since: int | None) -> Watcher:
     said.clear()
-    monkeypatch.setattr(watching, "Asking", lambda address, _: nodes[PLACES.index(address)])
-    monkeypatch.setattr(watching, "AGAIN_S", 0.0)
+    monkeypatch.setattr(watching, "NodeClient", lambda address, _: nodes[PLACES.index(address)])
+    monkeypatch.setattr(watching, "RETRY_S", 0.0)
     return Watcher(PLACES[0], Access(), since=since, say=said.append)
 
 
@@ -85,7 +85,7 @@ def test_why_nothing_changes_is_said_once(monkeypatch: pytest.MonkeyPatch) -> No
 def test_that_no_node_is_left_is_said_once(monkeypatch: pytest.MonkeyPatch) -> None:
     changes = watch(monkeypatch, Node(1, 3), Node(1, 3), since=2).changes()
     assert next(changes).index == 3
-    monkeypatch.setattr(watching, "Asking", gone := Gone())
+    monkeypatch.setattr(watching, "NodeClient", gone := Gone())
     with pytest.raises(KeyboardInterrupt):
         next(changes)
     assert (said, gone.left) == (["no node can be asked: gone"], 0)
@@ -103,7 +103,7 @@ class Gone:
 
 def test_a_database_that_is_not_there_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     """Instead of showing what happens in another one."""
-    monkeypatch.setattr(watching, "Asking", lambda *_: Node(1, 5))
+    monkeypatch.setattr(watching, "NodeClient", lambda *_: Node(1, 5))
     assert Watcher(PLACES[0], Access(), db=15).since == 5
     with pytest.raises(ClusterError, match=r"^Database 77 cannot be watched: ERR DB index is out of range"):
         Watcher(PLACES[0], Access(), db=77)
@@ -144,8 +144,8 @@ def watch_members(monkeypatch: pytest.MonkeyPatch, nodes: dict[int, object], **s
             raise ClusterError("gone")
         return nodes[address.port]
 
-    monkeypatch.setattr(watching, "Asking", connect)
-    monkeypatch.setattr(watching, "AGAIN_S", 0.0)
+    monkeypatch.setattr(watching, "NodeClient", connect)
+    monkeypatch.setattr(watching, "RETRY_S", 0.0)
     monkeypatch.setattr(watching, "MEMBERS_EVERY_S", 0.0)
     return Watcher(Address.parse("127.0.0.1:1"), Access(), **(start or {"since": 0}))
 
