@@ -10,7 +10,7 @@ from pathlib import Path
 from benchmarks.support.command_line import benchmark_parser
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
-from kvstore.session.node_port import QuietNode
+from kvstore.session.node_port import StubNode
 from kvstore.session.session import Session
 from messages.call import Call
 
@@ -27,7 +27,7 @@ REQUEST = {
 def pipelined(request: bytes) -> tuple[float, float]:
     """Return the CPU microseconds per pipelined request spent in the session and in the batch executor."""
     data = b"".join(request % (number % 10_000) for number in range(REQUESTS))
-    session, batch = Session(id=1, node=QuietNode()), BatchExecutor(Keyspace(), index=1, now_ms=1)
+    session, batch = Session(id=1, node=StubNode()), BatchExecutor(Keyspace(), index=1, now_ms=1)
     began, working = time.process_time(), 0.0
     for start in range(0, len(data), RECEIVED_BYTES):
         session.receive(data[start : start + RECEIVED_BYTES])

@@ -16,7 +16,7 @@ from typing import Final
 from actors.clock import now
 from actors.logical_clock import LogicalClock
 from benchmarks.support.command_line import benchmark_parser
-from kvstore.session.node_port import QuietNode
+from kvstore.session.node_port import StubNode
 from kvstore.session.session import Session
 from messages.gateway import Connected, Received, Traffic
 from messages.ids import NodeId
@@ -39,7 +39,7 @@ class Gateway:
     def __init__(self) -> None:
         self.sessions: Final[dict[int, Session]] = {}
         self.requests = 0
-        self._node: Final = QuietNode()
+        self._node: Final = StubNode()
 
     def tell(self, message: Traffic, /) -> None:
         """Handle a batch of client connection events."""

@@ -27,7 +27,7 @@ from messages.snapshot import Change
 from messages.versions import FIRST
 
 _NOT_ALLOWED: Final = "ERR This Redis command is not allowed from script"
-_ONLY_READS: Final = "ERR Write commands are not allowed from read-only scripts."
+_READ_ONLY: Final = "ERR Write commands are not allowed from read-only scripts."
 
 
 class ScriptCalls:
@@ -52,7 +52,7 @@ class ScriptCalls:
         try:
             command = _allowed(arguments)
             if self._only_reads and "write" in command.flags:
-                raise CommandError(_ONLY_READS)  # noqa: TRY301 - refused like all else
+                raise CommandError(_READ_ONLY)  # noqa: TRY301 - refused like all else
             if command.run is None:
                 if self._check is not None:
                     self._check(command, arguments)
@@ -125,7 +125,7 @@ class BatchExecutor:
         uncertainty_ms: int = 0,
     ) -> None:
         self._state = ExecutionContext(keyspace, index=index, now_ms=now_ms, seed=seed, uncertainty_ms=uncertainty_ms)
-        self._state.calls = _calls_of(ref(self))
+        self._state.calls = _script_calls_factory(ref(self))
         self._state.is_rule = is_rule
         self._users = keyspace.users
         self._are_users_changed = False
@@ -234,7 +234,7 @@ class BatchExecutor:
         return transactions.execute_transaction(state, transaction, self._execute)
 
 
-def _calls_of(batch: "ref[BatchExecutor]") -> ScriptCallsFactory:
+def _script_calls_factory(batch: "ref[BatchExecutor]") -> ScriptCallsFactory:
     """The way from scripts to its commands; did a batch refer to itself, only the garbage collector would free it."""
 
     def calls(db: int, /, *, only_reads: bool) -> ScriptCalls:

@@ -6,7 +6,7 @@ from actors.runtime import Runtime
 from actors.wiring import Addresses, Replica
 from kvstore.gateway.actor import Gateway
 from kvstore.gateway.ports import Connections
-from kvstore.session.node_port import Node
+from kvstore.session.node_port import NodePort
 from kvstore.store.actor import Store
 from messages.address import Address, Forward
 from messages.gateway import GatewayMessage
@@ -31,7 +31,7 @@ class ServingActors:
         *,
         process: str,
         connections: Connections,
-        node: Node,
+        node: NodePort,
         password: bytes | None = None,
         memory_max: int | None = None,
     ) -> None:

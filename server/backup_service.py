@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Final
 
 from actors.clock import now
-from kvstore.gateway.actor import ANSWER_WITHIN_S
+from kvstore.gateway.actor import REPLY_TIMEOUT_S
 from kvstore.wiring import ServingActors
 from messages.gateway import ConfirmUsers
 from messages.ids import LogIndex
@@ -57,7 +57,7 @@ class BackupService:
         users, asked_at = self._serving.gateway.users, now()
         self._serving.to_gateway.tell(ConfirmUsers(at=asked_at))
         while users.confirmed_at < asked_at:
-            if now() > asked_at + ANSWER_WITHIN_S:
+            if now() > asked_at + REPLY_TIMEOUT_S:
                 raise ClusterError("it cannot confirm the current users with a leader")
             time.sleep(0.01)
         name = asked.user.encode().decode("latin-1")  # the password comes in that form
@@ -84,7 +84,7 @@ class BackupService:
         store, gateway = self._serving.store, self._serving.gateway
 
         def look() -> tuple[LogIndex, LogPosition]:
-            return gateway.tally.newest, LogPosition(index=store.last_applied, term=store.records.last_term)
+            return gateway.stats.newest, LogPosition(index=store.last_applied, term=store.records.last_term)
 
         wanted, place = self._core_query.run(look)
         end = time.monotonic() + CATCH_UP_S

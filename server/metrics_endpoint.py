@@ -31,7 +31,7 @@ def metrics_server_factory(
             routes,
             context=None if tls is None else tls.accepting,
             guard=BasicAuth(admit),
-            is_open=lambda: is_open and users.are_let_in and users.may(DEFAULT, "INFO"),
+            is_open=lambda: is_open and users.allows_anonymous and users.may(DEFAULT, "INFO"),
             knows_users=lambda: users.are_known,
         )
 

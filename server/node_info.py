@@ -53,7 +53,7 @@ class NodeInfo:
         """By section, as Redis names them, and one of our own."""
         store = self.serving.store
         keyspace = store.records.keyspace
-        counts = self.serving.gateway.tally.counts()
+        counts = self.serving.gateway.stats.counts()
         peak_kb = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
         return {
             "server": {
@@ -121,7 +121,7 @@ class NodeInfo:
 
     def clients(self) -> Iterable[str]:
         """A line for each connection."""
-        return self.serving.gateway.tally.clients()
+        return self.serving.gateway.stats.clients()
 
     def missing(self) -> str:
         """Why nobody can lead, if that is because too few nodes are heard here; thousands may ask at once."""

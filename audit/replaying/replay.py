@@ -170,10 +170,10 @@ def _application(opened: Opened) -> Application | None:
     """Return the store and gateway actors for a Redis server's trail, or None for a simulator-protocol replica."""
     if opened.process is msgspec.UNSET:
         return None
-    from kvstore.session.node_port import QuietNode  # noqa: PLC0415
+    from kvstore.session.node_port import StubNode  # noqa: PLC0415
     from kvstore.wiring import ServingActors  # noqa: PLC0415 # a heavy import that most trails do not need
 
-    return ServingActors(process=opened.process, connections=_Connections(), node=QuietNode())
+    return ServingActors(process=opened.process, connections=_Connections(), node=StubNode())
 
 
 class _Connections:

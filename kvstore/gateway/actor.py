@@ -9,19 +9,28 @@ from structlog.typing import FilteringBoundLogger
 from actors.actor import Actor
 from actors.alarm import Alarm
 from actors.ports import Datagrams, Timer
-from kvstore.gateway.auth_delay import Guesses
-from kvstore.gateway.logins import Logins
-from kvstore.gateway.pending import NOT_DONE, UNREAD, Inquiries, OpenRequest, OpenRequests, fitting, lost, unknown
+from kvstore.gateway.auth_delay import AuthDelay
+from kvstore.gateway.logins import LoginConfirmation
+from kvstore.gateway.pending import (
+    NOT_EXECUTED,
+    READ_LOST,
+    PendingRequest,
+    PendingRequests,
+    RetryTimer,
+    count_fitting,
+    lost_reply_error,
+    unknown_outcome_error,
+)
 from kvstore.gateway.ports import Connections
-from kvstore.gateway.stale_reads import OURSELVES, OldReads
-from kvstore.gateway.stats import Tally
-from kvstore.gateway.subscribers import NOBODY, Following
+from kvstore.gateway.stale_reads import GATEWAY_CONNECTION, StaleReads
+from kvstore.gateway.stats import ClientStats
+from kvstore.gateway.subscribers import ZERO_REPLY, Subscribers
 from kvstore.resp import replies
 from kvstore.resp.text import ascii_lower
 from kvstore.session.activity import SessionClock
 from kvstore.session.auth import Users
-from kvstore.session.node_port import Node
-from kvstore.session.pipeline import TOGETHER_MAX
+from kvstore.session.node_port import NodePort
+from kvstore.session.pipeline import BATCH_COMMANDS_MAX
 from kvstore.session.session import Session
 from messages.address import Address
 from messages.gateway import (
@@ -46,12 +55,12 @@ from messages.store import Follow, Forwarded, Look
 from messages.timer import Rang
 from messages.wire import Answers, Forward
 
-ANSWER_WITHIN_S: Final = 3.5
+REPLY_TIMEOUT_S: Final = 3.5
 """A client hears something by then, whatever has happened: beyond 4 s, many give up by themselves."""
 
-LOOK_EVERY_S: Final = 0.1
+TICK_S: Final = 0.1
 
-SAY_WHO_WAITS_EVERY_S: Final = 1.0
+BLOCKED_REPORT_INTERVAL_S: Final = 1.0
 """A leader gives nothing to clients of a node that it has not heard for some seconds."""
 
 
@@ -73,7 +82,7 @@ class Gateway(Actor):
         store: Address[Forwarded | Look | Follow],
         connections: Connections,
         timer: Timer,
-        node: Node,
+        node: NodePort,
         password: bytes | None = None,
         confirms_logins: bool = True,
     ) -> None:
@@ -91,29 +100,29 @@ class Gateway(Actor):
         """Those who may come; for who watches, too."""
         self.users.are_known = not confirms_logins
         self._confirms_logins: Final = confirms_logins
-        self._logins: Final = Logins(self.users)
-        self._guesses: Final = Guesses()
+        self._logins: Final = LoginConfirmation(self.users)
+        self._auth_delay: Final = AuthDelay()
         self._sessions: Final[dict[int, Session]] = {}
-        self._passed: Final[dict[int, int]] = {}
+        self._completed: Final[dict[int, int]] = {}
         """By connection, the highest number that was answered, or done: what comes before it can be done no more."""
         self._half_closed: Final[dict[int, Term]] = {}
         """Half-closed connections with a blocking request in flight, and the term in which it was first seen."""
-        self._open: Final = OpenRequests()
-        self._old_reads: Final = OldReads()
-        self.tally: Final = Tally(self._sessions, self._open, self._old_reads)
-        self._following: Final = Following(store, self._sessions)
+        self._pending: Final = PendingRequests()
+        self._stale_reads: Final = StaleReads()
+        self.stats: Final = ClientStats(self._sessions, self._pending, self._stale_reads)
+        self._subscribers: Final = Subscribers(store, self._sessions)
         self._term = Term(0)
         self._leader: NodeId | None = None
-        self._taken = 0
+        self._accepted = 0
         """Up to that number, the leader has taken what it was asked: it says so, or the log does."""
-        self._now, self._due = Instant(0.0), Instant(ANSWER_WITHIN_S)
+        self._now, self._due = Instant(0.0), Instant(REPLY_TIMEOUT_S)
         """The time, and when a client that asks now hears something at the latest."""
         self._session_clock: Final = SessionClock()
-        self._inquiries = Inquiries()
-        self._late_s = LOOK_EVERY_S
+        self._retry_timer = RetryTimer()
+        self._clock_lag_s = TICK_S
         """It may be so much later than `_now`, unless a client has just said something."""
-        self._said_who_waits_at = Instant(0.0)
-        self._somebody_waited = False
+        self._blocked_reported_at = Instant(0.0)
+        self._reported_blocked = False
         """Whether the leader was told so last."""
 
     def on_receive(self, message: GatewayMessage) -> None:
@@ -134,15 +143,15 @@ class Gateway(Actor):
             case Serving():
                 self._serving(message)
             case LeaderHeard():
-                self._heard(message)
+                self._on_leader_heard(message)
             case Rang():
-                self._rang(message)
+                self._on_timer(message)
             case _:
                 assert_never(message)
 
     def _note_time(self, at: Instant) -> None:
         if at > self._now:
-            self._now, self._due = at, Instant(at + ANSWER_WITHIN_S)
+            self._now, self._due = at, Instant(at + REPLY_TIMEOUT_S)
             self._session_clock.now = at
 
     # --- clients -----------------------------------------------------------------------------------------------
@@ -162,9 +171,9 @@ class Gateway(Actor):
                 self._disconnect(event, touched)
             else:
                 assert_never(event)
-        self._late_s = 0.0
-        self._go_on(touched)
-        self._late_s = LOOK_EVERY_S
+        self._clock_lag_s = 0.0
+        self._advance(touched)
+        self._clock_lag_s = TICK_S
 
     def _connect(self, event: Connected) -> None:
         self._sessions[event.connection] = Session(
@@ -172,10 +181,10 @@ class Gateway(Actor):
             node=self._node,
             address=event.address,
             users=self.users,
-            open_at_first=1,
-            together_max=TOGETHER_MAX,
+            initial_window=1,
+            batch_max=BATCH_COMMANDS_MAX,
             clock=self._session_clock,
-            subscriptions=self._following.subscriptions,
+            subscriptions=self._subscribers.subscriptions,
             confirms_login=self._confirms_logins,
         )
 
@@ -195,7 +204,7 @@ class Gateway(Actor):
             session = self._sessions.get(connection)
             if session is None or not session.is_blocked:
                 del self._half_closed[connection]
-            elif self._open.is_parked(connection) or self._leader is None or term != self._term:
+            elif self._pending.is_parked(connection) or self._leader is None or term != self._term:
                 self._connections.close(connection)
                 self._forget(connection)
 
@@ -204,15 +213,15 @@ class Gateway(Actor):
         session = self._sessions.pop(connection, None)
         if session is None:
             return
-        self.tally.gone(session)
-        self._passed.pop(connection, None)
+        self.stats.record_closed(session)
+        self._completed.pop(connection, None)
         self._half_closed.pop(connection, None)
-        self._old_reads.forget(connection)
+        self._stale_reads.forget(connection)
         self._logins.forget(connection)
-        self._following.end(connection)
-        self._open.leave(connection, self._now, self._due)
+        self._subscribers.end(connection)
+        self._pending.leave(connection, self._now, self._due)
 
-    def _go_on(self, touched: Iterable[int]) -> None:
+    def _advance(self, touched: Iterable[int]) -> None:
         """Take what these clients ask next, pass it on, and send them what they are owed."""
         self._serve(touched, self._now)
         if self._half_closed:
@@ -224,68 +233,68 @@ class Gateway(Actor):
         for connection in touched:
             if (session := self._sessions.get(connection)) is None:
                 continue
-            if session.has_more and connection not in self._old_reads.looking:
-                self._take(connection, session, asked_at)
+            if session.has_more and connection not in self._stale_reads.reading_locally:
+                self._start_requests(connection, session, asked_at)
             if (pending := session.gate.pending) is not None:
                 self._logins.wait(connection, self._now, self._due, is_diagnostic=pending.is_diagnostic)
-            if session.has_guessed:
-                self._guesses.wait(connection, self._now)
+            if session.has_failed_auth:
+                self._auth_delay.wait(connection, self._now)
             else:
                 self._send(connection, session)
 
-    def _take(self, connection: int, session: Session, now: Instant) -> None:
+    def _start_requests(self, connection: int, session: Session, now: Instant) -> None:
         """Take what a client asks next: it is for the leader, but for reads that may be old."""
-        due = Instant(now + ANSWER_WITHIN_S)
+        due = Instant(now + REPLY_TIMEOUT_S)
         requests = [
-            OpenRequest(connection=connection, number=number, call=call, asked_at=now, due=due)
+            PendingRequest(connection=connection, number=number, call=call, asked_at=now, due=due)
             for number, call in session.calls()
         ]
         if requests and (waits_ms := requests[-1].call.waits_ms) is not UNSET:
             if ascii_lower(requests[-1].call.arguments[0]) == "changes":
-                self._alarm.ring_by(self._following.begin(requests.pop(), now))
+                self._alarm.ring_by(self._subscribers.begin(requests.pop(), now))
             else:
-                self._alarm.ring_by(requests[-1].wait(waits_ms, self._late_s, ANSWER_WITHIN_S))
-        if requests and requests[0].call.may_be_old and not session.owes_before(requests[0].number):
-            self._look(requests, due)
+                self._alarm.ring_by(requests[-1].wait(waits_ms, self._clock_lag_s, REPLY_TIMEOUT_S))
+        if requests and requests[0].call.may_be_old and not session.has_unanswered_before(requests[0].number):
+            self._read_locally(requests, due)
         else:
-            self._open.unsent.extend(requests)
+            self._pending.unsent.extend(requests)
 
-    def _look(self, requests: list[OpenRequest], due: Instant) -> None:
+    def _read_locally(self, requests: list[PendingRequest], due: Instant) -> None:
         """Let the store answer reads, unless that could be too old; and find out in time how old it is."""
-        look = self._old_reads.look(requests, self._now)
+        look = self._stale_reads.look(requests, self._now)
         if look is None:
-            self._open.unsent.extend(requests)
+            self._pending.unsent.extend(requests)
         else:
             self._store.tell(look)
-        question = self._old_reads.question(self._now, due)
-        if question is not None:
-            self._open.unsent.append(question)
+        probe = self._stale_reads.probe(self._now, due)
+        if probe is not None:
+            self._pending.unsent.append(probe)
 
     def _seen(self, message: Seen) -> None:
         """The store has answered the reads of a connection, or leaves them to the leader."""
-        if message.connection == OURSELVES:
+        if message.connection == GATEWAY_CONNECTION:
             self._logins.seen(is_applied=bool(message.answers))
-            self._admit(self._logins.confirmed())
-            self._go_on(())
+            self._resume_logins(self._logins.confirmed())
+            self._advance(())
             return
-        requests = self._old_reads.looking.pop(message.connection, None)
+        requests = self._stale_reads.reading_locally.pop(message.connection, None)
         touched = {message.connection: None}
         if requests is None:
             return  # the client has gone meanwhile
         if message.answers:
             for request, text in zip(requests, message.answers, strict=True):
-                self._answer(request, text, touched)
+                self._reply(request, text, touched)
         else:
-            self._open.unsent.extend(requests)
-        self._go_on(touched)
+            self._pending.unsent.extend(requests)
+        self._advance(touched)
 
     def _feed(self, message: Followed | CommitIndexNeeded | Published | Skipped) -> None:
         """Deliver changes or messages, or request the commit index that the change feed needs."""
         if isinstance(message, CommitIndexNeeded):
-            self._open.unsent.extend(self._following.need_commit_index(message, self._now))
-            self._go_on(())
+            self._pending.unsent.extend(self._subscribers.need_commit_index(message, self._now))
+            self._advance(())
         else:
-            self._go_on(self._following.told(message))
+            self._advance(self._subscribers.told(message))
 
     def _send(self, connection: int, session: Session) -> None:
         data = session.outgoing()
@@ -295,29 +304,31 @@ class Gateway(Actor):
             self._connections.close(connection)
             self._forget(connection)
         else:
-            self._connections.hold(connection, session.is_busy)
-            if session.is_half_closed and not self._following.stop_waiting(connection) and session.is_blocked:
+            self._connections.hold(connection, session.should_pause_reading)
+            if session.is_half_closed and not self._subscribers.stop_waiting(connection) and session.is_blocked:
                 self._half_closed.setdefault(connection, self._term)
 
-    def _answer(self, request: OpenRequest, text: str, touched: dict[int, None]) -> None:
+    def _reply(self, request: PendingRequest, text: str, touched: dict[int, None]) -> None:
         """Once, if its client is still there."""
         session = self._sessions.get(request.connection)
         if request.is_awaited and session is not None:
-            session.answer(request.number, text if text != NOBODY else self._following.counted(request.call))
-            self._pass(request)
+            session.answer(
+                request.number, text if text != ZERO_REPLY else self._subscribers.with_receiver_count(request.call)
+            )
+            self._mark_completed(request)
             touched[request.connection] = None
-        request.give_up()
+        request.abandon()
 
-    def _answer_error(self, request: OpenRequest, error: str, touched: dict[int, None]) -> None:
+    def _reply_error(self, request: PendingRequest, error: str, touched: dict[int, None]) -> None:
         """Say that it was not done, or that nobody knows."""
-        if request.is_awaited and request.connection != OURSELVES:
-            self.tally.failed(error)
+        if request.is_awaited and request.connection != GATEWAY_CONNECTION:
+            self.stats.failed(error)
             error = "; ".join(filter(None, (error, self._node.missing())))
-        self._answer(request, replies.error(error), touched)
+        self._reply(request, replies.error(error), touched)
 
-    def _pass(self, request: OpenRequest) -> None:
-        if request.number > self._passed.get(request.connection, -1):
-            self._passed[request.connection] = request.number
+    def _mark_completed(self, request: PendingRequest) -> None:
+        if request.number > self._completed.get(request.connection, -1):
+            self._completed[request.connection] = request.number
 
     # --- users -------------------------------------------------------------------------------------------------
 
@@ -329,26 +340,28 @@ class Gateway(Actor):
             self._forward()
         elif isinstance(message, Skipped):
             for session in self._sessions.values():
-                session.doubt_login()
+                session.recheck_login()
             self._feed(message)
         else:
             self.users.records = dict(message.users)
-            self._serve([connection for connection, each in self._sessions.items() if each.has_to_leave()], self._now)
+            self._serve(
+                [connection for connection, each in self._sessions.items() if each.close_if_unauthorized()], self._now
+            )
             self._confirm_users()
-            self._go_on(())
+            self._advance(())
 
     def _confirm_users(self) -> None:
         """End the round of confirmation if the users are the leader's; otherwise ask how far the store has applied."""
-        self._admit(self._logins.confirmed())
+        self._resume_logins(self._logins.confirmed())
         if (look := self._logins.look(self._now)) is not None:
             self._store.tell(look)
 
-    def _admit(self, waited: Mapping[int, Instant], error: str | None = None) -> None:
+    def _resume_logins(self, waited: Mapping[int, Instant], error: str | None = None) -> None:
         """Go on with connections that have waited for the users; `error` says why these are not confirmed."""
         for connection, since in waited.items():
             session = self._sessions[connection]
             if error is not None and session.gate.pending is not None and not session.gate.pending.is_diagnostic:
-                self.tally.failed(error)
+                self.stats.failed(error)
             session.gate.resolve(error and "; ".join(filter(None, (error, self._node.missing()))))
             self._serve((connection,), since)
 
@@ -356,23 +369,23 @@ class Gateway(Actor):
 
     def _forward(self) -> None:
         """Pass on all that waits, in order; what nobody waits for any more is dropped."""
-        waiting = self._open.unsent
+        waiting = self._pending.unsent
         if self._leader is not None and (request := self._logins.begin(self._now)) is not None:
             waiting.append(request)
         while waiting and self._leader is not None:
-            self._tell_leader(*self._open.send(fitting(waiting)))
+            self._send_to_leader(*self._pending.send(count_fitting(waiting)))
         if (
-            self._open.sent
+            self._pending.sent
             or waiting
-            or self._guesses
+            or self._auth_delay
             or self._logins
-            or self._open.parked
-            or self._following.is_waited
+            or self._pending.parked
+            or self._subscribers.has_pending
         ):
-            self._alarm.ring_by(Instant(self._now + LOOK_EVERY_S))
+            self._alarm.ring_by(Instant(self._now + TICK_S))
 
-    def _tell_leader(
-        self, first: int, requests: Iterable[OpenRequest], waiting: tuple[LogIndex, ...] | UnsetType = UNSET
+    def _send_to_leader(
+        self, first: int, requests: Iterable[PendingRequest], waiting: tuple[LogIndex, ...] | UnsetType = UNSET
     ) -> None:
         leader = self._leader
         assert leader is not None
@@ -383,7 +396,7 @@ class Gateway(Actor):
             term=self._term,
             asker=self._process,
             first=LogIndex(first),
-            settled=LogIndex(self._open.settled),
+            settled=LogIndex(self._pending.settled),
             asked=tuple([request.asked for request in requests]),
             waiting=waiting,
         )
@@ -396,24 +409,24 @@ class Gateway(Actor):
         """The leader of this term answers; what it has not taken, though it was asked, was lost on its way."""
         if message.term != self._term or message.asker != self._process:
             return
-        self._taken = max(self._taken, message.taken)
+        self._accepted = max(self._accepted, message.taken)
         touched: dict[int, None] = {}
         now, due = self._now, self._due
         has_own = False
         for number, text in message.answers:
-            request = self._open.heard(number, text, now, due)
+            request = self._pending.heard(number, text, now, due)
             if request is not None:
-                if request.connection == OURSELVES:
-                    self._old_reads.learn(request, text, message.applied)
-                    self._following.learn(request, text, message.applied)
-                    self._logins.learn(request, text, message.applied)
+                if request.connection == GATEWAY_CONNECTION:
+                    self._stale_reads.on_probe_reply(request, text, message.applied)
+                    self._subscribers.on_probe_reply(request, text, message.applied)
+                    self._logins.on_probe_reply(request, text, message.applied)
                     has_own = True
-                self._answer(request, text, touched)
-        self._old_reads.heard(touched, message.applied)
-        self._open.unsent.extend(self._following.probes(now))
+                self._reply(request, text, touched)
+        self._stale_reads.heard(touched, message.applied)
+        self._pending.unsent.extend(self._subscribers.probes(now))
         if has_own:
             self._confirm_users()
-        self._go_on(touched)
+        self._advance(touched)
 
     def _settled(self, message: Settled) -> None:
         """The log says what was done; where the answer was too long for it, the leader may still say it."""
@@ -421,88 +434,90 @@ class Gateway(Actor):
             return
         touched: dict[int, None] = {}
         for each in message.answered:
-            self._taken = max(self._taken, each.number)
-            request = self._open.get(each.number)
+            self._accepted = max(self._accepted, each.number)
+            request = self._pending.get(each.number)
             if request is None:
                 continue
             request.is_done = True
             if each.answer is None:
                 continue
-            request = self._open.heard(each.number, each.answer, self._now, self._due)
+            request = self._pending.heard(each.number, each.answer, self._now, self._due)
             if request is not None:
-                self._answer(request, each.answer, touched)
-        self._go_on(touched)
+                self._reply(request, each.answer, touched)
+        self._advance(touched)
 
     def _serving(self, message: Serving) -> None:
         """A new leader: what the old ones have not done by now they never will, and it is passed on anew."""
         touched: dict[int, None] = {}
         again = []
-        sent = self._open.begin_term()
+        sent = self._pending.begin_term()
         for request in sent:
             if request.is_done and request.is_awaited:
-                self._pass(request)
+                self._mark_completed(request)
         for request in sent:
             if request.is_awaited and request.is_done:
-                self._answer_error(request, lost(request), touched)
+                self._reply_error(request, lost_reply_error(request), touched)
             elif request.is_awaited and not message.is_certain:
-                self._answer_error(request, unknown(request), touched)
-            elif request.is_awaited and self._passed.get(request.connection, -1) > request.number:
-                self._answer_error(request, UNREAD, touched)
+                self._reply_error(request, unknown_outcome_error(request), touched)
+            elif request.is_awaited and self._completed.get(request.connection, -1) > request.number:
+                self._reply_error(request, READ_LOST, touched)
             elif request.is_awaited:
                 again.append(request)
-        self._open.unsent.extendleft(reversed(again))
-        self._term, self._leader, self._taken = message.term, message.leader, 0
-        self._inquiries = Inquiries()  # requests are numbered anew, so an earlier backoff must not apply to them
-        self.users.are_cut_off = False
-        self._go_on(touched)
+        self._pending.unsent.extendleft(reversed(again))
+        self._term, self._leader, self._accepted = message.term, message.leader, 0
+        self._retry_timer = RetryTimer()  # requests are numbered anew, so an earlier backoff must not apply to them
+        self.users.is_leader_unreachable = False
+        self._advance(touched)
 
-    def _heard(self, message: LeaderHeard) -> None:
+    def _on_leader_heard(self, message: LeaderHeard) -> None:
         """Pass nothing on to a leader that is not heard: what is asked meanwhile is known not to be done."""
         self._leader = message.leader
-        self.users.are_cut_off = message.leader is None
-        self._go_on(())
+        self.users.is_leader_unreachable = message.leader is None
+        self._advance(())
 
     # --- time --------------------------------------------------------------------------------------------------
 
-    def _rang(self, message: Rang) -> None:
+    def _on_timer(self, message: Rang) -> None:
         """Answer those who have waited for too long, and ask the leader about what it has not answered for long."""
         if not self._alarm.has_rung(message):
             return
         self._note_time(message.at)
         touched: dict[int, None] = {}
-        for request in self._open.all_sent():
+        for request in self._pending.all_sent():
             if request.is_awaited and request.due <= self._now:
-                self._answer_error(request, lost(request) if request.is_done else unknown(request), touched)
-        touched.update(dict.fromkeys(self._guesses.over(self._now, self._sessions)))
-        for request in self._open.drop_unsent(self._now):
-            self._answer_error(request, NOT_DONE, touched)
+                self._reply_error(
+                    request, lost_reply_error(request) if request.is_done else unknown_outcome_error(request), touched
+                )
+        touched.update(dict.fromkeys(self._auth_delay.expired(self._now, self._sessions)))
+        for request in self._pending.drop_unsent(self._now):
+            self._reply_error(request, NOT_EXECUTED, touched)
         self._confirm_users()
-        self._admit(self._logins.overdue(self._now), self._logins.obstacle)
-        self._see_to_waiting()
-        self._open.unsent.extend(self._following.probes(self._now))
-        self._inquire()
-        self._go_on(touched)
+        self._resume_logins(self._logins.overdue(self._now), self._logins.timeout_error)
+        self._check_blocked()
+        self._pending.unsent.extend(self._subscribers.probes(self._now))
+        self._retry_oldest()
+        self._advance(touched)
 
-    def _see_to_waiting(self) -> None:
+    def _check_blocked(self) -> None:
         """End what has waited for long enough; and let the leader know who waits, so that it answers them."""
-        over_at = self._open.end_waiting(self._now, self._due)
-        for due in (over_at, self._following.look(self._now)):
+        over_at = self._pending.end_waiting(self._now, self._due)
+        for due in (over_at, self._subscribers.look(self._now)):
             if due is not None:
                 self._alarm.ring_by(due)
-        is_due = self._now >= self._said_who_waits_at + SAY_WHO_WAITS_EVERY_S / 2
-        if is_due and self._leader is not None and (self._open.parked or self._somebody_waited):
-            self._said_who_waits_at, self._somebody_waited = self._now, bool(self._open.parked)
-            self._tell_leader(self._open.next, (), tuple(map(LogIndex, self._open.parked)))
+        is_due = self._now >= self._blocked_reported_at + BLOCKED_REPORT_INTERVAL_S / 2
+        if is_due and self._leader is not None and (self._pending.parked or self._reported_blocked):
+            self._blocked_reported_at, self._reported_blocked = self._now, bool(self._pending.parked)
+            self._send_to_leader(self._pending.next, (), tuple(map(LogIndex, self._pending.parked)))
 
-    def _inquire(self) -> None:
+    def _retry_oldest(self) -> None:
         """See to the oldest request that the leader has not answered for long: it, or its answer, may be lost."""
-        if self._leader is None or self._open.oldest is None:
+        if self._leader is None or self._pending.oldest is None:
             return
-        number, oldest = self._open.oldest
-        if not self._inquiries.is_due(oldest.asked_at, self._now):
+        number, oldest = self._pending.oldest
+        if not self._retry_timer.is_due(oldest.asked_at, self._now):
             return
-        lost = [request for number, request in self._open.sent.items() if number > self._taken]
+        lost = [request for number, request in self._pending.sent.items() if number > self._accepted]
         if lost:
-            self._tell_leader(self._taken + 1, lost[: fitting(lost)])
-        if self._inquiries.misses_answer(number, self._now - oldest.asked_at):
-            self._tell_leader(number, ())
+            self._send_to_leader(self._accepted + 1, lost[: count_fitting(lost)])
+        if self._retry_timer.should_request_reply(number, self._now - oldest.asked_at):
+            self._send_to_leader(number, ())

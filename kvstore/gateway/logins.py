@@ -6,8 +6,8 @@ from typing import Final, NamedTuple
 from msgspec import UNSET, UnsetType
 
 from kvstore.commands.acl_users import DIGEST_CALL, UNCONFIRMED, digest_reply
-from kvstore.gateway.pending import NOT_DONE, NOTHING, OpenRequest
-from kvstore.gateway.stale_reads import OURSELVES
+from kvstore.gateway.pending import NO_OP, NOT_EXECUTED, PendingRequest
+from kvstore.gateway.stale_reads import GATEWAY_CONNECTION
 from kvstore.session.auth import Users
 from messages.ids import Instant, LogIndex
 from messages.store import Look
@@ -33,7 +33,7 @@ class _Reply(NamedTuple):
     applied: LogIndex
 
 
-class Logins:
+class LoginConfirmation:
     """Runs one round at a time, for all connections that were waiting when it began.
 
     A round asks the leader for a digest of its users, which is a linearizable read (Raft §8). It ends when this node's
@@ -45,7 +45,7 @@ class Logins:
         self._users: Final = users
         self._waiting: Final[dict[int, _Wait]] = {}
         self._round = 0
-        self._request: OpenRequest | None = None
+        self._request: PendingRequest | None = None
         self._reply: _Reply | None = None
         self._is_looking = False
         """Whether the store has yet to say if it has applied what `_reply` names."""
@@ -71,7 +71,7 @@ class Logins:
         """Drop a connection that has closed."""
         self._waiting.pop(connection, None)
 
-    def begin(self, now: Instant) -> OpenRequest | None:
+    def begin(self, now: Instant) -> PendingRequest | None:
         """The request for the leader, if a round is needed and none is in flight."""
         if self._reply is not None or (self._request is not None and self._request.is_awaited):
             return None
@@ -79,10 +79,12 @@ class Logins:
         if not self._waiting and users.are_known and self._wanted_at <= users.confirmed_at:
             return None
         self._round, self._covers_at = self._round + 1, self._wanted_at
-        self._request = OpenRequest(connection=OURSELVES, number=0, call=DIGEST_CALL, asked_at=now, due=_NEVER)
+        self._request = PendingRequest(
+            connection=GATEWAY_CONNECTION, number=0, call=DIGEST_CALL, asked_at=now, due=_NEVER
+        )
         return self._request
 
-    def learn(self, request: OpenRequest, text: str, applied: LogIndex | UnsetType) -> None:
+    def on_probe_reply(self, request: PendingRequest, text: str, applied: LogIndex | UnsetType) -> None:
         """Take the leader's reply to a request of the gateway's own."""
         if request is self._request:
             self._request, self._is_applied = None, False
@@ -93,7 +95,7 @@ class Logins:
         if self._reply is None or self._is_looking:
             return None
         self._is_looking = True
-        return Look(connection=OURSELVES, calls=(NOTHING,), applied=self._reply.applied, unix_ms=0, at=now)
+        return Look(connection=GATEWAY_CONNECTION, calls=(NO_OP,), applied=self._reply.applied, unix_ms=0, at=now)
 
     def seen(self, *, is_applied: bool) -> None:
         """Take the store's reply to `look`."""
@@ -115,12 +117,12 @@ class Logins:
 
     def overdue(self, now: Instant) -> dict[int, Instant]:
         """Remove the connections whose wait has timed out, and return them as `confirmed` does."""
-        over = {connection: wait.since for connection, wait in self._waiting.items() if wait.until <= now}
-        for connection in over:
+        expired = {connection: wait.since for connection, wait in self._waiting.items() if wait.until <= now}
+        for connection in expired:
             del self._waiting[connection]
-        return over
+        return expired
 
     @property
-    def obstacle(self) -> str:
+    def timeout_error(self) -> str:
         """The error for a request whose wait has timed out."""
-        return NOT_DONE if self._users.are_known and self._reply is None else UNCONFIRMED
+        return NOT_EXECUTED if self._users.are_known and self._reply is None else UNCONFIRMED

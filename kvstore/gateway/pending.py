@@ -23,11 +23,11 @@ FORWARD_REQUESTS: Final = 10_000
 FORWARD_CHARACTERS: Final = 1_000_000
 """A message to the leader holds so much at most, but for a single longer request."""
 
-NOTHING: Final = Call(db=0, protocol=2, arguments=("TIME",))
+NO_OP: Final = Call(db=0, protocol=2, arguments=("TIME",))
 """Changes nothing, and may be asked by anybody."""
 
 
-class OpenRequest(msgspec.Struct, kw_only=True, eq=False):
+class PendingRequest(msgspec.Struct, kw_only=True, eq=False):
     """One request; `number` is its place among those of its connection. Its client hears of it by `due` at the latest.
 
     `is_awaited` is False when its client has been answered, or is gone: then nobody is to hear of it again.
@@ -42,7 +42,7 @@ class OpenRequest(msgspec.Struct, kw_only=True, eq=False):
     """Where it may wait until there is something to take: for so long."""
     is_ending: bool = False
     """Whether the leader was told that it waits no longer."""
-    ends: "tuple[int, OpenRequest] | None" = None
+    ends: "tuple[int, PendingRequest] | None" = None
     """The request that is to wait no longer, and its number."""
     is_awaited: bool = True
     is_done: bool = False
@@ -57,10 +57,10 @@ class OpenRequest(msgspec.Struct, kw_only=True, eq=False):
         self.due = Instant(self.waits_until + then_s)
         return min(self.waits_until, Instant(self.asked_at + then_s))
 
-    def give_up(self) -> None:
+    def abandon(self) -> None:
         """Nobody waits for it any more. If the leader has not got it yet, it is to get nothing in its place."""
         self.is_awaited = False
-        self.call = NOTHING
+        self.call = NO_OP
 
     @property
     def asked(self) -> Asked:
@@ -69,14 +69,14 @@ class OpenRequest(msgspec.Struct, kw_only=True, eq=False):
         return Asked(connection=self.connection, call=self.call, ends=ends)
 
 
-class OpenRequests:
+class PendingRequests:
     """Owns them, in the order in which they were taken: those sent to this term's leader, and those behind them."""
 
     def __init__(self) -> None:
-        self.sent: Final[dict[int, OpenRequest]] = {}
+        self.sent: Final[dict[int, PendingRequest]] = {}
         """By their numbers within the term, which have no gaps."""
-        self.unsent: Final[deque[OpenRequest]] = deque()
-        self.parked: Final[dict[int, OpenRequest]] = {}
+        self.unsent: Final[deque[PendingRequest]] = deque()
+        self.parked: Final[dict[int, PendingRequest]] = {}
         """Those that were sent, and wait until there is something to take."""
         self._parked_for: Final[dict[int, int]] = {}
         """By connection, the number of its request that waits; there is one at most."""
@@ -92,7 +92,7 @@ class OpenRequests:
         """Up to that number, no answer is missing any more."""
         return next(iter(self.sent), self._next) - 1
 
-    def send(self, count: int) -> tuple[int, tuple[OpenRequest, ...]]:
+    def send(self, count: int) -> tuple[int, tuple[PendingRequest, ...]]:
         """The first `count` that wait leave now; from which number on, and which."""
         first = self._next
         if count < len(self.unsent):
@@ -104,7 +104,7 @@ class OpenRequests:
         self._next += len(leaving)
         return first, leaving
 
-    def begin_term(self) -> tuple[OpenRequest, ...]:
+    def begin_term(self) -> tuple[PendingRequest, ...]:
         """All that was sent in the old one, in order; numbers begin anew."""
         sent = tuple(request for _, request in sorted((self.sent | self.parked).items()) if request.ends is None)
         for request in sent:
@@ -116,19 +116,19 @@ class OpenRequests:
         self._keep_unsent(lambda request: request.ends is None)  # what these end had a number of the old term
         return sent
 
-    def get(self, number: int) -> OpenRequest | None:
+    def get(self, number: int) -> PendingRequest | None:
         """The one with that number, if it was sent and has no answer."""
         return self.sent.get(number) or self.parked.get(number)
 
-    def heard(self, number: int, text: str, now: Instant, due: Instant) -> OpenRequest | None:
+    def heard(self, number: int, text: str, now: Instant, due: Instant) -> PendingRequest | None:
         """The one that this answers, if there is any; one that has to wait is parked, or, if nobody waits, ended."""
         request = self.sent.pop(number, None)
         if request is None:
-            return self._unparked(number, text)
+            return self._unpark(number, text)
         if request.waits_until is None and request.ends is None:
             return request
         if request.ends is not None:
-            return self._unparked(request.ends[0], text)
+            return self._unpark(request.ends[0], text)
         if text == WAITS and request.waits_until is not None:
             self.parked[number] = request
             self._parked_for[request.connection] = number
@@ -137,7 +137,7 @@ class OpenRequests:
             return None
         return request
 
-    def _unparked(self, number: int, text: str) -> OpenRequest | None:
+    def _unpark(self, number: int, text: str) -> PendingRequest | None:
         request = None if text == WAITS else self.parked.pop(number, None)
         if request is not None and self._parked_for.get(request.connection) == number:
             del self._parked_for[request.connection]
@@ -148,10 +148,10 @@ class OpenRequests:
         request = self.parked[number]
         if not request.is_ending:
             request.is_ending = True
-            ending = OpenRequest(connection=0, number=0, call=NOTHING, asked_at=now, due=due, ends=(number, request))
+            ending = PendingRequest(connection=0, number=0, call=NO_OP, asked_at=now, due=due, ends=(number, request))
             self.unsent.append(ending)
         if not request.is_awaited:
-            self._unparked(number, "gone")
+            self._unpark(number, "gone")
 
     def is_parked(self, connection: int) -> bool:
         """Whether the leader has found nothing to take for a blocking request of this connection."""
@@ -161,16 +161,16 @@ class OpenRequests:
         """A client has gone: what it asked for may be done all the same, but it takes nothing that it waits for."""
         for request in chain(self.sent.values(), self.unsent):
             if request.connection == connection:
-                request.give_up()
+                request.abandon()
         number = self._parked_for.get(connection)
         if number is not None:
-            self.parked[number].give_up()
+            self.parked[number].abandon()
             self._end(number, now, due)
 
     def end_waiting(self, now: Instant, due: Instant) -> Instant | None:
         """Let those go whose time is over; when it is for the next of them."""
-        over = [number for number, request in self.parked.items() if (request.waits_until or now) <= now]
-        for number in over:
+        expired = [number for number, request in self.parked.items() if (request.waits_until or now) <= now]
+        for number in expired:
             self._end(number, now, due)
         waiting = (each for each in self.parked.values() if not each.is_ending)
         return min((each.waits_until for each in waiting if each.waits_until is not None), default=None)
@@ -180,29 +180,29 @@ class OpenRequests:
         """How many there are."""
         return len(self.sent) + len(self.unsent)
 
-    def drop_unsent(self, now: Instant) -> list[OpenRequest]:
+    def drop_unsent(self, now: Instant) -> list[PendingRequest]:
         """Forget what nobody waits for any more, and what has waited for too long to be sent; the latter is told."""
         overdue = [request for request in self.unsent if request.due <= now and request.ends is None]
         self._keep_unsent(lambda request: request.ends is not None or (request.is_awaited and request.due > now))
         return overdue
 
-    def _keep_unsent(self, is_kept: Callable[[OpenRequest], bool]) -> None:
+    def _keep_unsent(self, is_kept: Callable[[PendingRequest], bool]) -> None:
         if not all(map(is_kept, self.unsent)):
             kept = tuple(filter(is_kept, self.unsent))
             self.unsent.clear()
             self.unsent.extend(kept)
 
     @property
-    def oldest(self) -> tuple[int, OpenRequest] | None:
+    def oldest(self) -> tuple[int, PendingRequest] | None:
         """Of those that were sent, and not answered, the first; and its number."""
         return next(iter(self.sent.items()), None)
 
-    def all_sent(self) -> Iterator[OpenRequest]:
+    def all_sent(self) -> Iterator[PendingRequest]:
         """Those that wait until there is something to take, too."""
         return chain(self.sent.values(), self.parked.values())
 
 
-def fitting(requests: Iterable[OpenRequest]) -> int:
+def count_fitting(requests: Iterable[PendingRequest]) -> int:
     """How many of these go into one message to the leader."""
     count = characters = 0
     for request in requests:
@@ -213,46 +213,46 @@ def fitting(requests: Iterable[OpenRequest]) -> int:
     return count
 
 
-INQUIRE_AFTER_S: Final = 0.3
+RETRY_AFTER_S: Final = 0.3
 """When a request was not answered for so long, it is sent again if it was lost, and the leader is asked about it."""
 
-PATIENCE_GROWS_S: Final = 1.0
+BACKOFF_MAX_S: Final = 1.0
 """The leader is asked for an answer again after twice the time, but no more than this later."""
 
 
-class Inquiries:
+class RetryTimer:
     """Knows when the last one was, and how long an answer is waited for: it may be large, and only slow to come."""
 
     def __init__(self) -> None:
         self._last_at = Instant(0.0)
-        self._number, self._patience_s = 0, INQUIRE_AFTER_S
+        self._number, self._timeout_s = 0, RETRY_AFTER_S
 
     def is_due(self, asked_at: Instant, now: Instant) -> bool:
         """Whether to see to the oldest request, which was asked at `asked_at`; if so, that is done now."""
-        is_due = now >= max(asked_at, self._last_at) + INQUIRE_AFTER_S
+        is_due = now >= max(asked_at, self._last_at) + RETRY_AFTER_S
         if is_due:
             self._last_at = now
         return is_due
 
-    def misses_answer(self, number: int, waited_s: float) -> bool:
+    def should_request_reply(self, number: int, waited_s: float) -> bool:
         """Whether to ask for the answer to the request `number`; if so, the next time is later."""
-        if self._number == number and waited_s < self._patience_s:
+        if self._number == number and waited_s < self._timeout_s:
             return False
-        self._number, self._patience_s = number, waited_s + min(waited_s, PATIENCE_GROWS_S)
+        self._number, self._timeout_s = number, waited_s + min(waited_s, BACKOFF_MAX_S)
         return True
 
 
 UNKNOWN: Final = "UNKNOWN the leader was lost before it answered: this may have been done, or may still be"
 LOST: Final = "UNKNOWN this was done, but its answer was lost with the leader"
-UNREAD: Final = "UNAVAILABLE the answer was lost with the leader, and nothing was changed: ask again"
-NOT_DONE: Final = "UNAVAILABLE no leader is heard here: nothing was done"
+READ_LOST: Final = "UNAVAILABLE the answer was lost with the leader, and nothing was changed: ask again"
+NOT_EXECUTED: Final = "UNAVAILABLE no leader is heard here: nothing was done"
 
 
-def lost(request: OpenRequest) -> str:
+def lost_reply_error(request: PendingRequest) -> str:
     """What to say when it was done, and nobody knows the answer."""
-    return LOST if may_change(request.call) else UNREAD
+    return LOST if may_change(request.call) else READ_LOST
 
 
-def unknown(request: OpenRequest) -> str:
+def unknown_outcome_error(request: PendingRequest) -> str:
     """What to say when nobody knows whether the leader has done it."""
-    return UNKNOWN if may_change(request.call) else UNREAD
+    return UNKNOWN if may_change(request.call) else READ_LOST

@@ -6,15 +6,15 @@ from typing import Final, NamedTuple
 
 from msgspec import UNSET, UnsetType
 
-from kvstore.gateway.pending import OpenRequest
+from kvstore.gateway.pending import PendingRequest
 from messages.call import OLD_MAX_S, Call
 from messages.ids import Instant, LogIndex
 from messages.store import Look
 
-ASK_EVERY_S: Final = 1.0
+PROBE_INTERVAL_S: Final = 1.0
 """While there are such reads, the leader is asked so often how far it is; it may be away for the rest of the time."""
 
-OURSELVES: Final = 0
+GATEWAY_CONNECTION: Final = 0
 """No client's connection has this number."""
 
 _NEVER: Final = Instant(-1e18)
@@ -29,7 +29,7 @@ class _Mark(NamedTuple):
     unix_ms: int
 
 
-class OldReads:
+class StaleReads:
     """Knows how far the data must be to be at most `OLD_MAX_S` old, and which connections wait for what they look at.
 
     The leader is asked for the time, which is a read like any other: it answers from a log that holds all that was
@@ -43,16 +43,16 @@ class OldReads:
     """
 
     def __init__(self) -> None:
-        self.looking: Final[dict[int, Sequence[OpenRequest]]] = {}
+        self.reading_locally: Final[dict[int, Sequence[PendingRequest]]] = {}
         """By connection, what the store is working out; nothing else is taken from that client meanwhile."""
         self._marks: Final[deque[_Mark]] = deque()
-        self._question: OpenRequest | None = None
+        self._probe: PendingRequest | None = None
         self._asked_at = _NEVER
         self._shown: Final[dict[int, LogIndex]] = {}
         """How far the leader was when it answered a connection last; of those that have ever asked for old answers."""
         self.newest = LogIndex(0)
 
-    def look(self, requests: Sequence[OpenRequest], now: Instant) -> Look | None:
+    def look(self, requests: Sequence[PendingRequest], now: Instant) -> Look | None:
         """What to tell the store for the requests of one connection; None when they are for the leader."""
         connection = requests[0].connection
         shown = self._shown.setdefault(connection, self.newest)
@@ -61,7 +61,7 @@ class OldReads:
         if not self._marks or any(request.call.may_be_old is UNSET for request in requests):
             return None
         mark = self._marks[0]
-        self.looking[connection] = requests
+        self.reading_locally[connection] = requests
         return Look(
             connection=connection,
             calls=tuple(request.call for request in requests),
@@ -70,17 +70,17 @@ class OldReads:
             at=now,
         )
 
-    def question(self, now: Instant, due: Instant) -> OpenRequest | None:
-        """What to ask the leader now, if it is time to; `learn` takes the answer."""
-        if (self._question is not None and self._question.is_awaited) or now < self._asked_at + ASK_EVERY_S:
+    def probe(self, now: Instant, due: Instant) -> PendingRequest | None:
+        """What to ask the leader now, if it is time to; `on_probe_reply` takes the answer."""
+        if (self._probe is not None and self._probe.is_awaited) or now < self._asked_at + PROBE_INTERVAL_S:
             return None
         self._asked_at = now
-        self._question = OpenRequest(connection=OURSELVES, number=0, call=_TIME, asked_at=now, due=due)
-        return self._question
+        self._probe = PendingRequest(connection=GATEWAY_CONNECTION, number=0, call=_TIME, asked_at=now, due=due)
+        return self._probe
 
-    def learn(self, request: OpenRequest, answer: str, applied: LogIndex | UnsetType) -> None:
+    def on_probe_reply(self, request: PendingRequest, answer: str, applied: LogIndex | UnsetType) -> None:
         """The leader has answered this question, or refused it."""
-        if request is self._question and applied is not UNSET and answer[0] == "*":
+        if request is self._probe and applied is not UNSET and answer[0] == "*":
             _, _, seconds, _, microseconds, _ = answer.split("\r\n")
             unix_ms = int(seconds) * 1000 + int(microseconds) // 1000
             self._marks.append(_Mark(asked_at=self._asked_at, applied=applied, unix_ms=unix_ms))
@@ -97,5 +97,5 @@ class OldReads:
 
     def forget(self, connection: int) -> None:
         """It has gone."""
-        self.looking.pop(connection, None)
+        self.reading_locally.pop(connection, None)
         self._shown.pop(connection, None)

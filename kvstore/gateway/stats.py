@@ -5,8 +5,8 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from kvstore.gateway.pending import OpenRequests
-from kvstore.gateway.stale_reads import OldReads
+from kvstore.gateway.pending import PendingRequests
+from kvstore.gateway.stale_reads import StaleReads
 from kvstore.session.session import Session
 from messages.ids import LogIndex
 
@@ -24,18 +24,18 @@ class Counts:
     failed: Mapping[str, int]
 
 
-class Tally:
+class ClientStats:
     """Counts what sessions cannot count themselves; all else is for who watches, on the gateway's thread."""
 
-    def __init__(self, sessions: Mapping[int, Session], requests: OpenRequests, old_reads: OldReads) -> None:
+    def __init__(self, sessions: Mapping[int, Session], requests: PendingRequests, stale_reads: StaleReads) -> None:
         self._sessions: Final = sessions
         self._requests: Final = requests
-        self._old_reads: Final = old_reads
+        self._stale_reads: Final = stale_reads
         self._answered = 0
         """So many requests were answered on connections that are no more."""
         self._failed: Final[Counter[str]] = Counter(UNAVAILABLE=0, UNKNOWN=0)
 
-    def gone(self, session: Session) -> None:
+    def record_closed(self, session: Session) -> None:
         """A connection is no more."""
         self._answered += session.answered
 
@@ -50,7 +50,7 @@ class Tally:
     @property
     def newest(self) -> LogIndex:
         """How far the leader was when it answered last: all that clients have seen here is in the log up to there."""
-        return self._old_reads.newest
+        return self._stale_reads.newest
 
     def counts(self) -> Counts:
         """What was done for clients so far."""

@@ -8,8 +8,8 @@ from typing import Final
 from msgspec import UNSET, UnsetType
 
 from kvstore.commands.changes import parse_changes
-from kvstore.gateway.pending import NOTHING, OpenRequest
-from kvstore.gateway.stale_reads import OURSELVES
+from kvstore.gateway.pending import NO_OP, PendingRequest
+from kvstore.gateway.stale_reads import GATEWAY_CONNECTION
 from kvstore.resp import replies
 from kvstore.resp.text import ascii_lower
 from kvstore.session.session import Session
@@ -20,13 +20,13 @@ from messages.gateway import CommitIndexNeeded, Followed, Published, Skipped
 from messages.ids import Instant, LogIndex
 from messages.store import Follow
 
-LOOKED_AFTER_S: Final = 3600.0
+TIMER_MAX_S: Final = 3600.0
 """Maximum duration of a timer."""
 
 CURRENT_WITHIN_S: Final = 2.5
 """Maximum time for getting the leader's commit index and applying the log up to it; longer than an election."""
 
-NOBODY: Final = replies.integer(0)
+ZERO_REPLY: Final = replies.integer(0)
 
 
 @dataclass(slots=True)
@@ -38,7 +38,7 @@ class _Pending:
     current_by: Instant = Instant(math.inf)  # noqa: RUF009 - a float
 
 
-class Following:
+class Subscribers:
     """Keeps the deadlines of `CHANGES` requests, and gets the leader's commit index for those that need it.
 
     The commit index comes with the reply to a probe: a linearizable read that is sent after the request has arrived.
@@ -50,12 +50,12 @@ class Following:
         self._sessions: Final = sessions
         self.subscriptions: Final = Subscriptions()
         self._waiting: Final[dict[int, _Pending]] = {}
-        self._probe: OpenRequest | None = None
+        self._probe: PendingRequest | None = None
         self._probed: dict[int, _Pending] = {}
         self._unprobed: dict[int, _Pending] = {}
         """By connection, the requests that the probe in flight serves, and those that wait for the next one."""
 
-    def begin(self, request: OpenRequest, now: Instant) -> Instant:
+    def begin(self, request: PendingRequest, now: Instant) -> Instant:
         """Send a new request to the store, and return when `look` is due."""
         connection, call = request.connection, request.call
         since, prefix, waits_ms, cursor = parse_changes(call.arguments)
@@ -72,7 +72,7 @@ class Following:
         lasts_s = math.inf if waits_ms == 0 else (waits_ms or 0) / 1000
         self._waiting[connection] = _Pending(follow, Instant(now + lasts_s))
         self._store.tell(follow)
-        return Instant(now + min(lasts_s, LOOKED_AFTER_S))
+        return Instant(now + min(lasts_s, TIMER_MAX_S))
 
     def end(self, connection: int) -> None:
         """Forget a closed connection, and make the store release its request."""
@@ -89,7 +89,7 @@ class Following:
         pending.follow = replace(follow, is_update=True)
         self._store.tell(pending.follow)
 
-    def need_commit_index(self, message: CommitIndexNeeded, now: Instant) -> Iterable[OpenRequest]:
+    def need_commit_index(self, message: CommitIndexNeeded, now: Instant) -> Iterable[PendingRequest]:
         """Start the deadline of a request that the store holds, and return the probe to send, if one is due."""
         pending = self._waiting.get(message.connection)
         if pending is not None and pending.follow.number == message.number:
@@ -97,16 +97,16 @@ class Following:
             self._unprobed[message.connection] = pending
         return self.probes(now)
 
-    def probes(self, now: Instant) -> Iterable[OpenRequest]:
+    def probes(self, now: Instant) -> Iterable[PendingRequest]:
         """The probe to send now, if any; one that has failed is repeated."""
         if (self._probe is not None and self._probe.is_awaited) or not (self._probed or self._unprobed):
             return ()
         self._probed, self._unprobed = self._probed | self._unprobed, {}
         due = Instant(now + CURRENT_WITHIN_S)
-        self._probe = OpenRequest(connection=OURSELVES, number=0, call=NOTHING, asked_at=now, due=due)
+        self._probe = PendingRequest(connection=GATEWAY_CONNECTION, number=0, call=NO_OP, asked_at=now, due=due)
         return (self._probe,)
 
-    def learn(self, request: OpenRequest, reply: str, applied: LogIndex | UnsetType) -> None:
+    def on_probe_reply(self, request: PendingRequest, reply: str, applied: LogIndex | UnsetType) -> None:
         """Take the leader's reply to a probe. An ACL error is confirmed like any read, so it serves as well."""
         if request is self._probe and applied is not UNSET and reply.startswith(("*", "-NOPERM", "-NOAUTH")):
             for pending in self._probed.values():
@@ -123,7 +123,7 @@ class Following:
     def told(self, message: Followed | Published | Skipped) -> Iterable[int]:
         """The store has told what has changed, or what was said; the connections that are to be sent something."""
         if isinstance(message, Skipped):
-            return [connection for connection, session in self._sessions.items() if session.leave_if_listening()]
+            return [connection for connection, session in self._sessions.items() if session.close_if_subscribed()]
         if isinstance(message, Published):
             touched: dict[int, None] = {}
             for each in self.subscriptions.told(message.messages):
@@ -137,14 +137,14 @@ class Following:
         self._sessions[message.connection].answer(message.number, message.answer)
         return (message.connection,)
 
-    def counted(self, call: Call) -> str:
+    def with_receiver_count(self, call: Call) -> str:
         """What is answered to a call where the leader says 0: to PUBLISH, how many listen here."""
         if ascii_lower(call.arguments[0]) != "publish":
-            return NOBODY
+            return ZERO_REPLY
         return replies.integer(sum(1 for _ in self.subscriptions.told(((call.arguments[1], ""),))))
 
     @property
-    def is_waited(self) -> bool:
+    def has_pending(self) -> bool:
         """Whether anybody waits for something to change."""
         return bool(self._waiting)
 

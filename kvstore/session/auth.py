@@ -21,14 +21,14 @@ class Users:
         self.records: Mapping[str, str] = {}
         self.are_known = False
         """Whether the leader has confirmed `records` since this process started; until then they decide nothing."""
-        self.are_cut_off = True
+        self.is_leader_unreachable = True
         """Whether no leader is reachable to confirm them."""
         self.confirmed_at = Instant(-math.inf)
         """The time of the newest `ConfirmUsers` that is fulfilled."""
         self._password: Final = None if password is None else password_hash(password.decode("latin-1"))
 
     @property
-    def are_let_in(self) -> bool:
+    def allows_anonymous(self) -> bool:
         """Whether who says nothing is `default`."""
         content = self.records.get(DEFAULT)
         if content is None:

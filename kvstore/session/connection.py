@@ -14,11 +14,11 @@ from kvstore.resp.replies import OK, Protocol
 from kvstore.resp.text import ascii_lower, integer
 from kvstore.session.activity import Activity
 from kvstore.session.auth import Users
-from kvstore.session.node_port import Node
+from kvstore.session.node_port import NodePort
 from kvstore.session.subscriptions import Subscriptions
 
-_NOT_ADMITTED: Final = "WRONGPASS invalid username-password pair or user is disabled."
-_NOTHING_TO_GIVE: Final = (
+_AUTH_FAILED: Final = "WRONGPASS invalid username-password pair or user is disabled."
+_AUTH_NOT_CONFIGURED: Final = (
     "ERR AUTH <password> called without any password configured for the default user. "
     "Are you sure your configuration is correct?"
 )
@@ -32,73 +32,73 @@ _HELLO_FIRST: Final = (
 class Connection:
     """A client's choices; `users` are those that the node knows, and `address` is where the client is."""
 
-    node: Node
+    node: NodePort
     id: int
     address: str
     users: Users
     user: str = DEFAULT
-    is_known: bool = False
+    is_authenticated: bool = False
     """Whether the client has given a password, or needs none."""
-    has_guessed: bool = False
+    has_failed_auth: bool = False
     """Whether it has just given a wrong one."""
     credential: str | None = field(default=None, repr=False)
     """The hash of the password that it logged in with; None when it gave none."""
     is_confirmed: bool = True
-    """Whether `is_known` was decided on users that the leader has confirmed."""
+    """Whether `is_authenticated` was decided on users that the leader has confirmed."""
     protocol: Protocol = 2
     db: int = 0
     name: str = ""
     library: str = ""
     library_version: str = ""
     activity: Activity = field(default_factory=Activity)
-    is_leaving: bool = False
-    takes_old: bool = False
+    is_closing: bool = False
+    allows_stale_reads: bool = False
     """Whether reads may be old, so that this node answers them by itself."""
     queue: list[tuple[str, ...]] | None = None
     """What was asked for since MULTI; None outside of a transaction."""
     transaction_bytes: int = 0
-    is_broken: bool = False
+    is_aborted: bool = False
     """Whether something was refused since MULTI, so that EXEC does nothing."""
     confirms_exec: bool = False
     """Whether a queued command needs users that are confirmed at the time of EXEC."""
     subscriptions: Subscriptions = field(default_factory=Subscriptions)
     """Those of all clients of the node."""
-    listens: int = 0
+    subscription_count: int = 0
     """To so many channels and patterns."""
     watched: dict[tuple[int, str], str] = field(default_factory=dict)
     """The number that the last change of a key had when it was looked at, by database and key."""
 
     def reset(self) -> None:
         """Be as in the beginning; a library is the same afterwards."""
-        self.user, self.is_known = DEFAULT, self.users.are_let_in
+        self.user, self.is_authenticated = DEFAULT, self.users.allows_anonymous
         self.credential, self.is_confirmed = None, False
-        self.protocol, self.db, self.name, self.takes_old = 2, 0, "", False
+        self.protocol, self.db, self.name, self.allows_stale_reads = 2, 0, "", False
         self.subscriptions.forget(self.id)
-        self.listens = 0
+        self.subscription_count = 0
         self.forget_transaction()
 
     def forget_transaction(self) -> None:
         """Be as before MULTI and WATCH."""
-        self.queue, self.transaction_bytes, self.is_broken, self.watched = None, 0, False, {}
+        self.queue, self.transaction_bytes, self.is_aborted, self.watched = None, 0, False, {}
         self.confirms_exec = False
 
-    def admit(self, user: str, password: str) -> None:
+    def authenticate(self, user: str, password: str) -> None:
         """Check what a client gives to be let in."""
-        if self.has_guessed or not self.users.admits(user, password):  # a transaction has one guess
-            self.has_guessed = True
-            raise CommandError(_NOT_ADMITTED)
-        self.user, self.is_known = user, True
+        if self.has_failed_auth or not self.users.admits(user, password):  # a transaction has one guess
+            self.has_failed_auth = True
+            raise CommandError(_AUTH_FAILED)
+        self.user, self.is_authenticated = user, True
         self.credential, self.is_confirmed = password_hash(password), False
 
     def check_login(self, *, is_final: bool) -> None:
         """Decide an unconfirmed login again, on the users as they are now."""
         if not self.is_confirmed:
             given, users = self.credential, self.users
-            self.is_known = users.are_let_in if given is None else users.admits_hash(self.user, given)
+            self.is_authenticated = users.allows_anonymous if given is None else users.admits_hash(self.user, given)
             self.is_confirmed = is_final
 
     @property
-    def asks_as(self) -> str | UnsetType:
+    def call_user(self) -> str | UnsetType:
         """The user that a call names."""
         return UNSET if self.user == DEFAULT else self.user
 
@@ -106,7 +106,7 @@ class Connection:
         """Raise `CommandError` for what this client may not ask for; one whose user was removed has to leave."""
         if "no_auth" in command.flags:
             return
-        self.is_leaving = self.is_leaving or not self.users.has(self.user)
+        self.is_closing = self.is_closing or not self.users.has(self.user)
         self.users.check(self.user, command, arguments)
 
     def describe(self, *, is_blocked: bool = False) -> str:
@@ -115,7 +115,12 @@ class Connection:
         Sessions know neither their socket nor its buffers, so those fields have fixed values.
         """
         channels, patterns = (len(self.subscriptions.names(self.id, kind)) for kind in "sp")
-        states = {"P": self.listens, "x": self.queue is not None, "b": is_blocked, "r": self.takes_old}
+        states = {
+            "P": self.subscription_count,
+            "x": self.queue is not None,
+            "b": is_blocked,
+            "r": self.allows_stale_reads,
+        }
         flags = "".join(flag for flag, is_set in states.items() if is_set) or "N"
         queued, queued_bytes = (-1, 0) if self.queue is None else (len(self.queue), self.transaction_bytes)
         activity = self.activity
@@ -132,7 +137,7 @@ def hello(connection: Connection, arguments: tuple[str, ...]) -> str:
     """HELLO [protocol [AUTH user password] [SETNAME name]]."""
     protocol = _protocol(arguments[1]) if len(arguments) > 1 else connection.protocol
     name = _hello_options(connection, arguments[2:])
-    if not connection.is_known:
+    if not connection.is_authenticated:
         raise CommandError(_HELLO_FIRST)
     connection.protocol = protocol
     if name is not None:
@@ -167,7 +172,7 @@ def _hello_options(connection: Connection, options: tuple[str, ...]) -> str | No
     while options:
         match ascii_lower(options[0]), len(options):
             case "auth", count if count > 2:
-                connection.admit(options[1], options[2])
+                connection.authenticate(options[1], options[2])
                 options = options[3:]
             case "setname", count if count > 1:
                 name = _printable(options[1], "Client names")
@@ -188,9 +193,9 @@ def auth(connection: Connection, arguments: tuple[str, ...]) -> str:
     """AUTH [user] password."""
     if len(arguments) > 3:
         raise CommandError(SYNTAX)
-    if len(arguments) == 2 and connection.users.are_let_in:
-        raise CommandError(_NOTHING_TO_GIVE)
-    connection.admit(arguments[1] if len(arguments) == 3 else "default", arguments[-1])
+    if len(arguments) == 2 and connection.users.allows_anonymous:
+        raise CommandError(_AUTH_NOT_CONFIGURED)
+    connection.authenticate(arguments[1] if len(arguments) == 3 else "default", arguments[-1])
     return OK
 
 
@@ -215,7 +220,7 @@ def echo(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: AR
 
 def quit_(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
     """QUIT."""
-    connection.is_leaving = True
+    connection.is_closing = True
     return OK
 
 
@@ -227,13 +232,13 @@ def reset(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: A
 
 def readonly(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
     """READONLY."""
-    connection.takes_old = True
+    connection.allows_stale_reads = True
     return OK
 
 
 def readwrite(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
     """READWRITE."""
-    connection.takes_old = False
+    connection.allows_stale_reads = False
     return OK
 
 

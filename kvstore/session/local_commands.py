@@ -92,9 +92,9 @@ def _client_id(text: str) -> int:
     return number
 
 
-Answer: TypeAlias = Callable[[Connection, tuple[str, ...]], str]
+LocalHandler: TypeAlias = Callable[[Connection, tuple[str, ...]], str]
 
-ANSWERS: Final[Mapping[str, Answer]] = {
+LOCAL_HANDLERS: Final[Mapping[str, LocalHandler]] = {
     "acl|cat": lambda _, arguments: introspection.category(arguments[2:]),
     "acl|whoami": connection.whoami,
     "auth": connection.auth,

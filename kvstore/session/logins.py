@@ -62,11 +62,11 @@ class LoginGate:
             return
         users = connection.users
         is_diagnostic = users.are_known and _is_diagnostic(connection, command)
-        if position > self._covered and not (is_diagnostic and users.are_cut_off):
+        if position > self._covered and not (is_diagnostic and users.is_leader_unreachable):
             self.pending = Pending(position, received, is_diagnostic)
             raise PendingError
         if not is_diagnostic:
-            connection.is_leaving = command.name in _SETS_MODE
+            connection.is_closing = command.name in _SETS_MODE
             raise CommandError(self._error or UNCONFIRMED)
         connection.check_login(is_final=False)
 

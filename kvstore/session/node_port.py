@@ -4,7 +4,7 @@ from collections.abc import Iterable, Mapping
 from typing import Protocol
 
 
-class Node(Protocol):
+class NodePort(Protocol):
     """The port through which sessions ask; it answers at once, from what it has."""
 
     def info(self) -> Mapping[str, Mapping[str, object]]:
@@ -23,7 +23,7 @@ class Node(Protocol):
         """What has come of a wish that concerns the cluster's members, as JSON; `words` are those behind RAFT."""
 
 
-class QuietNode:
+class StubNode:
     """Knows nothing of itself; for tests, and for a start."""
 
     def info(self) -> Mapping[str, Mapping[str, object]]:

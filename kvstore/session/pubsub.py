@@ -11,7 +11,7 @@ from kvstore.session.subscriptions import Message
 ALLOWED: Final = frozenset({"subscribe", "unsubscribe", "psubscribe", "punsubscribe", "ping", "quit", "reset"})
 """What a client of RESP2 may ask while it listens: anything else could not be told from messages."""
 
-IN_TURN: Final = ALLOWED - {"ping", "quit", "reset"}
+AFTER_EARLIER_REPLIES: Final = ALLOWED - {"ping", "quit", "reset"}
 """To subscribe, or not any more, waits for all answers before it: messages would overtake them."""
 
 
@@ -19,14 +19,14 @@ def check(connection: Connection, name: str) -> None:
     """Refuse what a client may not ask while it listens, and to listen when that is not sure to take effect."""
     if connection.queue is not None and name.endswith("subscribe"):
         raise CommandError(f"ERR {name.upper()} is not allowed in transactions")
-    if connection.protocol == 2 and connection.listens and name.partition("|")[0] not in ALLOWED:
+    if connection.protocol == 2 and connection.subscription_count and name.partition("|")[0] not in ALLOWED:
         raise CommandError(
             f"ERR Can't execute '{name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in "
             "this context"
         )
 
 
-def may_go_on(connection: Connection) -> bool:
+def is_still_permitted(connection: Connection) -> bool:
     """Whether its user may still hear all that it listens to."""
     return all(
         connection.users.may(connection.user, command, *names)
@@ -35,43 +35,43 @@ def may_go_on(connection: Connection) -> bool:
     )
 
 
-def told(connection: Connection, message: Message) -> str:
+def encode_message(connection: Connection, message: Message) -> str:
     """A message, as its client is told of it."""
     _, channel, text, pattern = message
     words = ("message", channel, text) if pattern is None else ("pmessage", pattern, channel, text)
     return replies.push([replies.bulk(word) for word in words], connection.protocol)
 
 
-def _noted(connection: Connection, kind: str, name: str | None) -> str:
+def _confirmation(connection: Connection, kind: str, name: str | None) -> str:
     """What is listened to now, or no more, and how much that makes in all."""
     word = replies.bulk_or_null(name, connection.protocol)
-    return replies.push([replies.bulk(kind), word, replies.integer(connection.listens)], connection.protocol)
+    return replies.push([replies.bulk(kind), word, replies.integer(connection.subscription_count)], connection.protocol)
 
 
 def subscribe(connection: Connection, arguments: tuple[str, ...]) -> str:
     """SUBSCRIBE channel [channel ...], and PSUBSCRIBE pattern [pattern ...]."""
-    said, kind = "", ascii_lower(arguments[0])
+    reply, kind = "", ascii_lower(arguments[0])
     for name in arguments[1:]:
-        connection.listens += connection.subscriptions.add(connection.id, kind[0], name)
-        said += _noted(connection, kind, name)
-    return said
+        connection.subscription_count += connection.subscriptions.add(connection.id, kind[0], name)
+        reply += _confirmation(connection, kind, name)
+    return reply
 
 
 def unsubscribe(connection: Connection, arguments: tuple[str, ...]) -> str:
     """UNSUBSCRIBE [channel ...], and PUNSUBSCRIBE [pattern ...]; without any, all."""
-    said, kind = "", ascii_lower(arguments[0])
+    reply, kind = "", ascii_lower(arguments[0])
     which = "p" if kind[0] == "p" else "s"
     for name in arguments[1:] or connection.subscriptions.names(connection.id, which):
-        connection.listens -= connection.subscriptions.remove(connection.id, which, name)
-        said += _noted(connection, kind, name)
-    return said or _noted(connection, kind, None)
+        connection.subscription_count -= connection.subscriptions.remove(connection.id, which, name)
+        reply += _confirmation(connection, kind, name)
+    return reply or _confirmation(connection, kind, None)
 
 
 def ping(connection: Connection, arguments: tuple[str, ...]) -> str:
     """PING [message], which looks like a message to a client of RESP2 that listens."""
     if len(arguments) > 2:
         raise wrong_arity("ping")
-    if connection.protocol == 2 and connection.listens:
+    if connection.protocol == 2 and connection.subscription_count:
         return replies.array([replies.bulk("pong"), replies.bulk("".join(arguments[1:]))])
     return replies.bulk(arguments[1]) if len(arguments) == 2 else "+PONG\r\n"
 

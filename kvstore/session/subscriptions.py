@@ -27,17 +27,17 @@ class Subscriptions:
 
     def add(self, connection: int, kind: str, name: str) -> bool:
         """It listens to a channel, or, where `kind` is `p`, to all whose names match a pattern; whether that is new."""
-        listening = self._of(kind).setdefault(name, {})
-        is_new = connection not in listening
-        listening[connection] = None
+        subscribers = self._of(kind).setdefault(name, {})
+        is_new = connection not in subscribers
+        subscribers[connection] = None
         return is_new
 
     def remove(self, connection: int, kind: str, name: str) -> bool:
         """It does so no more; whether it did."""
-        listening = self._of(kind).get(name, {})
-        did = connection in listening
-        listening.pop(connection, None)
-        if did and not listening:
+        subscribers = self._of(kind).get(name, {})
+        did = connection in subscribers
+        subscribers.pop(connection, None)
+        if did and not subscribers:
             del self._of(kind)[name]
         return did
 
@@ -49,7 +49,7 @@ class Subscriptions:
 
     def names(self, connection: int, kind: str) -> list[str]:
         """All that it listens to."""
-        return [name for name, listening in self._of(kind).items() if connection in listening]
+        return [name for name, subscribers in self._of(kind).items() if connection in subscribers]
 
     def channels(self, pattern: str) -> list[str]:
         """Those to which anybody listens by their names."""
@@ -70,7 +70,7 @@ class Subscriptions:
         for channel, text in messages:
             for connection in self._channels.get(channel, ()):
                 yield Message(connection, channel, text, None)
-            for pattern, listening in self._patterns.items():
+            for pattern, subscribers in self._patterns.items():
                 if matcher(pattern)(channel):
-                    for connection in listening:
+                    for connection in subscribers:
                         yield Message(connection, channel, text, pattern)

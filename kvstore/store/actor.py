@@ -13,10 +13,10 @@ from actors.settings import Settings
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.records import MESSAGE
 from kvstore.store.change_buffer import expand
-from kvstore.store.change_feed import Feed
-from kvstore.store.leader import SAID_AT_ONCE_MAX, LedTerm
-from kvstore.store.snapshot_writer import Saving
-from kvstore.store.state import Records
+from kvstore.store.change_feed import ChangeFeed
+from kvstore.store.leader import CLIENT_REPLY_CHARACTERS_MAX, LeaderState
+from kvstore.store.snapshot_writer import SnapshotWriter
+from kvstore.store.state import AppliedState
 from messages.address import Address
 from messages.batch import Answered
 from messages.call import Call
@@ -40,10 +40,10 @@ from messages.store import Follow, Forwarded, Identified, Look, StoreMessage, Ti
 from messages.timer import Rang
 from messages.wire import Answers
 
-EXPIRY_S: Final = 0.1
+EXPIRY_INTERVAL_S: Final = 0.1
 """A leader looks so often for keys whose time is over."""
 
-EXPIRING_S: Final = 0.012
+EXPIRY_BACKLOG_INTERVAL_S: Final = 0.012
 """... and while there are more of them than one entry removes: clients are served in between."""
 
 CLOCKS_WAIT_S: Final = 1.5
@@ -54,7 +54,7 @@ SNAPSHOT_RECORDS: Final = 500
 
 
 class Store(Actor):
-    """Owns the records, and the requests of the term that its node leads (`LedTerm`).
+    """Owns the records, and the requests of the term that its node leads (`LeaderState`).
 
     Followers only apply changes, and tell their gateway what became of its requests: an entry says which were done.
     """
@@ -92,7 +92,7 @@ class Store(Actor):
         self._audit: Final = audit
         self._datagrams: Final = datagrams
         self._consensus: Final = consensus
-        self._saving: Final = Saving(log_store)
+        self._snapshot_writer: Final = SnapshotWriter(log_store)
         self._gateway: Final = gateway
         self._alarm: Final = Alarm(timer)
         self._expires_at = Instant(0.0)
@@ -100,20 +100,20 @@ class Store(Actor):
         self._asked_at = Instant(0.0)
         """When it was asked last. What has stood behind a wait comes with an older time than what has ended that."""
         self._memory_max: Final = memory_max
-        self._records = Records()
-        self._staged = Records()
+        self._records = AppliedState()
+        self._staged = AppliedState()
         """What came so far of a snapshot that is to take the place of all this."""
-        self._feed: Final = Feed(gateway)
+        self._feed: Final = ChangeFeed(gateway)
         self._term = Term(0)
         self._leader: NodeId | None = None
         self._is_certain = True
         """Whether every entry since the last `Serving` was seen."""
-        self._told = Term(0)
+        self._announced_term = Term(0)
         """The gateway knows who leads this term."""
-        self._heard: NodeId | None = None
+        self._announced_leader: NodeId | None = None
         """Whom the gateway passes requests on to."""
-        self._led: LedTerm | None = None
-        self._users_told: Mapping[str, str] = self._records.keyspace.users
+        self._leading: LeaderState | None = None
+        self._announced_users: Mapping[str, str] = self._records.keyspace.users
         self._usable = Usable()
         self._time = TimeOfDay(at=Instant(0.0), unix_ms=0)
         self._clocks_due: Instant | None = None
@@ -123,21 +123,21 @@ class Store(Actor):
         """Apply, or work out."""
         match message:
             case Forwarded() | Look() | Follow() | Identified():
-                self._asked(message)
+                self._on_request(message)
             case Apply():
                 self._apply(message)
             case Confirmed():
                 self._confirmed(message)
             case TakeChunk():
-                self._take(message)
+                self._take_chunk(message)
             case ForgetChunks():
-                self._staged = Records()
+                self._staged = AppliedState()
             case Leadership() | Usable():
                 self._lead(message)
             case TimeOfDay():
                 self._set_time(message)
             case Rang():
-                self._rang(message)
+                self._on_timer(message)
             case Read():
                 raise AssertionError("nobody asks a store as the contract's clients do")
             case _:
@@ -150,20 +150,20 @@ class Store(Actor):
         records = self._records
         if message.first != records.last_applied + 1:
             raise AssertionError("applied in log order, without gaps")
-        if self._led is not None and message.entries[-1].term > self._led.term:
-            self._led = None  # another leader has decided about the entry under way, so the log says what was done
+        if self._leading is not None and message.entries[-1].term > self._leading.term:
+            self._leading = None  # another leader has decided about the entry under way, so the log says what was done
         for entry in message.entries:
             before = records.changed_bytes
             changes = () if entry.batch is UNSET else entry.batch.changes
             expanded = expand(changes, records.keyspace)
             records.apply(entry)
             self._feed.add(entry, expanded, records.changed_bytes - before)
-            self._tell_users()  # before the messages and changes that the entry's users may not see
+            self._announce_users()  # before the messages and changes that the entry's users may not see
             if changes and changes[-1][0].startswith(MESSAGE):
                 self._gateway.tell(Published(messages=tuple(_messages(changes))))
-            if entry.configuration is not UNSET and self._led is not None:
-                self._led.overtaken(records.last_applied)
-            if entry.batch is not UNSET and self._led is None:
+            if entry.configuration is not UNSET and self._leading is not None:
+                self._leading.overtaken(records.last_applied)
+            if entry.batch is not UNSET and self._leading is None:
                 self._settle(entry.term, entry.batch.answers)
         if (
             records.changed_entries >= self._settings.snapshot_entries
@@ -171,10 +171,10 @@ class Store(Actor):
             or records.changed_records >= SNAPSHOT_RECORDS
         ):
             size, changes = records.changed_bytes, records.take_changes()
-            self._saving.add(SaveSnapshot(last_included_index=records.last_applied, changes=changes), size)
-            self._alarm.ring_by(self._saving.next_at)
-        if self._led is not None:
-            self._led.applied(records.last_applied)
+            self._snapshot_writer.add(SaveSnapshot(last_included_index=records.last_applied, changes=changes), size)
+            self._alarm.ring_by(self._snapshot_writer.next_at)
+        if self._leading is not None:
+            self._leading.applied(records.last_applied)
         self._serve()
         self._feed.wake(records.keyspace)
 
@@ -184,35 +184,35 @@ class Store(Actor):
         if own:
             self._gateway.tell(Settled(term=term, answered=own))
 
-    def _take(self, message: TakeChunk) -> None:
+    def _take_chunk(self, message: TakeChunk) -> None:
         """All that was applied is in the snapshot that a leader sent, or that was here before, with more (Raft §7)."""
         chunk = message.chunk
         if chunk.offset == 0:
-            self._staged = Records()
+            self._staged = AppliedState()
         self._staged.add(chunk.records)
         if chunk.done:
             if chunk.last_included_index <= self._records.last_applied:
                 raise AssertionError("what was applied is never taken back")
             self._staged.include(chunk.last_included_index)
-            self._records, self._staged = self._staged, Records()
-            self._saving.forget()
+            self._records, self._staged = self._staged, AppliedState()
+            self._snapshot_writer.forget()
             self._is_certain = False
             self._feed.skip(chunk.last_included_index, chunk.last_included_term)
             self._gateway.tell(Skipped(last=chunk.last_included_index))
             self._audit.info("state.replaced", last=chunk.last_included_index)
-            self._tell_users()
+            self._announce_users()
             self._serve()
             self._feed.wake(self._records.keyspace)
 
-    def _tell_users(self) -> None:
+    def _announce_users(self) -> None:
         """Let the gateway know who may come, and for what, when that is news."""
         users = self._records.keyspace.users
-        if users is not self._users_told:
-            if users != self._users_told:
+        if users is not self._announced_users:
+            if users != self._announced_users:
                 self._gateway.tell(UsersChanged(users=tuple(users.items())))
-            self._users_told = users
+            self._announced_users = users
 
-    def _look(self, message: Look) -> None:
+    def _read_locally(self, message: Look) -> None:
         """Answer from what is applied, if that is new enough; whether a key's time is over is for the leader to say."""
         answers: tuple[str, ...] = ()
         if self._records.last_applied >= message.applied:
@@ -224,7 +224,7 @@ class Store(Actor):
                 seed=message.at,
                 usable=self._usable,
             )
-            answers = _work_out(message.calls, batch)
+            answers = _execute_reads(message.calls, batch)
         self._gateway.tell(Seen(connection=message.connection, answers=answers))
 
     # --- who leads ---------------------------------------------------------------------------------------------
@@ -232,15 +232,15 @@ class Store(Actor):
     def _lead(self, message: Leadership | Usable) -> None:
         if isinstance(message, Usable):
             self._usable = message
-            if self._led is not None:
-                self._led.usable = message
+            if self._leading is not None:
+                self._leading.usable = message
             return
         self._term, self._leader = message.term, message.leader
-        self._led, self._clocks_due = None, None
+        self._leading, self._clocks_due = None, None
         self._serve()
-        heard = self._leader if self._term == self._told else None
-        if heard != self._heard:
-            self._heard = heard
+        heard = self._leader if self._term == self._announced_term else None
+        if heard != self._announced_leader:
+            self._announced_leader = heard
             self._gateway.tell(LeaderHeard(leader=heard))
 
     def _serve(self) -> None:
@@ -248,10 +248,10 @@ class Store(Actor):
         leader, term = self._leader, self._term
         if leader is None or term != self._records.last_term:
             return
-        if leader == self._me and self._led is None:
+        if leader == self._me and self._leading is None:
             if self._waits_for_clocks():
                 return
-            self._led = LedTerm(
+            self._leading = LeaderState(
                 me=self._me,
                 term=term,
                 records=self._records,
@@ -264,43 +264,43 @@ class Store(Actor):
             )
             self._expires_at = self._time.at
             self._alarm.ring_by(self._expires_at)
-        if self._told < term:
-            self._told, self._heard = term, leader
+        if self._announced_term < term:
+            self._announced_term, self._announced_leader = term, leader
             self._gateway.tell(Serving(term=term, leader=leader, is_certain=self._is_certain))
             self._is_certain = True
 
     # --- requests -----------------------------------------------------------------------------------------------
 
-    def _asked(self, message: Forwarded | Look | Follow | Identified) -> None:
+    def _on_request(self, message: Forwarded | Look | Follow | Identified) -> None:
         """Take what is for this term; who asks in another one will hear who leads."""
         if isinstance(message, Look):
-            self._look(message)
+            self._read_locally(message)
         elif isinstance(message, Follow):
             self._feed.request(message, self._records.keyspace)
         elif isinstance(message, Identified):
             self._feed.identify(message.cluster)
-        elif self._led is not None:
+        elif self._leading is not None:
             at = self._asked_at = max(self._asked_at, message.at)
-            self._led.take(message.forwards, at, self._unix_ms(at), self._time.uncertainty_ms)
+            self._leading.take(message.forwards, at, self._unix_ms(at), self._time.uncertainty_ms)
 
     def _confirmed(self, message: Confirmed) -> None:
-        if self._led is not None and message.term == self._led.term:
-            self._led.confirmed(message.number)
+        if self._leading is not None and message.term == self._leading.term:
+            self._leading.confirmed(message.number)
 
-    def _rang(self, message: Rang) -> None:
+    def _on_timer(self, message: Rang) -> None:
         """Go on with what is done a little at a time, for the sake of clients."""
         if not self._alarm.has_rung(message):
             return
-        if self._led is not None:
-            self._expire(self._led, message.at)
-        if self._saving.go_on(message.at):
-            self._alarm.ring_by(self._saving.next_at)
+        if self._leading is not None:
+            self._expire(self._leading, message.at)
+        if self._snapshot_writer.send_due(message.at):
+            self._alarm.ring_by(self._snapshot_writer.next_at)
 
-    def _expire(self, led: LedTerm, at: Instant) -> None:
+    def _expire(self, leading: LeaderState, at: Instant) -> None:
         """Have the keys removed whose time is over, many at once: a key is there until an entry removes it."""
         if at >= self._expires_at:
-            has_more = led.expire(at, self._unix_ms(at), self._time.uncertainty_ms)
-            self._expires_at = Instant(at + (EXPIRING_S if has_more else EXPIRY_S))
+            has_more = leading.expire(at, self._unix_ms(at), self._time.uncertainty_ms)
+            self._expires_at = Instant(at + (EXPIRY_BACKLOG_INTERVAL_S if has_more else EXPIRY_INTERVAL_S))
         self._alarm.ring_by(self._expires_at)
 
     # --- cluster time ------------------------------------------------------------------------------------------
@@ -335,10 +335,10 @@ class Store(Actor):
 
     def saves_soon(self, at: Instant) -> bool:
         """Whether the log store is about to hear of more that the snapshot is to take in."""
-        return self._saving.is_in_time(at)
+        return self._snapshot_writer.is_in_time(at)
 
     @property
-    def records(self) -> Records:
+    def records(self) -> AppliedState:
         """All of them as they are now."""
         return self._records
 
@@ -348,12 +348,12 @@ def _messages(changes: Iterable[Change]) -> Iterator[tuple[str, str]]:
     return ((name.split("/", 2)[2], text or "") for name, text in changes if name.startswith(MESSAGE))
 
 
-def _work_out(calls: tuple[Call, ...], batch: BatchExecutor) -> tuple[str, ...]:
+def _execute_reads(calls: tuple[Call, ...], batch: BatchExecutor) -> tuple[str, ...]:
     """All answers, or none: when not all are this node's to give, or they are too long to be kept for a client."""
     found: list[str] = []
     characters = 0
     for call in calls:
-        if characters >= SAID_AT_ONCE_MAX:
+        if characters >= CLIENT_REPLY_CHARACTERS_MAX:
             return ()
         found.append(batch.execute(call))
         characters += len(found[-1])

@@ -16,13 +16,13 @@ from messages.ids import LogIndex, Term
 from messages.snapshot import Change
 from messages.store import Follow
 
-TOLD_CHARACTERS: Final = 1_000_000
+REPLY_CHARACTERS: Final = 1_000_000
 """Size of a reply at which no further entry is added."""
 
 SCANNED_CHANGES_MAX: Final = 20_000
 """Number of records read for a request with a cursor at which no further entry is read."""
 
-_RENAMED_BYTES_MAX: Final = COLLECTION_BYTES + RENAMED_MEMBERS_MAX * MEMBER_BYTES + TOLD_CHARACTERS
+_RENAMED_BYTES_MAX: Final = COLLECTION_BYTES + RENAMED_MEMBERS_MAX * MEMBER_BYTES + REPLY_CHARACTERS
 
 
 class Expanded(NamedTuple):
@@ -50,7 +50,7 @@ class Found(NamedTuple):
     """Record names of the collections among them whose members are missing."""
 
 
-class History:
+class ChangeBuffer:
     """Entries by index, without gaps, up to the last that was applied."""
 
     def __init__(self) -> None:
@@ -113,7 +113,7 @@ class History:
                 unlisted += (name for name in entry.unlisted if _is_followed(name, follow))
             last, characters = LogIndex(index), characters + sum(map(len, found))
             scanned += len(entry.changes)
-            if characters > TOLD_CHARACTERS or (scanned > SCANNED_CHANGES_MAX and follow.cursor is not None):
+            if characters > REPLY_CHARACTERS or (scanned > SCANNED_CHANGES_MAX and follow.cursor is not None):
                 break
         return Found(last, items, unlisted)
 
@@ -164,7 +164,7 @@ def _items(index: int, changes: tuple[Change, ...], follow: Follow) -> Iterator[
             if _is_followed(name, follow):
                 keys.append((name.split("/", 2)[2], content))
         elif name.startswith(GENERATION) and name == records.generation_name(follow.db):
-            yield item(index, None, None, (), follow.protocol)
+            yield encode_item(index, None, None, (), follow.protocol)
     members: dict[str, list[Change]] = {
         records.collection_id_of(content): [] for _, content in keys if content and content[0] != STRING
     }
@@ -175,10 +175,10 @@ def _items(index: int, changes: tuple[Change, ...], follow: Follow) -> Iterator[
                 members[owner].append((member, content))
     for key, content in keys:
         changed = members[records.collection_id_of(content)] if content and content[0] != STRING else ()
-        yield item(index, key, content, changed, follow.protocol)
+        yield encode_item(index, key, content, changed, follow.protocol)
 
 
-def item(index: int, key: str | None, content: str | None, members: Iterable[Change], protocol: Protocol) -> str:
+def encode_item(index: int, key: str | None, content: str | None, members: Iterable[Change], protocol: Protocol) -> str:
     """Encode `[index, key, type, expiry, value or members]` from a key's record; None stands for a removal."""
     type_, expiry, what = "none", "", replies.null(protocol)
     if content is not None:

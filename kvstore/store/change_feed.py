@@ -8,7 +8,7 @@ from msgspec import UNSET
 from kvstore.commands.changes import CLUSTER_DIGITS, format_cursor
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.resp import replies
-from kvstore.store.change_buffer import Expanded, History
+from kvstore.store.change_buffer import ChangeBuffer, Expanded
 from kvstore.store.state_pages import Page, with_pending
 from messages.address import Address
 from messages.entry import Entry
@@ -20,7 +20,7 @@ NO_LEADER: Final = "UNAVAILABLE this node cannot reach a leader, so it may be mi
 LAGGING: Final = "UNAVAILABLE this node lags behind the leader: try another node"
 
 
-class Feed:
+class ChangeFeed:
     """Replies from the local state, and has the gateway get the leader's commit index where that is not enough.
 
     The commit index tells a position from the future from one that this node has yet to reach. With a cursor, it also
@@ -29,7 +29,7 @@ class Feed:
 
     def __init__(self, gateway: Address[Followed | CommitIndexNeeded]) -> None:
         self._gateway: Final = gateway
-        self._history: Final = History()
+        self._buffer: Final = ChangeBuffer()
         self._cluster = "0" * CLUSTER_DIGITS
         self._configured = LogIndex(0)
         """The index of the last membership change."""
@@ -46,13 +46,13 @@ class Feed:
 
     def add(self, entry: Entry, expanded: Expanded, characters: int) -> None:
         """Record the next entry, whose own changes take `characters`."""
-        self._history.add(expanded.changes, characters + expanded.added_characters, entry.term, expanded.unlisted)
+        self._buffer.add(expanded.changes, characters + expanded.added_characters, entry.term, expanded.unlisted)
         if entry.configuration is not UNSET:
-            self._configured = self._history.last
+            self._configured = self._buffer.last
 
     def skip(self, last: LogIndex, term: Term) -> None:
         """Record that a snapshot has replaced all entries up to `last`."""
-        self._history.skip(last, term)
+        self._buffer.skip(last, term)
 
     def request(self, message: Follow, keyspace: Keyspace) -> None:
         """Take a new request, or an update of one that is held."""
@@ -83,7 +83,7 @@ class Feed:
 
     def _refusal(self, follow: Follow) -> str | None:
         """The error for a position from which this node cannot continue."""
-        history, since, cursor = self._history, follow.since, follow.cursor or Cursor()
+        buffer, since, cursor = self._buffer, follow.since, follow.cursor or Cursor()
         if since is None:
             return None
         if cursor.cluster and cursor.cluster != self._cluster:
@@ -96,11 +96,11 @@ class Feed:
                 f"index {since} is beyond the end of this cluster's log, {follow.committed}: "
                 "it is from another cluster, or from before a restore"
             )
-        elif since < history.first - 1:
-            cause = f"changes up to {history.first - 1} are not kept: the first is {history.first}"
-        elif cursor.term and since <= history.last and history.term_of(since) != cursor.term:
+        elif since < buffer.first - 1:
+            cause = f"changes up to {buffer.first - 1} are not kept: the first is {buffer.first}"
+        elif cursor.term and since <= buffer.last and buffer.term_of(since) != cursor.term:
             cause = (
-                f"entry {since} has term {history.term_of(since)}, and the cursor has term {cursor.term}: "
+                f"entry {since} has term {buffer.term_of(since)}, and the cursor has term {cursor.term}: "
                 "the cluster's data were rolled back"
             )
         else:
@@ -110,7 +110,7 @@ class Feed:
     def _reply(self, follow: Follow, keyspace: Keyspace) -> str | Follow:
         """The reply, or the request as it is to be held."""
         since, cursor = follow.since, follow.cursor
-        is_ahead = since is not None and since > self._history.last
+        is_ahead = since is not None and since > self._buffer.last
         if follow.committed is not None:
             self._ahead.discard(follow.connection)
         elif is_ahead or follow.connection in self._ahead:
@@ -118,22 +118,22 @@ class Feed:
             return self._hold_until_current(follow)
         if cursor is not None and (since is None or is_ahead) and not self._is_current(follow):
             return self._hold_until_current(follow)
-        since = self._history.last if since is None else since
+        since = self._buffer.last if since is None else since
         if cursor is not None:
             return self._reply_with_cursor(follow, since, cursor, keyspace)
-        last, items, _ = self._history.read(since, follow)
+        last, items, _ = self._buffer.read(since, follow)
         if not items and follow.waits:
             return replace(follow, since=last)
         return replies.array([replies.integer(last), replies.array(items)])
 
     def _reply_with_cursor(self, follow: Follow, since: LogIndex, cursor: Cursor, keyspace: Keyspace) -> str | Follow:
-        last, items, unlisted = self._history.read(since, follow)
-        cursor = replace(with_pending(cursor, unlisted), cluster=self._cluster, term=self._history.term_of(last))
-        if last == self._history.last and cursor.pending:
+        last, items, unlisted = self._buffer.read(since, follow)
+        cursor = replace(with_pending(cursor, unlisted), cluster=self._cluster, term=self._buffer.term_of(last))
+        if last == self._buffer.last and cursor.pending:
             page = Page(keyspace.database(follow.db), last, follow)
             cursor = page.fill(cursor)
             items += page.items
-        elif last == self._history.last and not items and not since < self._configured <= last:
+        elif last == self._buffer.last and not items and not since < self._configured <= last:
             # A membership change ends the wait, so that the client can learn the new addresses in time.
             advanced = replace(follow, since=last, cursor=cursor)
             if follow.waits:
@@ -145,7 +145,7 @@ class Feed:
 
     def _is_current(self, follow: Follow) -> bool:
         """Whether this node has applied all that was committed when the request arrived."""
-        return follow.committed is not None and self._history.last >= follow.committed
+        return follow.committed is not None and self._buffer.last >= follow.committed
 
     def _hold_until_current(self, follow: Follow) -> str | Follow:
         if follow.is_overdue:

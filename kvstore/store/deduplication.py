@@ -9,14 +9,14 @@ from messages.forwarding import Asked
 from messages.ids import Instant, NodeId
 from messages.wire import Forward
 
-LATE_CHARACTERS: Final = 64_000_000
+BLOCKED_REPLY_CHARACTERS: Final = 64_000_000
 """So much of what those are answered in the end is kept until it has arrived, and one answer more."""
 
-EARLY_MAX: Final = 100
+OUT_OF_ORDER_MAX: Final = 100
 """So many messages may wait for one before them; large ones travel by a way of their own, and may be late."""
 
 
-class Asker:
+class RequestDeduplicator:
     """One process of a node: which of its requests were taken, and what those were answered that it may still miss.
 
     Requests are taken in the order of their numbers, each once. So what one client asks takes effect in its order, and
@@ -28,19 +28,19 @@ class Asker:
         self.node: Final = node
         self.taken = 0
         self._answers: Final[dict[int, str]] = {}
-        self._late: Final[dict[int, str]] = {}
+        self._blocked_replies: Final[dict[int, str]] = {}
         """Answers to requests that had to wait."""
-        self._late_characters = 0
+        self._blocked_characters = 0
         self._settled = 0
-        self.heard_at = Instant(0.0)
+        self.last_contact_at = Instant(0.0)
         """When it has said something last."""
-        self._early: Final[dict[int, Forward]] = {}
+        self._out_of_order: Final[dict[int, Forward]] = {}
 
     def take(self, forward: Forward) -> Iterator[tuple[int, Asked]]:
         """Those requests that are new, and have none missing before them."""
         self._settle(forward.settled)
         if forward.waiting is not UNSET:
-            self._settle_late(forward.settled, frozenset(forward.waiting))
+            self._settle_blocked(forward.settled, frozenset(forward.waiting))
         waiting: Forward | None = forward
         while waiting is not None:
             if waiting.first > self.taken + 1:
@@ -50,16 +50,16 @@ class Asker:
                 if number > self.taken:
                     self.taken = number
                     yield number, asked
-            waiting = self._next() if self._early else None
+            waiting = self._next() if self._out_of_order else None
 
     def _next(self) -> Forward | None:
         """One that came early, and begins with what was taken by now, or right behind it."""
-        first = min(self._early)
-        return None if first > self.taken + 1 else self._early.pop(first)
+        first = min(self._out_of_order)
+        return None if first > self.taken + 1 else self._out_of_order.pop(first)
 
     def _wait(self, forward: Forward) -> None:
-        if len(self._early) < EARLY_MAX:
-            self._early[forward.first] = forward
+        if len(self._out_of_order) < OUT_OF_ORDER_MAX:
+            self._out_of_order[forward.first] = forward
 
     def _settle(self, settled: int) -> None:
         """Answers up to that number have arrived."""
@@ -67,10 +67,10 @@ class Asker:
             self._settled = number
             self._answers.pop(number, None)
 
-    def _settle_late(self, settled: int, waiting: frozenset[int]) -> None:
+    def _settle_blocked(self, settled: int, waiting: frozenset[int]) -> None:
         """What was settled, and is not waited for any more, has arrived, or nobody wants it."""
-        for number in [each for each in self._late if each <= settled and each not in waiting]:
-            self._forget_late(number)
+        for number in [each for each in self._blocked_replies if each <= settled and each not in waiting]:
+            self._drop_blocked_reply(number)
 
     def answered(self, number: int, answer: str) -> None:
         """Keep an answer until it has arrived; who is told once more that he waits knows that already."""
@@ -79,18 +79,18 @@ class Asker:
 
     def given(self, number: int, answer: str) -> None:
         """The same for a request that had to wait: its asker counts it as settled since it knows that."""
-        while self._late_characters > LATE_CHARACTERS:
-            self._forget_late(next(iter(self._late)))
-        self._late[number] = answer
-        self._late_characters += len(answer)
+        while self._blocked_characters > BLOCKED_REPLY_CHARACTERS:
+            self._drop_blocked_reply(next(iter(self._blocked_replies)))
+        self._blocked_replies[number] = answer
+        self._blocked_characters += len(answer)
 
-    def _forget_late(self, number: int) -> None:
-        self._late_characters -= len(self._late.pop(number))
+    def _drop_blocked_reply(self, number: int) -> None:
+        self._blocked_characters -= len(self._blocked_replies.pop(number))
 
     def has_lost(self, number: int) -> bool:
         """Whether the answer to a request that had to wait is not kept any more."""
-        return number not in self._late
+        return number not in self._blocked_replies
 
     def answers(self) -> tuple[tuple[int, str], ...]:
         """All that may not have arrived."""
-        return tuple(sorted((self._answers | self._late).items()))
+        return tuple(sorted((self._answers | self._blocked_replies).items()))

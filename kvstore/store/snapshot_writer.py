@@ -17,11 +17,11 @@ WRITTEN_MAX: Final = 5_000
 Whoever writes much is slowed down by that, rather than those who come later.
 """
 
-TOGETHER_MAX: Final = 500
+MERGED_RECORDS_MAX: Final = 500
 """Steps that change so few records are one."""
 
 
-class Saving:
+class SnapshotWriter:
     """Holds steps back that come fast, as when a million keys expire: each keeps the disk busy for some milliseconds.
 
     Nobody waits for them: until a step is durable, the older snapshot and the log say the same (Raft §7). Small ones
@@ -44,22 +44,22 @@ class Saving:
         new = _Step(step, size, sum(content is not None for _, content in step.changes))
         self._bytes += size
         self._written += new.written
-        if self._waiting and len(self._waiting[-1].message.changes) + len(step.changes) <= TOGETHER_MAX:
+        if self._waiting and len(self._waiting[-1].message.changes) + len(step.changes) <= MERGED_RECORDS_MAX:
             new = self._waiting.pop().joined_with(new)
         self._waiting.append(new)
         while self._bytes > WAITING_BYTES_MAX or self._written > WRITTEN_MAX:
-            self._tell_first()
+            self._send_first()
 
-    def _tell_first(self) -> None:
+    def _send_first(self) -> None:
         step = self._waiting.popleft()
         self._bytes -= step.bytes
         self._written -= step.written
         self._log_store.tell(step.message)
 
-    def go_on(self, at: Instant) -> bool:
+    def send_due(self, at: Instant) -> bool:
         """Tell the next step if it is due; whether more wait."""
         if self._waiting and at >= self.next_at:
-            self._tell_first()
+            self._send_first()
             self.next_at = Instant(at + STEP_S)
         return bool(self._waiting)
 

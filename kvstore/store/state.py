@@ -12,14 +12,14 @@ from messages.entry import Entry
 from messages.ids import LogIndex, Term
 from messages.snapshot import Change, Record
 
-LEFT_OVER_MIN: Final = 250
+GARBAGE_RECORDS_MIN: Final = 250
 """So many records that no client sees any more are removed from the disk with each snapshot, if there are as many."""
 
 _FRAME_CHARACTERS: Final = 50
 """What a record needs besides its text, about."""
 
 
-class Records:
+class AppliedState:
     """Owns the keyspace and the index last applied, and knows which records have changed since the last snapshot.
 
     Entries are only changes, so they are applied without knowing any command (Raft §7: each replica takes its own).
@@ -73,7 +73,7 @@ class Records:
             for name, is_there in self._changed.items()
             if not name.startswith(MESSAGE)
         ]
-        limit = max(LEFT_OVER_MIN, 2 * len(self._changed))  # or ever more would be left over, also in memory
+        limit = max(GARBAGE_RECORDS_MIN, 2 * len(self._changed))  # or ever more would be left over, also in memory
         left_over = [(name, None) for name in self.keyspace.take_garbage(limit) if name not in self._changed]
         changes = (*self._changed_terms, *self._changed_members, *changed, *left_over)
         self._begin_changes()

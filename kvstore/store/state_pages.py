@@ -16,7 +16,7 @@ from kvstore.keyspace import records
 from kvstore.keyspace.database import Database
 from kvstore.keyspace.records import STRING
 from kvstore.keyspace.scan_cursor import SCAN_POSITIONS, scan_position
-from kvstore.store.change_buffer import item
+from kvstore.store.change_buffer import encode_item
 from messages.snapshot import Change
 from messages.store import Cursor, Follow
 
@@ -90,7 +90,7 @@ class Page:
                     unread = min(unread, self._read_members(records.collection_id_of(content), member, members))
                 self._characters += len(name) + len(content)
                 key = name[len(self._database.prefix) :]
-                self.items.append(item(self._index, key, content, members, self._protocol))
+                self.items.append(encode_item(self._index, key, content, members, self._protocol))
         self._records += len(names)
         return unread
 

@@ -46,7 +46,7 @@ def dashboard_state(
     sources: MetricSources, node: NodeId, cluster: str, addresses: Callable[[], Mapping[NodeId, object]]
 ) -> DashboardState:
     """As it is now; on the core's thread."""
-    standing, linked, counts = sources.standing(), sources.linked(), sources.serving.gateway.tally.counts()
+    standing, linked, counts = sources.standing(), sources.linked(), sources.serving.gateway.stats.counts()
 
     def role(member: NodeId) -> str:
         if member != node and not linked.get(member, False):

@@ -117,7 +117,7 @@ def _of_consensus(sources: MetricSources) -> tuple[NodeMetric, ...]:
 
 
 def _of_clients(sources: MetricSources) -> tuple[NodeMetric, ...]:
-    counts, requests = sources.serving.gateway.tally.counts(), sources.requests
+    counts, requests = sources.serving.gateway.stats.counts(), sources.requests
     return (
         NodeMetric(name="clients_connected", help="Clients of this node", value=counts.clients),
         NodeMetric(

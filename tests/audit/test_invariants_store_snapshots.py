@@ -8,7 +8,7 @@ import pytest
 
 from audit.rules.invariants.violations import Rule
 from audit.rules.model.facts import LoggedBatch, LoggedEntry
-from kvstore.store.state import Records
+from kvstore.store.state import AppliedState
 from messages.batch import Batch
 from messages.entry import Entry
 from messages.ids import Term
@@ -35,7 +35,7 @@ LAST: Final = len(LOG)
 
 def changes(after: int, up_to: int) -> tuple[Change, ...]:
     """What a right store tells of its snapshot up to `up_to`, the last one being up to `after`."""
-    store = Records()
+    store = AppliedState()
     told: tuple[Change, ...] = ()
     for index, each in enumerate(LOG[:up_to], start=1):
         changed = each.batch.changes if isinstance(each.batch, LoggedBatch) else ()

@@ -2,8 +2,8 @@
 
 from actors.settings import CLUSTER
 from kvstore.store.actor import Store
-from kvstore.store.leader import LedTerm
-from kvstore.store.state import Records
+from kvstore.store.leader import LeaderState
+from kvstore.store.state import AppliedState
 from messages.batch import Batch
 from messages.call import Call
 from messages.entry import Entry
@@ -21,11 +21,11 @@ class Leader:
     """Leads a term, in which the node `0002` asks; what it proposes is committed at once."""
 
     def __init__(self, *changes: tuple[str, str]) -> None:
-        self.records, self.wire, self.entries, self.said = Records(), Wire(), [], []
+        self.records, self.wire, self.entries, self.said = AppliedState(), Wire(), [], []
         self.records.apply(Entry(term=1, batch=Batch(changes=changes, answers=())))
         self.consensus = Probe()
         self._asked = 0
-        self.led = LedTerm(
+        self.led = LeaderState(
             me="0001",
             term=1,
             records=self.records,

@@ -9,7 +9,7 @@ import hiredis
 
 from actors.settings import CLUSTER
 from actors.wiring import wire
-from kvstore.session.node_port import QuietNode
+from kvstore.session.node_port import StubNode
 from kvstore.wiring import ServingActors
 from linearizability import Operation
 from messages.framing import Framing
@@ -57,7 +57,7 @@ class Stage:
         self.random = self.cluster.random
 
     def _wire(self, node, replica, *, started_at):
-        application = ServingActors(process=f"{replica.me}.1", connections=Door(self, node), node=QuietNode())
+        application = ServingActors(process=f"{replica.me}.1", connections=Door(self, node), node=StubNode())
 
         def build(runtime, replica, to) -> None:
             application(runtime, replica, to)

@@ -9,7 +9,7 @@ from kvstore.commands import strings
 from kvstore.commands.table import COMMANDS
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
-from kvstore.session.local_commands import ANSWERS
+from kvstore.session.local_commands import LOCAL_HANDLERS
 from messages.call import Call, Transaction, Watched
 
 
@@ -103,7 +103,7 @@ def test_every_command_is_worked_out_by_one_function() -> None:
     """In a batch, or by the node that is asked; a command with subcommands may answer only through these."""
     rows = [row for command in COMMANDS.values() for row in (command, *command.subcommands)]
     own = {row.name for row in rows if row.run is None and (not row.subcommands or row.arity == -1)} - {"exec"}
-    assert own == set(ANSWERS)
+    assert own == set(LOCAL_HANDLERS)
 
 
 def test_a_batch_is_freed_as_soon_as_nobody_refers_to_it() -> None:

@@ -1,7 +1,7 @@
 """A client that asks for much at once gets no more than it can be sent; nobody else is refused anything."""
 
 from actors.settings import CLUSTER
-from kvstore.store.leader import SAID_AT_ONCE_MAX, TOO_MUCH
+from kvstore.store.leader import CLIENT_REPLY_CHARACTERS_MAX, REPLIES_TOO_LONG
 from messages.gateway import Received
 from tests.kvstore.commands.reference import request
 from tests.kvstore.stage import Stage
@@ -19,7 +19,7 @@ class Reader:
     def hears(self, connection, data) -> None:
         del connection
         self.size += len(data)
-        self.refusals += data.count(TOO_MUCH.encode())
+        self.refusals += data.count(REPLIES_TOO_LONG.encode())
 
 
 def prepare(stage: Stage, reader: Reader, connection: int, *words: str) -> None:
@@ -51,6 +51,6 @@ def test_a_client_that_asks_for_much_at_once_is_refused_the_rest() -> None:
     stage.tell("0000", Received(connection=connection, data=request("LRANGE", "large", "0", "0") * 1000))
     stage.tell("0000", Received(connection=another, data=request("GET", "none") * 3))
     stage.cluster.run(3)
-    assert SAID_AT_ONCE_MAX < greedy.size < SAID_AT_ONCE_MAX + 2 * len(value)
+    assert CLIENT_REPLY_CHARACTERS_MAX < greedy.size < CLIENT_REPLY_CHARACTERS_MAX + 2 * len(value)
     assert greedy.refusals == 1000 - (greedy.size // len(value))
     assert (other.size, other.refusals) == (3 * len(b"$-1\r\n"), 0)

@@ -1,6 +1,6 @@
 """What is published at one node is heard at every node, in the order of the log."""
 
-from kvstore.store.state import Records
+from kvstore.store.state import AppliedState
 from messages.batch import Batch
 from messages.entry import Entry
 from messages.gateway import Connected, Published, Received, Traffic, UsersChanged
@@ -16,7 +16,7 @@ def test_a_message_is_in_the_entry_behind_all_changes_and_in_no_snapshot() -> No
     leader.ask(call("PUBLISH", "a/b", "1"), call("SET", "x", "1"), call("PUBLISH", "a/b", "2"))
     (entry,) = leader.entries
     assert entry.batch.changes == (("k/0.0/x", "s2::1"), ("p/0/a/b", "1"), ("p/1/a/b", "2"))
-    records = Records()
+    records = AppliedState()
     records.apply(Entry(term=1))
     records.apply(entry)
     assert [name for name, _ in records.take_changes() if not name.startswith("t/")] == ["k/0.0/x"]

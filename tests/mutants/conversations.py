@@ -11,7 +11,8 @@ CONVERSATIONS: Final = (
     Mutant(
         name="answers-as-they-come",
         file=_SESSION,
-        right="        if number != self._answered:\n            self._early[number] = text\n            return\n",
+        right="        if number != self._replied:\n            self._out_of_order[number] = text\n "
+        "           return\n",
         wrong="",
         bug="Answers are sent as they come, and not in the order of the requests.",
         shows="In a pipeline, what the node itself answers overtakes what the leader has to say.",
@@ -51,8 +52,10 @@ CONVERSATIONS: Final = (
     Mutant(
         name="early-answers-wait-for-the-next",
         file=_SESSION,
-        right="        while self._early and (next_one := self._early.pop(self._answered, None)) is not None:\n",
-        wrong="        if self._early and (next_one := self._early.pop(self._answered, None)) is not None:\n",
+        right="        while self._out_of_order and (next_one := "
+        "self._out_of_order.pop(self._replied, None)) is not None:\n",
+        wrong="        if self._out_of_order and (next_one := self._out_of_order.pop(self._replied, "
+        "None)) is not None:\n",
         bug="Of several answers that have waited for one before them, only the first is sent with it.",
         shows="A client sends a pipeline, and never hears the end of it.",
     ),
@@ -62,12 +65,12 @@ CONVERSATIONS: Final = (
         right="""\
         for request in chain(self.sent.values(), self.unsent):
             if request.connection == connection:
-                request.give_up()
+                request.abandon()
 """,
         wrong="""\
         for number, request in tuple(self.sent.items()):
             if request.connection == connection:
-                request.give_up()
+                request.abandon()
                 del self.sent[number]
 """,
         bug="When a connection breaks, its requests are forgotten, though others are sent again by their places.",

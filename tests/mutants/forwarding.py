@@ -28,16 +28,16 @@ FORWARDING: Final = (
     Mutant(
         name="gateway-hides-a-lost-answer",
         file=_GATEWAY,
-        right="                self._answer_error(request, lost(request), touched)\n",
-        wrong="                self._answer_error(request, NOT_DONE, touched)\n",
+        right="                self._reply_error(request, lost_reply_error(request), touched)\n",
+        wrong="                self._reply_error(request, NOT_EXECUTED, touched)\n",
         bug="What an old leader has done, and not answered, is said not to have been done.",
         shows="A client is told so, and everybody sees what it has written.",
     ),
     Mutant(
         name="waits-for-as-long-as-it-takes",
         file=_GATEWAY,
-        right="            if request.is_awaited and request.due <= self._now:\n                self._answer_error(",
-        wrong="            if False:\n                self._answer_error(",
+        right="            if request.is_awaited and request.due <= self._now:\n                self._reply_error(",
+        wrong="            if False:\n                self._reply_error(",
         bug="A gateway waits for the leader for as long as it takes.",
         shows="The leader is cut off with a request, and its client hears nothing for more than 4 s.",
     ),
@@ -64,7 +64,7 @@ FORWARDING: Final = (
     Mutant(
         name="log-tells-of-no-taking",
         file=_GATEWAY,
-        right="            self._taken = max(self._taken, each.number)\n",
+        right="            self._accepted = max(self._accepted, each.number)\n",
         wrong="",
         bug="What the log says was done does not count as taken, so what is sent again has the numbers of others.",
         shows="Answers are lost, the entry comes, and the next request gets the answer of the one before.",
@@ -133,7 +133,7 @@ FORWARDING: Final = (
     Mutant(
         name="asks-again-what-it-has-overtaken",
         file=_GATEWAY,
-        right="            elif request.is_awaited and self._passed.get(request.connection, -1) > request.number:",
+        right="            elif request.is_awaited and self._completed.get(request.connection, -1) > request.number:",
         wrong="            elif False:",
         bug="A read whose answer was lost is asked again behind a later request of the same client that was done.",
         shows="A client reads what it writes only then.",

@@ -93,7 +93,7 @@ LIFETIMES: Final = (
     Mutant(
         name="cleaning-up-forgets-who-waits",
         file="kvstore/store/leader.py",
-        right="        if self._under_way is None and (overdue := self._overdue()):\n",
+        right="        if self._in_flight is None and (overdue := self._overdue()):\n",
         wrong="        if overdue := self._overdue():\n",
         bug="A leader that removes keys forgets the batch that is being committed.",
         shows="Keys end while clients write, and these are never answered.",

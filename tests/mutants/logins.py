@@ -25,7 +25,8 @@ LOGINS: Final = (
         name="provisional-login-not-checked-again",
         file="kvstore/session/connection.py",
         right="            self.is_confirmed = is_final\n",
-        wrong="            self.is_confirmed, self.is_known = is_final, self.is_known or given is not None\n",
+        wrong="            self.is_confirmed, self.is_authenticated = is_final, "
+        "self.is_authenticated or given is not None\n",
         bug="A login that was accepted for diagnostics, without a leader, is not checked again when there is one.",
         shows="A client gives a retired password to a node that is cut off, and reads data after the partition.",
     ),

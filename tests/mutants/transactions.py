@@ -44,8 +44,8 @@ TRANSACTIONS: Final = (
     Mutant(
         name="watch-outlives-its-transaction",
         file="kvstore/session/connection.py",
-        right="        self.queue, self.transaction_bytes, self.is_broken, self.watched = None, 0, False, {}\n",
-        wrong="        self.queue, self.transaction_bytes, self.is_broken = None, 0, False\n",
+        right="        self.queue, self.transaction_bytes, self.is_aborted, self.watched = None, 0, False, {}\n",
+        wrong="        self.queue, self.transaction_bytes, self.is_aborted = None, 0, False\n",
         bug="A key stays watched when the transaction is over.",
         shows="The next transaction of that connection watches nothing, and is refused.",
     ),
@@ -88,7 +88,7 @@ TRANSACTIONS: Final = (
     Mutant(
         name="multi-does-it-at-once",
         file="kvstore/session/session.py",
-        right="        if connection.queue is not None and command.name not in multi.AT_ONCE:\n",
+        right="        if connection.queue is not None and command.name not in multi.NOT_QUEUED:\n",
         wrong='        if command.run is None and connection.queue is not None and command.name != "exec":\n',
         bug="Between MULTI and EXEC, commands on data are done as they come.",
         shows="A client is answered a number where it must hear that its command waits.",

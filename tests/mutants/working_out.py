@@ -12,7 +12,7 @@ WORKING_OUT: Final = (
         name="reads-without-confirmation",
         file=_TERM,
         right="        self._confirmations += 1\n",
-        wrong="        self._answer(done)\n        return\n        self._confirmations += 1\n",
+        wrong="        self._reply(done)\n        return\n        self._confirmations += 1\n",
         bug="A leader answers reads from what it has, and does not make sure that it still leads (Raft §8).",
         shows="It is cut off, another one leads and takes writes, and its clients read what was there before.",
     ),
@@ -28,8 +28,8 @@ WORKING_OUT: Final = (
     Mutant(
         name="answers-before-the-commit",
         file=_TERM,
-        right="        self._under_way = (LogIndex(after + 1), done)\n        overdue",
-        wrong="        self._under_way = (LogIndex(after + 1), done)\n        self._answer(done)\n        overdue",
+        right="        self._in_flight = (LogIndex(after + 1), done)\n        overdue",
+        wrong="        self._in_flight = (LogIndex(after + 1), done)\n        self._reply(done)\n        overdue",
         bug="A leader answers writes when it has worked them out, and not when they are committed.",
         shows="It is cut off or dies, and what it has acknowledged is gone.",
     ),
@@ -45,10 +45,10 @@ WORKING_OUT: Final = (
         name="each-command-on-the-old-state",
         file=_TERM,
         right="""\
-                answer = work_out(request, batch, said)
+                answer = execute_request(request, batch, reply_sizes)
 """,
         wrong="""\
-                answer = work_out(request, self._batch(), said)
+                answer = execute_request(request, self._batch(), reply_sizes)
                 batch.execute(request.asked.call)
 """,
         bug="Each command of a batch is answered as if those before it in the batch had not been.",
@@ -57,8 +57,8 @@ WORKING_OUT: Final = (
     Mutant(
         name="next-batch-on-the-old-state",
         file=_TERM,
-        right="(self._waiting or self._waiters.are_owed) and self._under_way is None and not self._is_resting:\n",
-        wrong="(self._waiting or self._waiters.are_owed) and not self._is_resting:\n",
+        right="(self._waiting or self._blocked.has_ready) and self._in_flight is None and not self._is_yielding:\n",
+        wrong="(self._waiting or self._blocked.has_ready) and not self._is_yielding:\n",
         bug="The next batch is worked out before the last one is committed, and so on an old state.",
         shows="The log has gone on, so nothing comes of it, and its clients wait for nothing.",
     ),
@@ -81,7 +81,7 @@ WORKING_OUT: Final = (
     Mutant(
         name="knows-no-other-leader",
         file=_STORE,
-        right="        if self._led is not None and message.entries[-1].term > self._led.term:\n",
+        right="        if self._leading is not None and message.entries[-1].term > self._leading.term:\n",
         wrong="        if False:\n",
         bug="A leader takes any entry that is committed at the index of its own for its own.",
         shows="It was away, somebody else has led, and it answers with what it had worked out in vain.",
@@ -97,7 +97,7 @@ WORKING_OUT: Final = (
     Mutant(
         name="follower-tells-of-no-entry",
         file=_STORE,
-        right="            if entry.batch is not UNSET and self._led is None:\n",
+        right="            if entry.batch is not UNSET and self._leading is None:\n",
         wrong="            if False:\n",
         bug="A node does not look into entries for what was done of its own requests.",
         shows="Its leader dies between commit and answer, and what was done is passed on to the next one.",
@@ -113,8 +113,8 @@ WORKING_OUT: Final = (
     Mutant(
         name="answers-for-the-node-before",
         file=_TERM,
-        right="            by_asker[request.asker].append((request.number, answer))\n",
-        wrong="            by_asker[done[0][0].asker].append((request.number, answer))\n",
+        right="            by_gateway[request.asker].append((request.number, answer))\n",
+        wrong="            by_gateway[done[0][0].asker].append((request.number, answer))\n",
         bug="All answers of a batch go to the node that asked first.",
         shows="Two nodes ask at the same time, and clients of one get answers to those of the other, or none.",
     ),

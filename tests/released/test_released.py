@@ -16,7 +16,7 @@ from actors.key_values import KeyValues
 from actors.snapshot import Image
 from audit.__main__ import main
 from kvstore.executor import BatchExecutor
-from kvstore.store.state import Records
+from kvstore.store.state import AppliedState
 from messages.call import Call
 from messages.consensus import RestoredChunk
 from messages.ids import NodeId
@@ -38,15 +38,15 @@ KEYS = sorted(Path(__file__).parent.glob("keys_*.tar.xz"))
 RUNS = sorted(Path(__file__).parent.glob("run_*.tar.xz"))
 
 
-def records_of(directory: Path) -> Records:
+def records_of(directory: Path) -> AppliedState:
     """All that a node of one would serve: each entry was committed when it was durable."""
     identity = Papers(directory).identity()
     assert identity is not None
     return records_of_replica(directory, identity.node, identity.members)
 
 
-def records_of_replica(directory: Path, me: NodeId, members: Iterable[NodeId]) -> Records:
-    records = Records()
+def records_of_replica(directory: Path, me: NodeId, members: Iterable[NodeId]) -> AppliedState:
+    records = AppliedState()
     with closing(SqliteStorage.open(directory, me=me, cluster=tuple(members), version=3)) as storage:
         for part in storage.restored():
             if isinstance(part, RestoredChunk):
@@ -140,7 +140,7 @@ def test_a_backup_holds_all_that_the_cluster_held(archive, tmp_path) -> None:
     holds(records_of_replica(tmp_path / "new", NodeId("0001"), ()), values, scripts(tmp_path))
 
 
-def holds(records: Records, values: list[list[object]], scripts: list[str]) -> None:
+def holds(records: AppliedState, values: list[list[object]], scripts: list[str]) -> None:
     """Whether there is all of this, and nothing else."""
     batch = BatchExecutor(records.keyspace, index=records.last_applied + 1, now_ms=0)
     for db, key, value, deadline, *named in values:

@@ -9,7 +9,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from kvstore.gateway.actor import ANSWER_WITHIN_S
+from kvstore.gateway.actor import REPLY_TIMEOUT_S
 from linearizability import Request
 from messages.ids import NodeId
 from simulator.clients.requests import Kind
@@ -107,7 +107,7 @@ class RedisClients:
 
     def answered_within_s(self, waits_s: float) -> float:
         """After so long, a client whose node runs has heard something: by the slowest clock that a node may have."""
-        return (ANSWER_WITHIN_S + waits_s) / (1 - self._world.settings.clock_error_percent / 100) + _SLACK_S
+        return (REPLY_TIMEOUT_S + waits_s) / (1 - self._world.settings.clock_error_percent / 100) + _SLACK_S
 
     @property
     def now(self) -> float:

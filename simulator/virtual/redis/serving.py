@@ -8,7 +8,7 @@ from typing import Final
 
 from actors.runtime import Runtime
 from actors.wiring import Addresses, Replica
-from kvstore.session.node_port import QuietNode
+from kvstore.session.node_port import StubNode
 from kvstore.wiring import ServingActors
 from messages.framing import Framing
 from messages.ids import NodeId
@@ -50,7 +50,7 @@ class Serving:
     def build(self, node: Node, runtime: Runtime, replica: Replica, to: Addresses) -> None:
         """Build store and gateway where `wire` has its place for an application."""
         door = NodeConnections(node)
-        ServingActors(process=process_of(node), connections=door, node=QuietNode())(runtime, replica, to)
+        ServingActors(process=process_of(node), connections=door, node=StubNode())(runtime, replica, to)
         door.gateway = to.gateway
         self._clients.opened(door)
         if self._wall_clocks is None:

@@ -10,7 +10,7 @@ from typing import Any, TypeAlias
 
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
-from kvstore.session.node_port import QuietNode
+from kvstore.session.node_port import StubNode
 from kvstore.session.session import Session
 
 SERVER = shutil.which("redis-server")
@@ -90,7 +90,7 @@ class Ours:
     def reset(self) -> None:
         """A new connection to an empty keyspace."""
         self.keyspace = Keyspace()
-        self.session = Session(id=1, node=QuietNode(), unanswered_max=self._together, together_max=self._together)
+        self.session = Session(id=1, node=StubNode(), in_flight_max=self._together, batch_max=self._together)
         self._index = 0
 
     @property
@@ -101,7 +101,7 @@ class Ours:
     def ask(self, data: bytes) -> bytes:
         """What calls are given out together is one batch."""
         self.session.receive(data)
-        while (calls := self.session.calls()) or self.session.is_busy:
+        while (calls := self.session.calls()) or self.session.should_pause_reading:
             if self.session.has_guessed:
                 self.session.look_again()
             self._index += 1

@@ -13,10 +13,10 @@ from hypothesis import strategies as st
 
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
-from kvstore.session.node_port import QuietNode
+from kvstore.session.node_port import StubNode
 from kvstore.session.session import Session
 from kvstore.session.subscriptions import Subscriptions
-from kvstore.store.blocked_clients import Waiters
+from kvstore.store.blocked_clients import BlockedClients
 from tests.kvstore.commands.comparing import COMMANDS_IN_ALL
 from tests.kvstore.commands.reference import Real, request
 from tests.kvstore.commands.strategies_lists import SIDES
@@ -76,14 +76,14 @@ class OurClients:
 
     def __init__(self) -> None:
         self._keyspace = Keyspace()
-        self._waiters = Waiters[tuple[int, int]]()
+        self._waiters = BlockedClients[tuple[int, int]]()
         self._subscriptions = Subscriptions()
         self._index = 0
         self._sessions = [self._session(client) for client in CLIENTS]
 
     def _session(self, client: int) -> Session:
         self._subscriptions.forget(client)
-        return Session(id=client, node=QuietNode(), subscriptions=self._subscriptions)
+        return Session(id=client, node=StubNode(), subscriptions=self._subscriptions)
 
     def ask(self, client: int, data: bytes) -> dict[int, bytes]:
         """What a client asks at once is one batch, unless it has to wait."""

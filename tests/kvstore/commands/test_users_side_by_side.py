@@ -11,7 +11,7 @@ from kvstore.execution.glob import matcher
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.session.auth import Users
-from kvstore.session.node_port import QuietNode
+from kvstore.session.node_port import StubNode
 from kvstore.session.session import Session
 from messages.call import Call
 from tests.kvstore.commands.reference import Real, replies, request, started
@@ -32,7 +32,7 @@ class Here:
         self.keyspace, self.users, self._index = Keyspace(), Users(password), 0
 
     def ask(self, data: bytes) -> bytes:
-        session = Session(id=1, node=QuietNode(), users=self.users)
+        session = Session(id=1, node=StubNode(), users=self.users)
         session.receive(data)
         while (calls := session.calls()) or session.has_guessed:
             session.look_again()
@@ -210,7 +210,7 @@ def test_scripts_may_no_more_than_who_runs_them() -> None:
 def test_a_user_that_is_removed_may_nothing_more() -> None:
     here = Here()
     here.say("ACL SETUSER ann on nopass ~* +@all")
-    session = Session(id=1, node=QuietNode(), users=here.users)
+    session = Session(id=1, node=StubNode(), users=here.users)
     session.receive(request("AUTH", "ann", "") + request("SET", "a", "1"))
     ((_, call),) = session.calls()
     here.say("ACL DELUSER ann")

@@ -1,9 +1,9 @@
 """What a gateway passes on to the leader of a term, and how it numbers that."""
 
-from kvstore.gateway.actor import ANSWER_WITHIN_S, Gateway
-from kvstore.gateway.pending import INQUIRE_AFTER_S, LOST, NOT_DONE, UNKNOWN, UNREAD
+from kvstore.gateway.actor import REPLY_TIMEOUT_S, Gateway
+from kvstore.gateway.pending import LOST, NOT_EXECUTED, READ_LOST, RETRY_AFTER_S, UNKNOWN
 from kvstore.resp import replies
-from kvstore.session.node_port import QuietNode
+from kvstore.session.node_port import StubNode
 from messages.batch import Answered
 from messages.gateway import Connected, Received, Serving, Settled, Traffic
 from messages.ids import Instant, NodeId, Term
@@ -30,7 +30,7 @@ class Door:
         pass
 
 
-def gateway_of(wire, timer, door, node=QuietNode()) -> Gateway:  # noqa: B008  # it cannot be changed
+def gateway_of(wire, timer, door, node=StubNode()) -> Gateway:  # noqa: B008  # it cannot be changed
     return Gateway(
         me=ME,
         process="p",
@@ -59,9 +59,9 @@ def test_a_read_is_not_passed_on_again_behind_a_write_of_the_same_client() -> No
     gateway.on_receive(Serving(term=Term(2), leader=LEADER, is_certain=True))
     (again,) = wire.only(Forward)
     assert [asked.call.arguments for asked in again.asked] == [("GET", "one")]
-    assert door.sent == {1: f"{replies.error(UNREAD)}{replies.error(LOST)}".encode()}
-    assert gateway.tally.counts().failed == {"UNAVAILABLE": 1, "UNKNOWN": 1}
-    assert (gateway.tally.counts().answered, gateway.tally.counts().waiting) == (4, 1)
+    assert door.sent == {1: f"{replies.error(READ_LOST)}{replies.error(LOST)}".encode()}
+    assert gateway.stats.counts().failed == {"UNAVAILABLE": 1, "UNKNOWN": 1}
+    assert (gateway.stats.counts().answered, gateway.stats.counts().waiting) == (4, 1)
 
 
 def test_what_the_log_has_answered_is_no_gap_when_the_rest_is_passed_on_again() -> None:
@@ -76,7 +76,7 @@ def test_what_the_log_has_answered_is_no_gap_when_the_rest_is_passed_on_again() 
     wire.take()
     answered = Answered(asker="p", number=1, answer=replies.integer(1))
     gateway.on_receive(Settled(term=Term(1), answered=(answered,)))
-    gateway.on_receive(Rang(epoch=timer.epoch, at=Instant(INQUIRE_AFTER_S)))
+    gateway.on_receive(Rang(epoch=timer.epoch, at=Instant(RETRY_AFTER_S)))
     (again,) = [forward for forward in wire.only(Forward) if forward.asked]
     assert again.first == 2
     assert [asked.call.arguments[1] for asked in again.asked] == ["two", "three"]
@@ -91,7 +91,7 @@ def test_what_nobody_waits_for_any_more_is_not_done_when_a_cut_is_over() -> None
     events = (Connected(connection=1, address=""), Received(connection=1, data=b"SET one old\r\n"))
     gateway.on_receive(Traffic(events=events, at=Instant(0.0)))
     wire.take()
-    gateway.on_receive(Rang(epoch=timer.epoch, at=Instant(ANSWER_WITHIN_S)))
+    gateway.on_receive(Rang(epoch=timer.epoch, at=Instant(REPLY_TIMEOUT_S)))
     assert door.sent == {1: replies.error(UNKNOWN).encode()}
     gateway.on_receive(Rang(epoch=timer.epoch, at=Instant(10.0)))
     (again, *_) = [forward for forward in wire.only(Forward) if forward.asked]
@@ -99,7 +99,7 @@ def test_what_nobody_waits_for_any_more_is_not_done_when_a_cut_is_over() -> None
 
 
 def test_who_is_told_an_error_hears_which_nodes_are_missing() -> None:
-    class Lonely(QuietNode):
+    class Lonely(StubNode):
         def missing(self) -> str:
             return "nothing is heard of 0002"
 
@@ -107,9 +107,9 @@ def test_who_is_told_an_error_hears_which_nodes_are_missing() -> None:
     gateway = gateway_of(Wire(), timer, door, Lonely())
     events = (Connected(connection=1, address=""), Received(connection=1, data=b"GET one\r\n"))
     gateway.on_receive(Traffic(events=events, at=Instant(0.0)))
-    gateway.on_receive(Rang(epoch=timer.epoch, at=Instant(ANSWER_WITHIN_S)))
-    assert door.sent == {1: replies.error(f"{NOT_DONE}; nothing is heard of 0002").encode()}
-    assert gateway.tally.counts().failed == {"UNAVAILABLE": 1, "UNKNOWN": 0}
+    gateway.on_receive(Rang(epoch=timer.epoch, at=Instant(REPLY_TIMEOUT_S)))
+    assert door.sent == {1: replies.error(f"{NOT_EXECUTED}; nothing is heard of 0002").encode()}
+    assert gateway.stats.counts().failed == {"UNAVAILABLE": 1, "UNKNOWN": 0}
 
 
 def test_a_read_whose_answer_is_lost_can_be_asked_again() -> None:
@@ -121,7 +121,7 @@ def test_a_read_whose_answer_is_lost_can_be_asked_again() -> None:
     gateway.on_receive(Traffic(events=events, at=Instant(0.0)))
     gateway.on_receive(Settled(term=Term(1), answered=(Answered(asker="p", number=1, answer=None),)))
     gateway.on_receive(Serving(term=Term(2), leader=LEADER, is_certain=True))
-    assert door.sent == {1: replies.error(UNREAD).encode()}
+    assert door.sent == {1: replies.error(READ_LOST).encode()}
 
 
 def test_an_answer_to_the_process_that_a_node_was_before_is_nobodys() -> None:
@@ -143,7 +143,7 @@ def test_who_says_goodbye_is_forgotten_and_what_he_was_answered_counts() -> None
     events = (Connected(connection=1, address=""), Received(connection=1, data=b"PING\r\nQUIT\r\n"))
     gateway.on_receive(Traffic(events=events, at=Instant(0.0)))
     assert door.sent == {1: b"+PONG\r\n+OK\r\nclosed"}
-    assert (gateway.tally.counts().clients, gateway.tally.counts().answered, tuple(gateway.tally.clients())) == (
+    assert (gateway.stats.counts().clients, gateway.stats.counts().answered, tuple(gateway.stats.clients())) == (
         0,
         2,
         (),

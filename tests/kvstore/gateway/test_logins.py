@@ -4,9 +4,9 @@ import hiredis
 import pytest
 
 from kvstore.commands.acl_users import DIGEST_CALL, UNCONFIRMED, digest_reply, password_hash
-from kvstore.gateway.actor import ANSWER_WITHIN_S, Gateway
-from kvstore.gateway.pending import NOT_DONE
-from kvstore.session.node_port import QuietNode
+from kvstore.gateway.actor import REPLY_TIMEOUT_S, Gateway
+from kvstore.gateway.pending import NOT_EXECUTED
+from kvstore.session.node_port import StubNode
 from messages.batch import Batch
 from messages.entry import Entry
 from messages.gateway import (
@@ -51,7 +51,7 @@ class Follower:
             store=Probe(),
             connections=self.door,
             timer=self.timer,
-            node=QuietNode(),
+            node=StubNode(),
         )
         self.forwarded: dict[int, tuple[str, ...]] = {}
         self._rounds: set[int] = set()
@@ -129,7 +129,7 @@ def test_a_restarted_node_lets_clients_wait_until_it_knows_the_current_users() -
 def test_a_restarted_node_without_a_leader_serves_nothing(line) -> None:
     node = Follower(OLD, is_running=False)
     node.send(line)
-    node.wait(ANSWER_WITHIN_S)
+    node.wait(REPLY_TIMEOUT_S)
     assert node.door.sent == {1: f"-{UNCONFIRMED}\r\n".encode()}
 
 
@@ -137,7 +137,7 @@ def test_a_restarted_node_without_a_leader_serves_nothing(line) -> None:
 def test_a_pipeline_does_not_go_on_after_a_refused_change_of_mode(line) -> None:
     node = Follower({}, is_running=False)
     node.send(line)
-    node.wait(ANSWER_WITHIN_S)
+    node.wait(REPLY_TIMEOUT_S)
     assert node.replies() == ["UNAVAILABLE", "closed"]
 
 
@@ -148,8 +148,8 @@ def test_a_node_that_is_cut_off_serves_only_diagnostics_and_checks_the_login_aga
     assert node.replies() == ["OK", "PONG", "OK", "{}"]
     for line in ("GET a", "CHANGES 0", "SUBSCRIBE a", "RAFT INVITE", "CLIENT LIST"):
         node.send(line)
-        node.wait(ANSWER_WITHIN_S)
-        assert node.door.sent.pop(1) == f"-{NOT_DONE}\r\n".encode()
+        node.wait(REPLY_TIMEOUT_S)
+        assert node.door.sent.pop(1) == f"-{NOT_EXECUTED}\r\n".encode()
     node.send("GET a")
     node.gateway.on_receive(LeaderHeard(leader=LEADER))
     node.confirm(NEW)
@@ -248,7 +248,7 @@ def test_an_invitation_needs_current_users_on_a_confirmed_connection_too(lines) 
     node.confirm(OLD)
     node.gateway.on_receive(LeaderHeard(leader=None))
     node.send(*lines)
-    node.wait(ANSWER_WITHIN_S)
+    node.wait(REPLY_TIMEOUT_S)
     assert node.replies()[-1] == "UNAVAILABLE"
     node.gateway.on_receive(LeaderHeard(leader=LEADER))
     assert node.commands() == []

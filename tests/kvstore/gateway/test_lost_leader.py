@@ -4,8 +4,8 @@ from itertools import pairwise
 
 import pytest
 
-from kvstore.gateway.actor import ANSWER_WITHIN_S
-from kvstore.gateway.pending import NOT_DONE
+from kvstore.gateway.actor import REPLY_TIMEOUT_S
+from kvstore.gateway.pending import NOT_EXECUTED
 from kvstore.resp import replies
 from messages.gateway import Connected, Disconnected, LeaderHeard, Received, Serving, Traffic
 from messages.ids import Instant, NodeId, Term
@@ -39,7 +39,7 @@ def test_without_a_majority_clients_hear_that_nothing_was_done(survivor: str) ->
     writer = Talker(stage, alive, counting)
     writer.begin()
     cluster.run(10.0)
-    assert [str(asked.answer) for asked in writer.done] == [NOT_DONE] * 2
+    assert [str(asked.answer) for asked in writer.done] == [NOT_EXECUTED] * 2
     assert all(asked.returned_at - asked.at < 4 for asked in writer.done)
 
 
@@ -66,7 +66,7 @@ def test_a_node_without_a_vote_misses_the_leader_too() -> None:
     writer = Talker(stage, "0003", counting)
     writer.begin()
     cluster.run(10.0)
-    assert [str(asked.answer) for asked in writer.done] == [NOT_DONE] * 2
+    assert [str(asked.answer) for asked in writer.done] == [NOT_EXECUTED] * 2
 
 
 def test_a_node_that_was_cut_off_for_a_moment_goes_on_in_the_same_term() -> None:
@@ -110,9 +110,9 @@ def test_who_has_stopped_waiting_meanwhile_takes_nothing_when_the_leader_is_back
     node.wire.take()
     hear(node, None)
     node.gateway.on_receive(Traffic(events=(Disconnected(connection=1),), at=Instant(1.0)))
-    node.ring(1.0 + 2 * ANSWER_WITHIN_S)
+    node.ring(1.0 + 2 * REPLY_TIMEOUT_S)
     assert node.asked == []
-    assert not any(node.gateway.tally.counts().failed.values())
+    assert not any(node.gateway.stats.counts().failed.values())
     hear(node, LEADER)
     assert [ends for _, ends in node.asked] == [1]
 

@@ -1,7 +1,7 @@
 """CLIENT INFO and CLIENT LIST have the fields that client libraries parse, and show each connection's state."""
 
 from kvstore.session.activity import SessionClock
-from kvstore.session.node_port import QuietNode
+from kvstore.session.node_port import StubNode
 from kvstore.session.session import Session
 from tests.kvstore.commands.reference import replies
 from tests.kvstore.session.test_session import talk
@@ -14,12 +14,12 @@ FIELDS = (
 TEXTS = {"addr", "laddr", "name", "flags", "events", "cmd", "user", "lib-name", "lib-ver"}
 
 
-class Node(QuietNode):
+class Node(StubNode):
     """Has a session for each of `sent`, which has received that text."""
 
     def __init__(self, *sent: bytes) -> None:
         self.clock = SessionClock(100.0)
-        self.sessions = [Session(id=at + 1, node=self, clock=self.clock, together_max=9) for at in range(len(sent))]
+        self.sessions = [Session(id=at + 1, node=self, clock=self.clock, batch_max=9) for at in range(len(sent))]
         for session, data in zip(self.sessions, sent, strict=True):
             session.receive(data)
             session.calls()

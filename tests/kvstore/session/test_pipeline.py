@@ -5,14 +5,14 @@ import pytest
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.resp import replies
-from kvstore.session.node_port import QuietNode
+from kvstore.session.node_port import StubNode
 from kvstore.session.session import Session
 from messages.call import Call
 from tests.kvstore.commands.reference import request
 
 
 def connected() -> Session:
-    return Session(id=1, node=QuietNode(), together_max=100)
+    return Session(id=1, node=StubNode(), batch_max=100)
 
 
 def answer_to(call: Call, keyspace: Keyspace, memory_max: int | None = None) -> str:

@@ -5,14 +5,14 @@ from random import Random
 import pytest
 from msgspec import UNSET
 
-from kvstore.session.node_port import QuietNode
+from kvstore.session.node_port import StubNode
 from kvstore.session.session import UNREAD_MAX, Session
 from messages.call import Call
 from tests.kvstore.commands.reference import request
 
 
 def session(**options: object) -> Session:
-    return Session(id=7, node=QuietNode(), **options)  # type: ignore[arg-type]  # each test names what it needs
+    return Session(id=7, node=StubNode(), **options)  # type: ignore[arg-type]  # each test names what it needs
 
 
 def talk(connection: Session, *words: str) -> bytes:
@@ -43,16 +43,16 @@ def test_a_call_says_what_the_connection_had_chosen_before_it() -> None:
 
 
 def test_a_client_that_does_not_wait_is_not_read_on() -> None:
-    connection = session(unanswered_max=2)
+    connection = session(in_flight_max=2)
     connection.receive(request("GET", "a") * 5)
     first = connection.calls()
-    assert (len(first), connection.is_busy) == (2, True)
+    assert (len(first), connection.should_pause_reading) == (2, True)
     assert connection.calls() == []
     connection.answer(first[1][0], "+2\r\n")
     assert connection.calls() == []
     connection.answer(first[0][0], "+1\r\n")
     assert [number for number, _ in connection.calls()] == [2, 3]
-    assert connection.is_busy
+    assert connection.should_pause_reading
 
 
 def test_nothing_is_said_to_a_stranger() -> None:
@@ -62,7 +62,7 @@ def test_nothing_is_said_to_a_stranger() -> None:
     assert talk(connection, "HELLO", "3").startswith(b"-NOAUTH HELLO must be called")
     for guess in (["secret"], ["other", "s\xe9cret"]):
         assert talk(connection, "AUTH", *guess) == b"", "who guesses has to wait"
-        connection.look_again()
+        connection.end_auth_delay()
         assert talk(connection) == b"-WRONGPASS invalid username-password pair or user is disabled.\r\n"
     assert talk(connection, "AUTH", "s\xe9cret") == b"+OK\r\n"
     assert talk(connection, "PING") == b"+PONG\r\n"
@@ -124,7 +124,7 @@ def test_a_large_answer_stops_the_work_until_it_was_read() -> None:
     connection.answer(0, "v" * UNREAD_MAX)
     assert len(connection.outgoing()) == UNREAD_MAX
     connection.receive(request("GET", "b") * 3)
-    assert (connection.calls(), connection.is_busy) == ([], False)
+    assert (connection.calls(), connection.should_pause_reading) == ([], False)
     connection.receive(b"")
     ((number, _),) = connection.calls()
     connection.answer(number, "+short\r\n")
@@ -133,7 +133,7 @@ def test_a_large_answer_stops_the_work_until_it_was_read() -> None:
 
 def test_until_the_first_answer_little_is_asked_for_at_once() -> None:
     """Nobody knows how long the answers are; each short one doubles what may be open."""
-    connection = session(open_at_first=1, unanswered_max=5)
+    connection = session(initial_window=1, in_flight_max=5)
     connection.receive(request("GET", "a") * 20)
     open_requests, sizes = [], []
     while calls := connection.calls():

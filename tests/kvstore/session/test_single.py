@@ -5,18 +5,18 @@ import pytest
 from kvstore.commands.table import COMMANDS
 from kvstore.resp.parser import Limits
 from kvstore.session import pipeline
-from kvstore.session.node_port import QuietNode
+from kvstore.session.node_port import StubNode
 from kvstore.session.session import Session
 from messages.sizes import PART_BYTES_MAX, call_bytes
 from tests.kvstore.commands.reference import request
 
 
 def outcome(password, *requests):
-    session, calls = Session(id=1, node=QuietNode(), password=password), []
+    session, calls = Session(id=1, node=StubNode(), password=password), []
     for words in requests:
         session.receive(request(*words))
         calls += session.calls()
-    return calls, session.outgoing(), session.is_busy
+    return calls, session.outgoing(), session.should_pause_reading
 
 
 @pytest.mark.parametrize("password", [None, b"secret"])
@@ -25,20 +25,20 @@ def test_both_ways_come_to_the_same_for_every_command(password, before, monkeypa
     names = [name for name, command in COMMANDS.items() if command.run is not None]
     stories = [(before.split(), [name, *"1" * count], ["GET", "a"]) for name in names for count in range(5)]
     short = [outcome(password, *story) for story in stories]
-    monkeypatch.setattr(pipeline, "single", lambda *_: None)
+    monkeypatch.setattr(pipeline, "single_call", lambda *_: None)
     assert short == [outcome(password, *story) for story in stories]
 
 
 def test_so_few_arguments_that_nobody_measures_them_fit_into_a_message():
-    assert call_bytes(("\x01" * Limits().argument_bytes_max,) * pipeline._FEW) <= PART_BYTES_MAX
+    assert call_bytes(("\x01" * Limits().argument_bytes_max,) * pipeline._FEW_ARGUMENTS) <= PART_BYTES_MAX
 
 
 def test_nothing_is_passed_on_for_who_has_to_wait_behind_a_wrong_password():
-    session = Session(id=1, node=QuietNode(), password=b"secret")
+    session = Session(id=1, node=StubNode(), password=b"secret")
     for line in ("AUTH secret", "MULTI", "AUTH wrong", "EXEC"):
         session.receive(request(*line.split()))
         for number, _ in session.calls():
             session.answer(number, "*1\r\n-WRONGPASS\r\n")
-    assert session.has_guessed
+    assert session.has_failed_auth
     session.receive(request("GET", "a"))
     assert session.calls() == []

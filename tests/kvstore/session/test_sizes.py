@@ -2,7 +2,7 @@
 
 import pytest
 
-from kvstore.session.node_port import QuietNode
+from kvstore.session.node_port import StubNode
 from kvstore.session.session import Session
 from messages import codec
 from messages.forwarding import Asked
@@ -18,7 +18,7 @@ REFUSED = b"48000000 bytes"
 
 @pytest.fixture
 def session():
-    return Session(id=1, node=QuietNode())
+    return Session(id=1, node=StubNode())
 
 
 def asked(session, *requests):

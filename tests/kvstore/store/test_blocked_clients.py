@@ -1,7 +1,7 @@
 """Who waits for something to take is served in the order of asking, once, and not any more once he has gone."""
 
-from kvstore.gateway.actor import ANSWER_WITHIN_S, SAY_WHO_WAITS_EVERY_S
-from kvstore.store.leader import SILENT_S
+from kvstore.gateway.actor import BLOCKED_REPORT_INTERVAL_S, REPLY_TIMEOUT_S
+from kvstore.store.leader import GATEWAY_TIMEOUT_S
 from messages.batch import Answered
 from messages.call import Call
 from messages.entry import Entry
@@ -120,7 +120,7 @@ def test_an_answer_that_was_lost_is_told_again_until_nobody_waits_for_it() -> No
 def test_clients_of_a_node_that_is_not_heard_are_passed_over_until_it_is() -> None:
     nodes = Nodes()
     nodes.ask("0002", "BLPOP", "l", "0")
-    later = 1.0 + SILENT_S + 0.1
+    later = 1.0 + GATEWAY_TIMEOUT_S + 0.1
     nodes.ask("0003", "BLPOP", "l", "0", at=later)
     assert nodes.ask("0003", "RPUSH", "l", "a", "b", at=later)["0003", 1] == given("l", "a")
     assert nodes.say("0002", later, 2, (), waiting=(1,))["0002", 1] == given("l", "b")
@@ -129,7 +129,7 @@ def test_clients_of_a_node_that_is_not_heard_are_passed_over_until_it_is() -> No
 def test_who_finds_nothing_when_his_node_is_heard_again_waits_on() -> None:
     nodes = Nodes()
     nodes.ask("0002", "BLPOP", "l", "0")
-    later = 1.0 + SILENT_S + 0.1
+    later = 1.0 + GATEWAY_TIMEOUT_S + 0.1
     assert nodes.say("0002", later, 2, (), waiting=(1,)) == {("0002", 1): ""}
     assert nodes.ask("0003", "RPUSH", "l", "a", at=later)["0002", 1] == given("l", "a")
     assert nodes.say("0002", later, 2, (), waiting=()) == {}, "nothing of it is kept"
@@ -139,7 +139,7 @@ def test_who_has_gone_meanwhile_takes_nothing_when_his_node_is_heard_again() -> 
     nodes = Nodes()
     nodes.ask("0002", "BLPOP", "l", "0")
     nodes.ask("0002", "BLPOP", "l", "0")
-    later = 1.0 + SILENT_S + 0.1
+    later = 1.0 + GATEWAY_TIMEOUT_S + 0.1
     nodes.ask("0003", "RPUSH", "l", "a", "b", at=later)
     ends = Asked(connection=0, call=Call(db=0, protocol=2, arguments=("TIME",)), ends=1)
     assert nodes.say("0002", later, 4, (), waiting=(2,)) == {}, "what came before that is still missing"
@@ -179,7 +179,7 @@ def test_a_client_waits_as_long_as_it_has_said_and_hears_then_what_the_leader_sa
     node.receive(b"BLPOP l 60\r\nPING\r\n")
     node.answer(1, "")
     node.wire.take()
-    node.ring(ANSWER_WITHIN_S + 1)
+    node.ring(REPLY_TIMEOUT_S + 1)
     assert node.asked == []
     node.ring(60.0)
     assert [ends for _, ends in node.asked] == [1]
@@ -217,5 +217,5 @@ def test_the_leader_is_told_now_and_then_who_waits() -> None:
     node.receive(b"BLPOP l 0\r\n")
     node.answer(1, "")
     node.wire.take()
-    node.ring(SAY_WHO_WAITS_EVERY_S + 0.1)
+    node.ring(BLOCKED_REPORT_INTERVAL_S + 0.1)
     assert [each.waiting for each in node.wire.only(Forward)] == [(1,)]

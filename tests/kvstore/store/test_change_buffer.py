@@ -76,7 +76,7 @@ def test_what_is_not_kept_any_more_is_said_with_the_first_that_is(monkeypatch: p
 
 
 def test_long_answers_end_with_a_whole_entry_from_which_one_can_go_on(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(change_buffer, "TOLD_CHARACTERS", 60)
+    monkeypatch.setattr(change_buffer, "REPLY_CHARACTERS", 60)
     made = of(*({f"k/0.0/{key}{number}": "s1::x" for key in "ab"} for number in range(1, 6)))
     since, heard = 0, []
     while since < 5:

@@ -11,7 +11,7 @@ import redis
 from kvstore.commands.changes import parse_changes
 from kvstore.executor import BatchExecutor
 from kvstore.store import change_buffer, state_pages
-from kvstore.store.state import Records
+from kvstore.store.state import AppliedState
 from messages.batch import Batch as Changes
 from messages.entry import Entry
 from messages.gateway import CommitIndexNeeded, Followed
@@ -34,7 +34,7 @@ class Cluster:
 
     def __init__(self, seed: int) -> None:
         self.random = Random(seed)
-        self.records, self.entries, self.now_ms = Records(), [], 1_000
+        self.records, self.entries, self.now_ms = AppliedState(), [], 1_000
         self.states = [{}]
         self.nodes = [store_of(), store_of()]
         for store, _ in self.nodes:

@@ -1,6 +1,6 @@
 """A leader takes the requests of a node in their order, each once, in whatever portions they come."""
 
-from kvstore.store.deduplication import EARLY_MAX, Asker
+from kvstore.store.deduplication import OUT_OF_ORDER_MAX, RequestDeduplicator
 from messages.call import Call
 from messages.forwarding import Asked
 from messages.ids import LogIndex, NodeId, Term
@@ -23,22 +23,22 @@ def forward(first: int, last: int) -> Forward:
     )
 
 
-def taken(asker: Asker, message: Forward) -> list[int]:
+def taken(asker: RequestDeduplicator, message: Forward) -> list[int]:
     return [number for number, _ in asker.take(message)]
 
 
 def test_what_came_early_is_taken_when_other_portions_have_filled_the_gap() -> None:
-    asker = Asker("p", NODE)
+    asker = RequestDeduplicator("p", NODE)
     assert taken(asker, forward(3, 4)) == taken(asker, forward(5, 8)) == []
     assert taken(asker, forward(1, 6)) == [1, 2, 3, 4, 5, 6, 7, 8]
 
 
 def test_what_was_overtaken_makes_room_for_what_comes_early_later() -> None:
-    asker = Asker("p", NODE)
+    asker = RequestDeduplicator("p", NODE)
     for _ in range(3):
         first = asker.taken + 2
-        for number in range(first, first + EARLY_MAX):
+        for number in range(first, first + OUT_OF_ORDER_MAX):
             assert taken(asker, forward(number, number)) == []
-        assert len(taken(asker, forward(first - 1, first + EARLY_MAX))) == EARLY_MAX + 2
+        assert len(taken(asker, forward(first - 1, first + OUT_OF_ORDER_MAX))) == OUT_OF_ORDER_MAX + 2
     assert taken(asker, forward(asker.taken + 2, asker.taken + 2)) == []
     assert len(taken(asker, forward(asker.taken + 1, asker.taken + 1))) == 2

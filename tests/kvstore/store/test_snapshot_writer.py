@@ -4,12 +4,12 @@ from itertools import pairwise
 
 import pytest
 
-from kvstore.store.snapshot_writer import STEP_S, TOGETHER_MAX, WAITING_BYTES_MAX, WRITTEN_MAX, Saving
+from kvstore.store.snapshot_writer import MERGED_RECORDS_MAX, STEP_S, WAITING_BYTES_MAX, WRITTEN_MAX, SnapshotWriter
 from messages.log_store import SaveSnapshot
 from tests.actors.probes import Probe
 
 
-def steps(first: int, last: int, records: int = TOGETHER_MAX) -> list[SaveSnapshot]:
+def steps(first: int, last: int, records: int = MERGED_RECORDS_MAX) -> list[SaveSnapshot]:
     """Each removes others."""
     return [
         SaveSnapshot(last_included_index=index, changes=tuple((f"{index}.{number}", None) for number in range(records)))
@@ -19,13 +19,13 @@ def steps(first: int, last: int, records: int = TOGETHER_MAX) -> list[SaveSnapsh
 
 def test_steps_that_come_together_are_told_one_after_another() -> None:
     log_store, told_at = Probe(), []
-    saving = Saving(log_store)
+    saving = SnapshotWriter(log_store)
     for step in steps(1, 4):
         saving.add(step, 100)
     assert log_store.told == [], "they wait until it is time"
     for tick in range(20):
         at = 5.0 + tick * STEP_S / 3
-        saving.go_on(at)
+        saving.send_due(at)
         told_at += [at] * len(log_store.take())
     assert len(told_at) == 4
     assert all(earlier + STEP_S <= later for earlier, later in pairwise(told_at))
@@ -33,18 +33,18 @@ def test_steps_that_come_together_are_told_one_after_another() -> None:
 
 def test_what_waits_is_bounded_and_keeps_its_order() -> None:
     log_store = Probe()
-    saving = Saving(log_store)
+    saving = SnapshotWriter(log_store)
     for step in steps(1, 5):
         saving.add(step, WAITING_BYTES_MAX // 2)
     assert log_store.told == steps(1, 3)
-    assert saving.go_on(1.0)
-    assert not saving.go_on(2.0)
+    assert saving.send_due(1.0)
+    assert not saving.send_due(2.0)
     assert log_store.told == steps(1, 5)
 
 
 def test_records_that_are_written_wait_for_less_than_those_that_are_removed() -> None:
     log_store = Probe()
-    saving = Saving(log_store)
+    saving = SnapshotWriter(log_store)
     for index, content in enumerate((None, None, None, "x", "x", None), 1):
         changes = tuple((f"{index}.{number}", content) for number in range(WRITTEN_MAX * 2 // 3))
         saving.add(SaveSnapshot(last_included_index=index, changes=changes), 100)
@@ -54,20 +54,20 @@ def test_records_that_are_written_wait_for_less_than_those_that_are_removed() ->
 @pytest.mark.parametrize("waiting", [0, 3])
 def test_what_another_snapshot_has_is_not_told(waiting: int) -> None:
     log_store = Probe()
-    saving = Saving(log_store)
+    saving = SnapshotWriter(log_store)
     for step in steps(1, waiting):
         saving.add(step, 10)
     saving.forget()
-    assert not saving.go_on(1.0)
+    assert not saving.send_due(1.0)
     saving.add(*steps(9, 9), 10)
-    assert not saving.go_on(2.0)
+    assert not saving.send_due(2.0)
     assert log_store.told == steps(9, 9)
 
 
 def test_small_steps_are_told_as_one_in_which_the_last_change_of_a_record_counts() -> None:
     log_store = Probe()
-    saving = Saving(log_store)
+    saving = SnapshotWriter(log_store)
     for index, changes in enumerate(((("a", "1"), ("b", "1")), (("a", None), ("c", "2")), (("b", "3"),)), 1):
         saving.add(SaveSnapshot(last_included_index=index, changes=changes), 10)
-    assert not saving.go_on(1.0)
+    assert not saving.send_due(1.0)
     assert log_store.told == [SaveSnapshot(last_included_index=3, changes=(("a", None), ("b", "3"), ("c", "2")))]

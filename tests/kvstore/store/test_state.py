@@ -6,7 +6,7 @@ from hypothesis import strategies as st
 
 from kvstore.executor import BatchExecutor
 from kvstore.store.actor import SNAPSHOT_RECORDS
-from kvstore.store.state import Records
+from kvstore.store.state import AppliedState
 from messages import batch as entries
 from messages.call import Call
 from messages.entry import Entry
@@ -31,7 +31,7 @@ COMMANDS = st.sampled_from(
 @settings(max_examples=200, deadline=None)
 @given(batches=st.lists(st.lists(COMMANDS, max_size=4), min_size=1, max_size=12), every=st.integers(1, 4))
 def test_changes_add_up_to_a_snapshot_of_all_records(batches: list[list[str]], every: int) -> None:
-    records, saved = Records(), {}
+    records, saved = AppliedState(), {}
     for index, commands in enumerate(batches, 1):
         batch = BatchExecutor(records.keyspace, index=index, now_ms=index)
         for command in commands:
@@ -39,7 +39,7 @@ def test_changes_add_up_to_a_snapshot_of_all_records(batches: list[list[str]], e
         records.apply(Entry(term=1, batch=entries.Batch(changes=batch.changes, answers=())))
         if index % every == 0 or index == len(batches):
             saved.update(records.take_changes())
-    restored = Records()
+    restored = AppliedState()
     restored.add(sorted((name, content) for name, content in saved.items() if content is not None))
     assert dict(restored.keyspace.records()) == dict(records.keyspace.records())
     assert restored.keyspace.take_garbage(10) == [], "nothing is kept that no database has"
@@ -49,7 +49,7 @@ def test_changes_add_up_to_a_snapshot_of_all_records(batches: list[list[str]], e
 def test_what_is_filled_and_emptied_again_and_again_does_not_pile_up_on_the_disk(forget: str) -> None:
     """It would fill the disk and, until it is removed there, the memory."""
     fill = ["HSET", "h", *(text for number in range(SNAPSHOT_RECORDS) for text in (f"field{number}", "x"))]
-    records, saved = Records(), {}
+    records, saved = AppliedState(), {}
     for index in range(1, 41):
         batch = BatchExecutor(records.keyspace, index=index, now_ms=index)
         batch.execute(Call(db=0, protocol=2, arguments=tuple(fill if index % 2 else forget.split())))

@@ -5,7 +5,7 @@ from contextlib import closing
 import pytest
 
 from actors.snapshot import configuration_record
-from kvstore.store.state import Records
+from kvstore.store.state import AppliedState
 from messages.entry import Entry, Write
 from messages.members import Configuration, Member
 from server.backup.image import open_image
@@ -28,7 +28,7 @@ def wrote(directory, me: str, term: int, *values: str) -> None:
         storage.sync()
 
 
-def began(directory) -> Records:
+def began(directory) -> AppliedState:
     adopt_restored(directory, "0001", ("0002",))
     return records_of_replica(directory, "0001", ("0002",))
 

@@ -111,7 +111,7 @@ def test_while_many_guess_those_look_who_did_before(serve, monkeypatch) -> None:
 
 def test_as_soon_as_a_password_is_needed_it_is_asked_for(serve) -> None:
     users = Users()
-    served = serve(guard=BasicAuth(users.admits), is_open=lambda: users.are_let_in)
+    served = serve(guard=BasicAuth(users.admits), is_open=lambda: users.allows_anonymous)
     assert served.ask()[0] == 200
     users.records = {"default": f"on #{password_hash('secret')} ~* &* +@all"}
     assert (served.ask()[0], served.ask(Authorization=basic("default:secret"))[0]) == (401, 200)

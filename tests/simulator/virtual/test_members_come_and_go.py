@@ -13,7 +13,7 @@ from audit.replaying.points import cut_at
 from audit.replaying.time_travel import replay_to
 from audit.rules.invariants import Rule
 from audit.summary.collector import summary_of
-from kvstore.store.leader import LedTerm
+from kvstore.store.leader import LeaderState
 from messages.ids import LogIndex
 from messages.members import Configuration
 from simulator.explore.drawing.drawing import JUST_CORRECT
@@ -135,11 +135,11 @@ def test_who_counts_by_other_members_than_its_log_says_is_found(monkeypatch) -> 
 
 
 def test_a_request_that_is_lost_to_a_change_of_members_is_found(monkeypatch) -> None:
-    def lose(self: LedTerm, index: LogIndex) -> None:
+    def lose(self: LeaderState, index: LogIndex) -> None:
         if self._under_way is not None and self._under_way[0] == index:
             self._under_way = (index, [])
 
-    monkeypatch.setattr(LedTerm, "overtaken", lose)
+    monkeypatch.setattr(LeaderState, "overtaken", lose)
     moves = [ChangeMembers(time=1 + number / 5, change="move", replica="follower") for number in range(10)]
     floods = [Flood(time=each.time, requests=10) for each in moves]
     rules = {finding.rule for finding in play(config(*moves, *floods), 1).findings}

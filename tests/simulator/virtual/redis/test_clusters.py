@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from audit.reading.directory import read
 from audit.rules.verify import HELD, verify
-from kvstore.store.leader import LedTerm
+from kvstore.store.leader import LeaderState
 from simulator.explore.drawing.drawing import JUST_CORRECT
 from simulator.scenarios.config import Config, Redis
 from simulator.scenarios.events import AnyEvent, KillLeader, PartEnd, PartLeader, Restart
@@ -84,7 +84,7 @@ def _essence(played: Played) -> tuple[object, ...]:
 
 def test_a_lost_write_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     """A leader answers as if it had done everything, and forgets every change but the first of each entry."""
-    propose = LedTerm._propose
+    propose = LeaderState._propose
 
     def forgetful(self, batch, done) -> None:
         changes = batch._state._changes
@@ -92,6 +92,6 @@ def test_a_lost_write_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
             del changes[name]
         propose(self, batch, done)
 
-    monkeypatch.setattr(LedTerm, "_propose", forgetful)
+    monkeypatch.setattr(LeaderState, "_propose", forgetful)
     (finding,) = play(config(transactions=80.0), 1).findings
     assert finding.rule in {ONE_COPY, TAKES_EFFECT_IN_ORDER}

@@ -2,8 +2,8 @@
 
 import pytest
 
-from kvstore.store.leader import EXPIRED_MAX, LedTerm
-from kvstore.store.state import Records
+from kvstore.store.leader import EXPIRED_MAX, LeaderState
+from kvstore.store.state import AppliedState
 from messages.batch import Batch
 from messages.call import Call
 from messages.entry import Entry
@@ -37,10 +37,10 @@ def count_of(stage: Stage) -> set[int]:
 
 
 def test_keys_go_in_pieces_together_with_what_clients_change() -> None:
-    records, consensus = Records(), Probe()
+    records, consensus = AppliedState(), Probe()
     overdue = tuple((f"k/0.0/{number}", "s1:1000:x") for number in range(2 * EXPIRED_MAX + 1))
     records.apply(Entry(term=1, batch=Batch(changes=overdue, answers=())))
-    led = LedTerm(
+    led = LeaderState(
         me="0001",
         term=1,
         records=records,
