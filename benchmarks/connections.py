@@ -21,7 +21,7 @@ from kvstore.session.session import Session
 from messages.gateway import Connected, Received, Traffic
 from messages.ids import NodeId
 from server.net.address import Address
-from server.net.clients import Limits
+from server.net.clients import ClientLimits
 from server.peers.identity import Identity
 from server.peers.transport import Network
 from trail import audit_log
@@ -77,8 +77,8 @@ class Node:
             listener=listener,
             clock=LogicalClock(),
             audit=audit_log(lambda _: None, node=me, clock=now, logical_clock=lambda: 0, level="off"),
-            say=print,
-            limits=Limits(clients_max=clients_max),
+            log=print,
+            limits=ClientLimits(clients_max=clients_max),
         )
         self._network.clients = self.gateway
 

@@ -34,7 +34,7 @@ from benchmarks.support.namespaces import BRIDGE, NAMES, PORT, address_of, machi
 from benchmarks.support.nodes import READY_TIMEOUT_S, ROOT, Endpoint, Node, until
 from benchmarks.support.packet_capture import PacketCapture
 from server.net.address import Address
-from server.net.tls import CREDENTIALS
+from server.net.tls import CREDENTIALS_DIR
 from server.security.credentials import Credentials
 from typed_raft.cli.client import Access
 from typed_raft.cli.members import request_change
@@ -146,7 +146,7 @@ class _Scenario:
 
     def _shared_secrets(self) -> tuple[str, ...]:
         """Return the cluster's shared secrets: the password and the lines of the CA key."""
-        files = self._nodes[0].directory / CREDENTIALS
+        files = self._nodes[0].directory / CREDENTIALS_DIR
         key = (files / "authority.key").read_text("ascii").splitlines()[1:-1]
         return (files / "password").read_text("ascii").strip(), *key
 
@@ -154,7 +154,7 @@ class _Scenario:
         one = self._nodes[0]
         address = ("--address", f"{NAMES[0]}:{PORT}", "--names", one.endpoint.host)
         one.run(*address, "--secure", *self._lifetime_option)
-        files = one.directory / CREDENTIALS
+        files = one.directory / CREDENTIALS_DIR
         until((files / "node.pem").exists, "there is no certificate")
         self._access.update(password=(files / "password").read_text("ascii").strip())
         self._access.update(ssl_ca_certs=str(files / "authority.pem"))
@@ -162,7 +162,7 @@ class _Scenario:
 
     def _invite(self, by: Node) -> str:
         """Run `typed-raft invite` and return the join command that it prints."""
-        files = str(self._nodes[0].directory / CREDENTIALS)
+        files = str(self._nodes[0].directory / CREDENTIALS_DIR)
         command = (sys.executable, "-m", "typed_raft", "invite", by.name, "--tls", files)
         return subprocess.run(command, cwd=ROOT, check=True, capture_output=True, text=True).stdout  # noqa: S603
 
@@ -228,7 +228,7 @@ class _Scenario:
 
     def _remove(self) -> None:
         one, _, three = self._nodes
-        shutil.copytree(three.directory / CREDENTIALS, self._directory / "stolen")
+        shutil.copytree(three.directory / CREDENTIALS_DIR, self._directory / "stolen")
         access = Access(password=self._access["password"], authority=Path(self._access["ssl_ca_certs"]))
         refusal = request_change("remove", "0003", Address.parse(one.name), access)
         if refusal is not None or three.wait(EXIT_TIMEOUT_S) != 0:
@@ -248,7 +248,7 @@ class _Scenario:
         for name in ("node.key", "node.pem"):
             (stolen / name).unlink()
         forged = Credentials(stolen, timedelta(days=1))
-        forged.begin()
+        forged.ensure_key()
         forged.renew(Address(host=address_of(2), port=PORT + 1))
         options = ("--join", self._nodes[0].name, "--tls", str(stolen), "--password-file", str(stolen / "password"))
         self._expect_rejection(options, "shows the key of no member")

@@ -27,7 +27,7 @@ from typing import Final, get_args
 from benchmarks.support.links import LinkState
 from server.net.address import Address
 from server.net.errors import ClusterError
-from server.net.hello import Backup, FirstFrame, Link, greeting_from
+from server.net.hello import BackupRequest, HelloReader, LinkRequest, decode_hello
 
 LINK_STATES: Final[tuple[LinkState, ...]] = get_args(LinkState)
 
@@ -105,7 +105,7 @@ class RelayedConnection:
         self._advertised: Final = advertised
         self._listening: Final = listening
         self._random: Final = random
-        self._first: Final = FirstFrame()
+        self._first: Final = HelloReader()
         self._begin = b""
         self._way: RelayLink | None = None
         self._connecting: asyncio.Task[None] | None = None
@@ -133,12 +133,12 @@ class RelayedConnection:
             payload = self._first.receive(data)
             if payload is None:
                 return None
-            greeting = greeting_from(payload)
+            greeting = decode_hello(payload)
         except ClusterError:
             return 0
-        if isinstance(greeting, Backup):
+        if isinstance(greeting, BackupRequest):
             return 0
-        return Address.parse(greeting.sender.address if isinstance(greeting, Link) else greeting.address).port
+        return Address.parse(greeting.sender.address if isinstance(greeting, LinkRequest) else greeting.address).port
 
     def apply_state(self) -> None:
         """Close, pause or resume this connection according to the current state of its link."""

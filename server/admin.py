@@ -24,7 +24,7 @@ from messages.members import (
     version_of,
 )
 from messages.versions import NEWEST
-from server.net.hello import Founded, Joiner, Later, Refusal, Reply, Sender
+from server.net.hello import ClusterInfo, HelloReply, JoinRequest, PeerInfo, Refusal, RetryLater
 from server.peers.identity import Identity
 
 REQUESTS_MAX: Final = 100
@@ -55,7 +55,7 @@ class MembershipAdmin:
         leads: GetLeader,
         identity: Callable[[], Identity],
         silent: GetUnreachable,
-        met: Callable[[], Mapping[NodeId, Sender]] = dict,
+        met: Callable[[], Mapping[NodeId, PeerInfo]] = dict,
     ) -> None:
         self._tell: Final = tell
         self._leads: Final = leads
@@ -89,7 +89,7 @@ class MembershipAdmin:
 
     # --- newcomers ---------------------------------------------------------------------------------------------
 
-    def join(self, joiner: Joiner, founded: Callable[[], Founded]) -> Reply:
+    def join(self, joiner: JoinRequest, founded: Callable[[], ClusterInfo]) -> HelloReply:
         """Who wants to be a member is told to come again until he is one, as `founded` says then."""
         if joiner.disk in self._identity().disks.values():
             return founded()
@@ -111,7 +111,7 @@ class MembershipAdmin:
         ruling, reason = self._ask(key, make)
         if ruling == "refused":
             return Refusal(reason=reason)
-        return Later(reason=self.missing() or reason, leader=self._remote_leader())
+        return RetryLater(reason=self.missing() or reason, leader=self._remote_leader())
 
     def record_moves(self, told: Mapping[NodeId, str]) -> None:
         """Have the log say where members are, while this node leads; `told` is where they say it themselves."""

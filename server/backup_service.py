@@ -22,9 +22,9 @@ from server.backup.dump import command
 from server.backup.image import LogPosition
 from server.monitoring.core_query import CoreQuery
 from server.net.errors import ClusterError
-from server.net.hello import Backup, Ready, written
+from server.net.hello import BackupReady, BackupRequest, encode_hello
 from server.net.streams import SLICE_BYTES
-from server.net.worker_threads import SILENT_S, Visitors
+from server.net.worker_threads import SOCKET_TIMEOUT_S, WorkerThreads
 from util.installation import child_environment
 from util.version import VERSION
 
@@ -45,14 +45,14 @@ class BackupService:
         self._serving: Final = serving
         self._core_query: Final = core_query
         self._busy: Final = threading.Lock()
-        self.take: Final = Visitors("backup", self._serve).take
+        self.take: Final = WorkerThreads("backup", self._serve).take
         """Give a backup to who asks on a connection, if he may have one."""
 
-    def _serve(self, stream: socket.socket, asked: Backup) -> None:
+    def _serve(self, stream: socket.socket, asked: BackupRequest) -> None:
         self._check(asked)
         self._send(stream)
 
-    def _check(self, asked: Backup) -> None:
+    def _check(self, asked: BackupRequest) -> None:
         """Raise ClusterError, late, unless the current users admit this user and password to all data."""
         users, asked_at = self._serving.gateway.users, now()
         self._serving.to_gateway.tell(ConfirmUsers(at=asked_at))
@@ -73,7 +73,7 @@ class BackupService:
             raise ClusterError("it is making another backup")
         try:
             until = self._caught_up()
-            stream.sendall(written(Ready()))
+            stream.sendall(encode_hello(BackupReady()))
             if stream.recv(1):
                 self._stream_dump(stream, until)
         finally:
@@ -102,7 +102,7 @@ class BackupService:
             _send_over_tls(reads, stream)
             return
         stream.settimeout(None)
-        stream.setsockopt(socket.SOL_SOCKET, socket.SO_SNDTIMEO, struct.pack("ll", int(SILENT_S), 0))
+        stream.setsockopt(socket.SOL_SOCKET, socket.SO_SNDTIMEO, struct.pack("ll", int(SOCKET_TIMEOUT_S), 0))
         subprocess.run(  # noqa: S603  # our own program
             reads, stdin=subprocess.DEVNULL, stdout=stream.fileno(), env=child_environment(), check=False
         )

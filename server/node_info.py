@@ -20,7 +20,7 @@ from server.net.address import Address
 from server.net.errors import ClusterError
 from server.peers.identity import Identity
 from server.peers.transport import Network
-from server.security.invite_port import Guests
+from server.security.invite_service import InviteService
 from util.version import VERSION
 
 RAFT: Final = "raft"
@@ -37,7 +37,7 @@ class NodeInfo:
     monitor: Monitor
     administration: MembershipAdmin
     network: Network
-    guests: Guests
+    guests: InviteService
     """Given once they are built."""
 
     def __init__(self, identity: Identity, address: Address, memory_max: int | None) -> None:

@@ -40,11 +40,11 @@ from server.monitoring.metrics import MetricSources
 from server.monitoring.monitor import Monitor, MonitoredRuntime
 from server.monitoring.probes import CommitProbe, RequestProbe, TimedStorage
 from server.net.address import Address as Place
-from server.net.hello import Joiner, Reply
+from server.net.hello import HelloReply, JoinRequest
 from server.node_info import NodeInfo
 from server.peers.identity import Identity
 from server.peers.transport import TCP, Network
-from server.security.invite_port import Guests, Hosts, NoGuests, welcoming
+from server.security.invite_service import InviteService, InviteServiceFactory, NoInviteService, invite_handler
 from storage import ClockBound
 from storage.schema import VERSION_OF_CLUSTERS
 from trail import Level, Opening, Rotation, Trail, audit_log
@@ -106,7 +106,7 @@ class NodeOptions:
     metrics: Callable[[Mapping[str, Route], Users], MetricsServer] | None = None
     """Makes the server of `--metrics`, from what there is to see."""
     settings: Settings = SETTINGS
-    hosts: Hosts = lambda _join, _identity: NoGuests()
+    hosts: InviteServiceFactory = lambda _join, _identity: NoInviteService()
     """Makes what invites others, where that is possible."""
 
 
@@ -135,7 +135,7 @@ class NodeProcess:
         self._handed_over: Final[queue.SimpleQueue[HandedOver]] = queue.SimpleQueue()
         self._network: Network
         self._administration: MembershipAdmin
-        self._guests: Guests
+        self._guests: InviteService
         self._is_removed = False
         self._last_elected: tuple[int, str] | None = None
         self._has_leader = False
@@ -209,12 +209,12 @@ class NodeProcess:
             if configuration.next > int(self._identity.node, 16):
                 self.removed()
             return
-        self._network.configured(configuration)
-        self._info.identity = self._network.register.identity
+        self._network.configure(configuration)
+        self._info.identity = self._network.registry.identity
 
-    def join(self, joiner: Joiner) -> Reply:
+    def join(self, joiner: JoinRequest) -> HelloReply:
         """Somebody wants to be a member."""
-        return self._administration.join(joiner, self._network.admission.founded)
+        return self._administration.join(joiner, self._network.admission.cluster_info)
 
     def removed(self) -> None:
         """This node belongs to its cluster no more: say so, once, and end; the directory is of no use any more."""
@@ -274,7 +274,7 @@ class NodeProcess:
             versions = tuple((node, each.knows) for node, each in self._network.met().items())
             self._consensus.tell(Known(versions=versions, at=now()))
             self._consensus.tell(Survey(at=now()))
-            self._administration.record_moves(self._network.told)
+            self._administration.record_moves(self._network.advertised)
 
     def _wire(self, runtime: MonitoredRuntime, network: Network) -> None:
         """Build the actors, around recording seams where all is recorded."""
@@ -313,7 +313,7 @@ class NodeProcess:
         self._administration = self._info.administration = MembershipAdmin(
             self._consensus.tell,
             lambda: serving.store.leads,
-            lambda: network.register.identity,
+            lambda: network.registry.identity,
             network.silent,
             network.met,
         )
@@ -347,9 +347,9 @@ class NodeProcess:
             core_query=core_query,
         )
         self._info.guests = self._guests = self._options.hosts(
-            lambda joiner: core_query.run(lambda: network.admission.reply(joiner)), lambda: network.register.identity
+            lambda joiner: core_query.run(lambda: network.admission.reply(joiner)), lambda: network.registry.identity
         )
-        network.visited_by(backups.take, welcoming(self._guests, refused))
+        network.set_request_handlers(backups.take, invite_handler(self._guests, refused))
         build = {"version": VERSION, "cluster": self._identity.cluster, "node": self._identity.node}
         self._info.monitor = Monitor(
             sources, core_query, self._options.settings, build, lambda: self._info.identity.members

@@ -20,69 +20,71 @@ from typing import Final
 
 from messages.ids import NodeId
 from server.backup.restore import restored_fingerprint, restored_version
-from server.bootstrap.join import Entrant, Entry
-from server.bootstrap.responder import Reception
+from server.bootstrap.join import JoiningNode, JoinMethod
+from server.bootstrap.responder import BootstrapResponder
 from server.net.address import Address
 from server.net.bind import check_advertised
 from server.net.errors import ClusterError
-from server.net.hello import Founded, Founder, Link, Member, Reply, other_protocol
+from server.net.hello import BootstrapRequest, ClusterInfo, HelloReply, LinkRequest, MemberInfo, protocol_mismatch
 from server.net.tls import Tls
-from server.peers.dialer import RefusedError, ask
-from server.peers.identity import Identity, Papers, identity
+from server.peers.dialer import RefusedError, dial
+from server.peers.identity import Identity, IdentityFile, identity_of
 from util.log_message import Level, LogMessage
 
-PAUSE_S: Final = (0.1, 0.4)
+RETRY_DELAY_S: Final = (0.1, 0.4)
 """Between two rounds, from - to."""
 
-ALONE_S: Final = 1.0
+SINGLE_NODE_WAIT_S: Final = 1.0
 """So long a node that is to be a cluster of its own listens first. The members of a cluster that has lost the node of
 this address look for it every half second (`server.peers.outbound`)."""
 
 
-def found(
+def bootstrap_node(
     directory: Path,
     *,
     address: Address,
     cluster: tuple[Address, ...],
     listener: socket.socket,
     tls: Tls | None = None,
-    joining: Entry | None = None,
+    joining: JoinMethod | None = None,
     disk: str | None = None,
-    say: Callable[[str], None],
+    log: Callable[[str], None],
 ) -> Identity:
     """Who the node of `directory` is; at its first start, wait for all others of `cluster`. Raises ClusterError.
 
     With `joining`, it founds nothing, and waits until a cluster that there is has taken it in. With `disk`, the
     directory must have that name.
 
-    What the directory knows counts afterwards; a new `address` is for the caller to keep (`Papers.keep`), once nobody
-    else can be using the directory. `say` is told, in a sentence each, for whom this node waits, and what
+    What the directory knows counts afterwards; a new `address` is for the caller to keep (`IdentityFile.keep`), once nobody
+    else can be using the directory. `log` is told, in a sentence each, for whom this node waits, and what
     is wrong with others.
     """
-    papers = Papers(directory, disk)
-    if disk not in {None, papers.disk}:
+    identity_file = IdentityFile(directory, disk)
+    if disk not in {None, identity_file.disk}:
         raise ClusterError(f"{directory} has been used with other keys, or without any; name a new directory.")
     with _locked(directory):
-        known = papers.identity()
+        known = identity_file.identity()
         others = cluster if joining is None else joining.places
         check_advertised(address, others if known is None else ())
         if known is not None:
             who = known
         elif joining is not None:
-            papers.join()
-            who = joining.enter(Entrant(disk=papers.disk, address=address, listener=listener, tls=tls, say=say))
-        elif papers.is_to_join:
+            identity_file.mark_joining()
+            who = joining.enter(
+                JoiningNode(disk=identity_file.disk, address=address, listener=listener, tls=tls, log=log)
+            )
+        elif identity_file.is_joining:
             raise ClusterError(
                 f"{directory} belongs to no cluster yet, and was to join one: start it as before, or name a new one."
             )
         else:
-            who = _founded(
-                papers.disk, address, cluster or (address,), restored_fingerprint(directory), listener, tls, say
+            who = _form_cluster(
+                identity_file.disk, address, cluster or (address,), restored_fingerprint(directory), listener, tls, log
             )
             who = who.at_version(restored_version(directory))
         who = replace(who, members={**who.members, who.node: address})
         if known is None:
-            papers.keep(who, has_begun=False)
+            identity_file.save(who, has_begun=False)
     return who
 
 
@@ -99,29 +101,29 @@ def _locked(directory: Path) -> Iterator[None]:
         os.close(descriptor)
 
 
-def _founded(
+def _form_cluster(
     disk: str,
     address: Address,
     cluster: tuple[Address, ...],
     restored: str,
     listener: socket.socket,
     tls: Tls | None,
-    say: Callable[[str], None],
+    log: Callable[[str], None],
 ) -> Identity:
     if address not in cluster:
         raise ClusterError(f"{address} is not in --cluster; name all nodes there, this one, too.")
-    me = Founder(
+    me = BootstrapRequest(
         disk=disk, address=str(address), cluster=tuple(sorted({str(each) for each in cluster})), restored=restored
     )
-    with Reception(listener, me, tls, say) as reception:
-        who = _Founding(me, tls, say).run()
-        missed = reception.missed(ALONE_S) if len(who.members) == 1 else None
+    with BootstrapResponder(listener, me, tls, log) as responder:
+        who = InitialClusterBootstrap(me, tls, log).run()
+        missed = responder.missed(SINGLE_NODE_WAIT_S) if len(who.members) == 1 else None
     if missed is not None:
-        raise ClusterError(_missed(missed, address))
+        raise ClusterError(_lost_member_error(missed, address))
     return who
 
 
-def _missed(link: Link, address: Address) -> str:
+def _lost_member_error(link: LinkRequest, address: Address) -> str:
     """Clients of this address would find an empty store, and what they write would be in no other."""
     member, node = link.sender.address, link.to
     return (
@@ -131,13 +133,13 @@ def _missed(link: Link, address: Address) -> str:
     )
 
 
-class _Founding:
+class InitialClusterBootstrap:
     """Asks the others who they are, again and again."""
 
-    def __init__(self, me: Founder, tls: Tls | None, say: Callable[[str], None]) -> None:
+    def __init__(self, me: BootstrapRequest, tls: Tls | None, log: Callable[[str], None]) -> None:
         self._me: Final = me
         self._tls: Final = tls
-        self._say: Final = say
+        self._log: Final = log
         self._said: Final[set[str]] = set()
         self._others: Final = tuple(Address.parse(each) for each in me.cluster if each != me.address)
         self._is_waiting = False
@@ -146,7 +148,7 @@ class _Founding:
         """Return when everybody is there."""
         while (who := self._round()) is None:
             self._is_waiting = True
-            time.sleep(random.uniform(*PAUSE_S))
+            time.sleep(random.uniform(*RETRY_DELAY_S))
         return who
 
     def _round(self) -> Identity | None:
@@ -154,22 +156,22 @@ class _Founding:
         disks = {self._me.address: self._me.disk}
         for other in self._others:
             reply = self._ask(other)
-            if isinstance(reply, Founded):
+            if isinstance(reply, ClusterInfo):
                 return self._joined(other, reply)
-            if isinstance(reply, Founder):
+            if isinstance(reply, BootstrapRequest):
                 if objection := _objection(self._me, str(other), reply, disks):
                     self._object(objection)
                 else:
                     disks[str(other)] = reply.disk
         if len(disks) == len(self._me.cluster):
-            return _named(disks, self._me.disk)
+            return _derive_identity(disks, self._me.disk)
         self._tell(f"Waiting for {', '.join(each for each in self._me.cluster if each not in disks)}.")
         return None
 
-    def _ask(self, other: Address) -> Reply | None:
+    def _ask(self, other: Address) -> HelloReply | None:
         """None: he is not there yet."""
         try:
-            stream, reply = ask(other, self._me, self._tls)
+            stream, reply = dial(other, self._me, self._tls)
         except RefusedError as error:
             self._object(str(error))
         except ClusterError:
@@ -188,13 +190,13 @@ class _Founding:
     def _tell(self, sentence: str, level: Level = "info") -> None:
         if sentence not in self._said:
             self._said.add(sentence)
-            self._say(LogMessage(level, "bootstrap.waiting", sentence))
+            self._log(LogMessage(level, "bootstrap.waiting", sentence))
 
-    def _joined(self, other: Address, founded: Founded) -> Identity:
+    def _joined(self, other: Address, founded: ClusterInfo) -> Identity:
         """The cluster was founded while this node was away; or without it."""
-        if wrong := other_protocol(founded.protocol, str(other), self._me.address):
+        if wrong := protocol_mismatch(founded.protocol, str(other), self._me.address):
             raise ClusterError(f"{wrong}.")
-        who = identity(founded.cluster, self._me.disk, founded.members, founded.configuration)
+        who = identity_of(founded.cluster, self._me.disk, founded.members, founded.configuration)
         if who is None:
             raise ClusterError(
                 f"{other} belongs to cluster {founded.cluster[:8]} already, and this directory is new to it; "
@@ -203,9 +205,9 @@ class _Founding:
         return who
 
 
-def _objection(me: Founder, address: str, other: Founder, disks: Mapping[str, str]) -> str | None:
+def _objection(me: BootstrapRequest, address: str, other: BootstrapRequest, disks: Mapping[str, str]) -> str | None:
     """Why no cluster can be founded with the node that answers at `address`; None when it can."""
-    if wrong := other_protocol(other.protocol, address, me.address):
+    if wrong := protocol_mismatch(other.protocol, address, me.address):
         return wrong
     if other.disk in disks.values():
         twin = next(each for each, disk in disks.items() if disk == other.disk)
@@ -225,13 +227,13 @@ def _objection(me: Founder, address: str, other: Founder, disks: Mapping[str, st
     return None
 
 
-def _named(disks: Mapping[str, str], disk: str) -> Identity:
+def _derive_identity(disks: Mapping[str, str], disk: str) -> Identity:
     """All names follow from the disks, whoever works them out."""
     ordered = sorted((each, address) for address, each in disks.items())
     founders = tuple(
-        Member(node=NodeId(f"{number:04X}"), disk=each, address=address)
+        MemberInfo(node=NodeId(f"{number:04X}"), disk=each, address=address)
         for number, (each, address) in enumerate(ordered, start=1)
     )
-    who = identity(hashlib.sha256("".join(each for each, _ in ordered).encode()).hexdigest()[:32], disk, founders)
+    who = identity_of(hashlib.sha256("".join(each for each, _ in ordered).encode()).hexdigest()[:32], disk, founders)
     assert who is not None
     return who

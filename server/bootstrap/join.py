@@ -13,68 +13,73 @@ from typing import Final, Protocol
 
 from messages.ids import NodeId
 from messages.versions import NEWEST
-from server.bootstrap.responder import Reception
+from server.bootstrap.responder import BootstrapResponder
 from server.net.address import Address
 from server.net.errors import ClusterError
-from server.net.hello import Founded, Founder, Joiner, Later, Reply
+from server.net.hello import BootstrapRequest, ClusterInfo, HelloReply, JoinRequest, RetryLater
 from server.net.tls import Tls
 from server.net.tls_handshake import ONLY_TLS
-from server.peers.dialer import RefusedError, ask
-from server.peers.identity import Identity, identity
+from server.peers.dialer import RefusedError, dial
+from server.peers.identity import Identity, identity_of
 from util.log_message import LogMessage
 
-PAUSE_S: Final = (0.1, 0.3)
+RETRY_DELAY_S: Final = (0.1, 0.3)
 """Between two questions, from - to."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Joining:
+class JoinByAddress:
     """Which nodes to ask, any of them; whether to vote in the end; and whom to replace, by name, if anybody."""
 
     places: tuple[Address, ...]
     votes: bool = True
     replaces: NodeId | None = None
 
-    def enter(self, entrant: "Entrant") -> Identity:
+    def enter(self, joining_node: "JoiningNode") -> Identity:
         """Return when it is a member; raises ClusterError when it is refused."""
-        disk, address = entrant.disk, str(entrant.address)
-        joiner = Joiner(disk=disk, address=address, votes=self.votes, replaces=self.replaces, knows=NEWEST)
-        with Reception(entrant.listener, Founder(disk=disk, address=address, cluster=()), entrant.tls, entrant.say):
-            return _Asking(joiner, self.places, entrant.tls, entrant.say).run()
+        disk, address = joining_node.disk, str(joining_node.address)
+        joiner = JoinRequest(disk=disk, address=address, votes=self.votes, replaces=self.replaces, knows=NEWEST)
+        with BootstrapResponder(
+            joining_node.listener,
+            BootstrapRequest(disk=disk, address=address, cluster=()),
+            joining_node.tls,
+            joining_node.log,
+        ):
+            return _JoinLoop(joiner, self.places, joining_node.tls, joining_node.log).run()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Entrant:
+class JoiningNode:
     """A new directory, and what it has to become a member with."""
 
     disk: str
     address: Address
     listener: socket.socket
     tls: Tls | None
-    say: Callable[[str], None]
+    log: Callable[[str], None]
 
 
-class Entry(Protocol):
+class JoinMethod(Protocol):
     """A way to become a member of a cluster that there is; `places` are the nodes that are asked."""
 
     @property
     def places(self) -> tuple[Address, ...]:
         """Any of them, or all."""
 
-    def enter(self, entrant: Entrant) -> Identity:
+    def enter(self, joining_node: JoiningNode) -> Identity:
         """Return when it is a member; raises ClusterError when it is refused."""
 
 
-class _Asking:
+class _JoinLoop:
     """Asks one node after the other, the leader first where somebody has said who that is."""
 
     def __init__(
-        self, joiner: Joiner, places: tuple[Address, ...], tls: Tls | None, say: Callable[[str], None]
+        self, joiner: JoinRequest, places: tuple[Address, ...], tls: Tls | None, log: Callable[[str], None]
     ) -> None:
         self._joiner: Final = joiner
         self._places: Final = places
         self._tls: Final = tls
-        self._say: Final = say
+        self._log: Final = log
         self._leader: Address | None = None
         self._said = ""
 
@@ -83,18 +88,18 @@ class _Asking:
         while True:
             for place in dict.fromkeys((*(() if self._leader is None else (self._leader,)), *self._places)):
                 reply = self._ask(place)
-                if isinstance(reply, Founded):
+                if isinstance(reply, ClusterInfo):
                     return self._identity(place, reply)
-                if isinstance(reply, Later):
+                if isinstance(reply, RetryLater):
                     self._leader = Address.parse(reply.leader) if reply.leader else place
                     self._tell(f"Waiting for {place}: {reply.reason or 'it looks for the leader'}.")
                     break
-            time.sleep(random.uniform(*PAUSE_S))
+            time.sleep(random.uniform(*RETRY_DELAY_S))
 
-    def _ask(self, place: Address) -> Reply | None:
+    def _ask(self, place: Address) -> HelloReply | None:
         """None: it cannot be asked now."""
         try:
-            stream, reply = ask(place, self._joiner, self._tls)
+            stream, reply = dial(place, self._joiner, self._tls)
         except RefusedError as error:
             if str(error).endswith("belongs to no cluster yet"):
                 self._tell(f"{error}.")
@@ -109,8 +114,8 @@ class _Asking:
         stream.close()
         return reply
 
-    def _identity(self, place: Address, founded: Founded) -> Identity:
-        who = identity(founded.cluster, self._joiner.disk, founded.members, founded.configuration)
+    def _identity(self, place: Address, founded: ClusterInfo) -> Identity:
+        who = identity_of(founded.cluster, self._joiner.disk, founded.members, founded.configuration)
         if who is None:
             raise ClusterError(f"{place} says that this node is a member, and does not know it.")
         return who
@@ -119,4 +124,4 @@ class _Asking:
         """What has not changed is said once."""
         if sentence != self._said:
             self._said = sentence
-            self._say(LogMessage("info", "join.waiting", sentence))
+            self._log(LogMessage("info", "join.waiting", sentence))

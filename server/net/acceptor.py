@@ -10,23 +10,23 @@ from structlog.typing import FilteringBoundLogger
 from messages.ids import Instant
 from server.net.poller import READ, Poller
 
-ENTRIES_AT_ONCE: Final = 128
+ACCEPTS_PER_POLL: Final = 128
 
-ASK_AFTER_S: Final = 60
+KEEPALIVE_IDLE_S: Final = 60
 """Who is silent for so long is asked by the system whether he is still there; after three such questions he is not."""
 
 
-def _prepare(listener: socket.socket) -> None:
+def _set_socket_options(listener: socket.socket) -> None:
     """What is accepted inherits it: answers leave at once, and who has gone without a word is noticed."""
     listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     listener.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     if sys.platform == "linux":
-        listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, ASK_AFTER_S)
-        listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, ASK_AFTER_S // 3)
+        listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, KEEPALIVE_IDLE_S)
+        listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, KEEPALIVE_IDLE_S // 3)
         listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPCNT, 3)
 
 
-class Door:
+class Acceptor:
     """Accepts connections for `take`; when the system has no room for one more, it is shut until `open` is called.
 
     Whoever comes meanwhile waits in the listener's queue.
@@ -40,7 +40,7 @@ class Door:
         audit: FilteringBoundLogger,
     ) -> None:
         listener.setblocking(False)
-        _prepare(listener)
+        _set_socket_options(listener)
         poller.register(listener.fileno(), READ)
         self._listener: Final = listener
         self._poller: Final = poller
@@ -50,7 +50,7 @@ class Door:
 
     def look(self, at: Instant) -> None:
         """Accept who has come, up to a bound."""
-        for _ in range(ENTRIES_AT_ONCE):
+        for _ in range(ACCEPTS_PER_POLL):
             try:
                 stream, _address = self._listener.accept()
             except BlockingIOError:

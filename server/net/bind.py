@@ -22,7 +22,7 @@ def is_loopback(host: str) -> bool:
         return host == "localhost" or host.endswith(".localhost")
 
 
-def out_of_reach(address: Address) -> str | None:
+def loopback_warning(address: Address) -> str | None:
     """What to say to who wants other machines to join a node at `address`, where they cannot reach it."""
     if not is_loopback(address.host):
         return None
@@ -48,7 +48,7 @@ def check_advertised(address: Address, others: Iterable[Address]) -> None:
         )
 
 
-def own_address(host: Address, port: int) -> Address:
+def local_address_towards(host: Address, port: int) -> Address:
     """Where this machine is, as seen from `host`: by the way that the system would take there. Nothing is sent."""
     try:
         (family, kind, _, _, place), *_ = socket.getaddrinfo(host.host, host.port, type=socket.SOCK_DGRAM)
@@ -79,7 +79,7 @@ def listen(address: Address, place: Address | None = None, *, option: str = "--a
     """
     try:
         if place is None and not is_loopback(address.host):
-            return _listen_beyond(address)
+            return _listen_public(address)
         address = place or address
         family = socket.AF_INET6 if ":" in address.host else socket.AF_INET
         return socket.create_server((address.host, address.port), family=family, backlog=BACKLOG)
@@ -93,7 +93,7 @@ def listen(address: Address, place: Address | None = None, *, option: str = "--a
         raise ClusterError(f"Cannot listen on {address}: {reason}.") from None
 
 
-def _listen_beyond(address: Address) -> socket.socket:
+def _listen_public(address: Address) -> socket.socket:
     try:
         family = socket.AF_INET6 if ipaddress.ip_address(address.host).version == 6 else socket.AF_INET
         return socket.create_server((address.host, address.port), family=family, backlog=BACKLOG)

@@ -28,10 +28,10 @@ from messages.ids import LARGEST_INTEGER, WireDisk, WireNodeId
 from messages.members import Configuration, WireAddress
 from messages.versions import FIRST
 from server.net.errors import ClusterError
-from server.net.streams import LENGTH_BYTES, FrameError, Frames, frame
+from server.net.streams import LENGTH_BYTES, FrameError, FrameReader, frame
 
 MAGIC: Final = b"\0typed-raft\n"
-TLS_BEGINS: Final = 0x16
+TLS_FIRST_BYTE: Final = 0x16
 """The first byte of who speaks TLS; no client of the Redis protocol begins so, either."""
 
 PROTOCOL: Final = (1, 1)
@@ -43,7 +43,7 @@ ATTACHMENTS: Final = "attachments"
 MEMBERS: Final = "members"
 """The feature of reading in the log who belongs to the cluster (`messages.members`)."""
 
-GREETING_BYTES_MAX: Final = 64 * 1024
+HELLO_BYTES_MAX: Final = 64 * 1024
 """Strangers may announce no more."""
 
 Lane: TypeAlias = Literal["urgent", "bulk"]
@@ -52,7 +52,7 @@ Lane: TypeAlias = Literal["urgent", "bulk"]
 LANES: Final[tuple[Lane, ...]] = get_args(Lane)
 
 
-class Sender(msgspec.Struct, frozen=True, kw_only=True):
+class PeerInfo(msgspec.Struct, frozen=True, kw_only=True):
     """What a node says of itself."""
 
     protocol: tuple[int, int] = PROTOCOL
@@ -68,10 +68,10 @@ class Sender(msgspec.Struct, frozen=True, kw_only=True):
     address: str
 
 
-class Link(msgspec.Struct, frozen=True, kw_only=True, tag="link"):
+class LinkRequest(msgspec.Struct, frozen=True, kw_only=True, tag="link"):
     """'I shall send you messages on this connection, if you are the node `to`.'"""
 
-    sender: Sender
+    sender: PeerInfo
     to: WireNodeId
     lane: Lane
 
@@ -79,11 +79,11 @@ class Link(msgspec.Struct, frozen=True, kw_only=True, tag="link"):
 class Welcome(msgspec.Struct, frozen=True, kw_only=True, tag="welcome"):
     """'Do; and those that are linked to me can be found there.'"""
 
-    sender: Sender
+    sender: PeerInfo
     others: dict[WireNodeId, str] = {}
 
 
-class Founder(msgspec.Struct, frozen=True, kw_only=True, tag="founder"):
+class BootstrapRequest(msgspec.Struct, frozen=True, kw_only=True, tag="founder"):
     """'I belong to no cluster yet, and want to found one with those at `cluster`; who are you?'"""
 
     protocol: tuple[int, int] = PROTOCOL
@@ -94,7 +94,7 @@ class Founder(msgspec.Struct, frozen=True, kw_only=True, tag="founder"):
     """Which backup it begins with; empty without one."""
 
 
-class Backup(msgspec.Struct, frozen=True, kw_only=True, tag="backup"):
+class BackupRequest(msgspec.Struct, frozen=True, kw_only=True, tag="backup"):
     """'Send me a backup when I say so, by one more byte'; this is no node, but who knows a user's password."""
 
     protocol: tuple[int, int] = PROTOCOL
@@ -102,11 +102,11 @@ class Backup(msgspec.Struct, frozen=True, kw_only=True, tag="backup"):
     password: str = ""
 
 
-class Ready(msgspec.Struct, frozen=True, kw_only=True, tag="ready"):
+class BackupReady(msgspec.Struct, frozen=True, kw_only=True, tag="ready"):
     """'Say so.'"""
 
 
-class Member(msgspec.Struct, frozen=True, kw_only=True):
+class MemberInfo(msgspec.Struct, frozen=True, kw_only=True):
     """One of those who founded a cluster."""
 
     node: WireNodeId
@@ -114,19 +114,19 @@ class Member(msgspec.Struct, frozen=True, kw_only=True):
     address: str
 
 
-class Founded(msgspec.Struct, frozen=True, kw_only=True, tag="founded"):
+class ClusterInfo(msgspec.Struct, frozen=True, kw_only=True, tag="founded"):
     """'I belong to a cluster already, with these'; `configuration` where the log says who they are."""
 
     protocol: tuple[int, int] = PROTOCOL
     cluster: str
-    members: tuple[Member, ...]
+    members: tuple[MemberInfo, ...]
     configuration: Configuration | None = None
 
 
-class Joiner(msgspec.Struct, frozen=True, kw_only=True, tag="joiner"):
-    """'I belong to no cluster yet, and want to join yours'; asked again until the answer is `Founded`, or a refusal.
+class JoinRequest(msgspec.Struct, frozen=True, kw_only=True, tag="joiner"):
+    """'I belong to no cluster yet, and want to join yours'; asked again until the answer is `ClusterInfo`, or a refusal.
 
-    It `votes` once it has kept up; the member that it `replaces` is removed then. `knows` is as in `Sender`.
+    It `votes` once it has kept up; the member that it `replaces` is removed then. `knows` is as in `PeerInfo`.
     """
 
     protocol: tuple[int, int] = PROTOCOL
@@ -137,7 +137,7 @@ class Joiner(msgspec.Struct, frozen=True, kw_only=True, tag="joiner"):
     knows: int = FIRST
 
 
-class Later(msgspec.Struct, frozen=True, kw_only=True, tag="later"):
+class RetryLater(msgspec.Struct, frozen=True, kw_only=True, tag="later"):
     """'Not yet, because of this'; `leader` is where to ask, if that is somebody else."""
 
     reason: str
@@ -152,12 +152,12 @@ class Refusal(msgspec.Struct, frozen=True, kw_only=True, tag="refusal"):
     """The node was removed from its cluster, and has no reason to come again."""
 
 
-class Newcomer(msgspec.Struct, frozen=True, kw_only=True, tag="newcomer"):
+class InvitedJoinRequest(msgspec.Struct, frozen=True, kw_only=True, tag="newcomer"):
     """'I was invited by the one whose directory is `host`, and want to join'; it has no certificate yet.
 
-    It asks again until the answer is `Admitted`, or a refusal. Only who is that `host` hears the `secret`. The `proof`
+    It asks again until the answer is `InviteAccepted`, or a refusal. Only who is that `host` hears the `secret`. The `proof`
     says after which key the directory is named, and that it has this key (`server.security.ca`). `knows` is as in
-    `Sender`.
+    `PeerInfo`.
     """
 
     protocol: tuple[int, int] = PROTOCOL
@@ -172,31 +172,31 @@ class Newcomer(msgspec.Struct, frozen=True, kw_only=True, tag="newcomer"):
     knows: int = FIRST
 
 
-class Admitted(msgspec.Struct, frozen=True, kw_only=True, tag="admitted"):
+class InviteAccepted(msgspec.Struct, frozen=True, kw_only=True, tag="admitted"):
     """'You are a member, and this is what all members have'; the password is a character a byte."""
 
-    founded: Founded
+    founded: ClusterInfo
     authority: str
     authority_key: str
     password: str
 
 
-Greeting: TypeAlias = Link | Founder | Joiner | Backup | Newcomer
-Reply: TypeAlias = Welcome | Founder | Founded | Later | Ready | Refusal | Admitted
+Hello: TypeAlias = LinkRequest | BootstrapRequest | JoinRequest | BackupRequest | InvitedJoinRequest
+HelloReply: TypeAlias = Welcome | BootstrapRequest | ClusterInfo | RetryLater | BackupReady | Refusal | InviteAccepted
 
-_greeting: Final[msgspec.json.Decoder[Greeting]] = msgspec.json.Decoder(Greeting)
-_reply: Final[msgspec.json.Decoder[Reply]] = msgspec.json.Decoder(Reply)
+_hello_decoder: Final[msgspec.json.Decoder[Hello]] = msgspec.json.Decoder(Hello)
+_reply_decoder: Final[msgspec.json.Decoder[HelloReply]] = msgspec.json.Decoder(HelloReply)
 _encoder: Final = msgspec.json.Encoder()
 
 T = TypeVar("T")
 
 
-def written(said: Greeting | Reply) -> bytes:
+def encode_hello(said: Hello | HelloReply) -> bytes:
     """All the bytes of a first frame."""
     return MAGIC + frame(_encoder.encode(said))
 
 
-def other_protocol(protocol: tuple[int, int], other: str, me: str) -> str | None:
+def protocol_mismatch(protocol: tuple[int, int], other: str, me: str) -> str | None:
     """Why the programs at two addresses cannot speak with each other; None when they can."""
     (low, high), (lowest, highest) = PROTOCOL, protocol
     if lowest <= high and low <= highest:
@@ -207,12 +207,12 @@ def other_protocol(protocol: tuple[int, int], other: str, me: str) -> str | None
     )
 
 
-class FirstFrame:
+class HelloReader:
     """Takes the first bytes of a connection, in whatever pieces; who dials says no more before he is answered."""
 
     def __init__(self) -> None:
         self._begin = b""
-        self._frames: Final = Frames(GREETING_BYTES_MAX)
+        self._frames: Final = FrameReader(HELLO_BYTES_MAX)
 
     def receive(self, data: bytes) -> bytes | None:
         """The first frame's payload, once it is there; raises ClusterError when it is none."""
@@ -220,7 +220,7 @@ class FirstFrame:
             lacking = len(MAGIC) - len(self._begin)
             self._begin += data[:lacking]
             data = data[lacking:]
-            if self._begin[0] == TLS_BEGINS:
+            if self._begin[0] == TLS_FIRST_BYTE:
                 raise ClusterError("it speaks TLS, and this node was started without --tls; start all nodes alike")
             if not MAGIC.startswith(self._begin):
                 raise ClusterError("who speaks there is no node of Typed Raft")
@@ -233,14 +233,14 @@ class FirstFrame:
         return found[0] if found else None
 
 
-def greeting_from(payload: bytes) -> Greeting:
+def decode_hello(payload: bytes) -> Hello:
     """What somebody who has dialled says; raises ClusterError."""
-    return _read(_greeting.decode, payload)
+    return _read(_hello_decoder.decode, payload)
 
 
-def reply_from(payload: bytes) -> Reply:
+def decode_reply(payload: bytes) -> HelloReply:
     """What somebody who was dialled says; raises ClusterError."""
-    return _read(_reply.decode, payload)
+    return _read(_reply_decoder.decode, payload)
 
 
 def _read(decode: Callable[[bytes], T], payload: bytes) -> T:
@@ -250,11 +250,11 @@ def _read(decode: Callable[[bytes], T], payload: bytes) -> T:
         raise ClusterError(f"its first frame cannot be read: {error}") from None
 
 
-def exchange(stream: socket.socket, said: Greeting) -> Reply:
+def exchange_hello(stream: socket.socket, said: Hello) -> HelloReply:
     """Say who one is, and hear who the other one is; waits as long as the socket does. Raises ClusterError, OSError."""
-    stream.sendall(written(said))
-    first = FirstFrame()
-    while data := stream.recv(LENGTH_BYTES + GREETING_BYTES_MAX):
+    stream.sendall(encode_hello(said))
+    first = HelloReader()
+    while data := stream.recv(LENGTH_BYTES + HELLO_BYTES_MAX):
         if (payload := first.receive(data)) is not None:
-            return reply_from(payload)
+            return decode_reply(payload)
     raise ClusterError("it closes the connection without a word")

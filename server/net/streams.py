@@ -20,7 +20,7 @@ def frame(payload: bytes) -> bytes:
     return len(payload).to_bytes(LENGTH_BYTES, "big") + payload
 
 
-def peer(stream: socket.socket) -> str:
+def remote_address(stream: socket.socket) -> str:
     """Where a connection comes from."""
     try:
         host, port, *_ = stream.getpeername()
@@ -33,7 +33,7 @@ class FrameError(Exception):
     """A frame is announced that is longer than any may be."""
 
 
-class Frames:
+class FrameReader:
     """What a stream is cut into; it keeps what has come, and allocates nothing for what was only announced."""
 
     def __init__(self, bytes_max: int) -> None:

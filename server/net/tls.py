@@ -19,23 +19,23 @@ from typing import Final, Never, TypeAlias
 
 from server.net.errors import ClusterError
 
-AUTHORITY: Final = "authority.pem"
+CA_CERTIFICATE: Final = "authority.pem"
 CERTIFICATE: Final = "node.pem"
 KEY: Final = "node.key"
-AUTHORITY_KEY: Final = "authority.key"
+CA_KEY: Final = "authority.key"
 """Only where the cluster makes its certificates itself."""
 
-CREDENTIALS: Final = "secure"
+CREDENTIALS_DIR: Final = "secure"
 """Where they are then, in a node's directory."""
 
-BESIDE: Final = "password"
+PASSWORD_FILE: Final = "password"  # noqa: S105  # a file name
 """So the file beside the certificates is called that clients need."""
 
 ENCRYPTED: Final = "the key is encrypted, and passphrases are not supported; decrypt it with `openssl pkey`"
 
 _EXPIRED: Final = "has expired, by this machine's clock"
 _EARLY: Final = "is not valid yet, by this machine's clock"
-_FOREIGN: Final = f"is not from the authority of {AUTHORITY}"
+_FOREIGN: Final = f"is not from the authority of {CA_CERTIFICATE}"
 _MISNAMED: Final = "is not for the name or address that was dialled"
 _BY_CODE: Final[Mapping[int, str]] = {
     9: _EARLY,
@@ -58,7 +58,7 @@ _ALERTS: Final[Mapping[str, str]] = {
 }
 
 
-Owner: TypeAlias = Callable[[bytes], str]
+DiskIdReader: TypeAlias = Callable[[bytes], str]
 """From a certificate in DER to the name of the directory whose key it shows; raises ClusterError."""
 
 
@@ -69,7 +69,7 @@ class Tls:
     network sets it.
     """
 
-    def __init__(self, directory: Path, owner: Owner | None = None) -> None:
+    def __init__(self, directory: Path, owner: DiskIdReader | None = None) -> None:
         self._directory: Final = directory
         self._owner: Final = owner
         self.trusts: Callable[[str], bool] = lambda _: True
@@ -77,7 +77,7 @@ class Tls:
         self.accepting: Final = self._newest[1]
         self.accepting.sni_callback = self._show_newest
 
-    def read_again(self) -> None:
+    def reload(self) -> None:
         """Take the files as they are now for all connections to come; raises ClusterError, and keeps what it has."""
         self._newest = _contexts(self._directory)
 
@@ -87,7 +87,7 @@ class Tls:
 
     def dial(self, stream: socket.socket) -> ssl.SSLSocket:
         """Speak TLS with a node that was dialled; raises OSError, and ClusterError when that is no member."""
-        safe = wrapped(self._newest[0], stream)
+        safe = wrap_client(self._newest[0], stream)
         try:
             self._check(safe)
         except ClusterError:
@@ -111,7 +111,7 @@ class Tls:
         return None if self._owner is None else self._owner(shown)
 
 
-def tls_from(directory: Path, owner: Owner | None = None) -> Tls:
+def tls_from(directory: Path, owner: DiskIdReader | None = None) -> Tls:
     """What the files of `directory` make possible; raises ClusterError when one of them is of no use."""
     return Tls(directory, owner)
 
@@ -119,16 +119,16 @@ def tls_from(directory: Path, owner: Owner | None = None) -> Tls:
 def _contexts(directory: Path) -> tuple[ssl.SSLContext, ssl.SSLContext]:
     """For dialling and for accepting; raises ClusterError."""
     try:
-        for name in (AUTHORITY, CERTIFICATE, KEY):
+        for name in (CA_CERTIFICATE, CERTIFICATE, KEY):
             (directory / name).read_bytes()  # OpenSSL's errors do not name the file
         dialling = _context(directory, ssl.PROTOCOL_TLS_CLIENT)
         accepting = _context(directory, ssl.PROTOCOL_TLS_SERVER)
     except OSError as error:
         raise ClusterError(f"{error.filename or directory} cannot be read: {(error.strerror or '').lower()}.") from None
     try:
-        _shake_own_hand(dialling, accepting)
+        _handshake_with_self(dialling, accepting)
     except ssl.SSLError as error:
-        raise ClusterError(f"{directory / CERTIFICATE}: {trouble(error, 'this certificate')}.") from None
+        raise ClusterError(f"{directory / CERTIFICATE}: {describe_tls_error(error, 'this certificate')}.") from None
     return dialling, accepting
 
 
@@ -144,9 +144,9 @@ def _context(directory: Path, protocol: int) -> ssl.SSLContext:
     context.options |= getattr(ssl, "OP_IGNORE_UNEXPECTED_EOF", 0)
     context.verify_mode = ssl.CERT_REQUIRED if protocol == ssl.PROTOCOL_TLS_CLIENT else ssl.CERT_OPTIONAL
     try:
-        context.load_verify_locations(directory / AUTHORITY)
+        context.load_verify_locations(directory / CA_CERTIFICATE)
     except ssl.SSLError:
-        raise ClusterError(f"{directory / AUTHORITY} holds no certificate.") from None
+        raise ClusterError(f"{directory / CA_CERTIFICATE} holds no certificate.") from None
     try:
         context.load_cert_chain(directory / CERTIFICATE, directory / KEY, password=refuse_passphrase)
     except ssl.SSLError as error:
@@ -156,7 +156,7 @@ def _context(directory: Path, protocol: int) -> ssl.SSLContext:
     return context
 
 
-def _shake_own_hand(dialling: ssl.SSLContext, accepting: ssl.SSLContext) -> None:
+def _handshake_with_self(dialling: ssl.SSLContext, accepting: ssl.SSLContext) -> None:
     """Nobody else will accept a certificate that this node does not accept: raises SSLError."""
     up, down = ssl.MemoryBIO(), ssl.MemoryBIO()
     client = dialling.wrap_bio(down, up)
@@ -168,13 +168,13 @@ def _shake_own_hand(dialling: ssl.SSLContext, accepting: ssl.SSLContext) -> None
             continue
 
 
-def wrapped(context: ssl.SSLContext, stream: socket.socket) -> ssl.SSLSocket:
+def wrap_client(context: ssl.SSLContext, stream: socket.socket) -> ssl.SSLSocket:
     """Speak TLS on a connection that was dialled; raises OSError."""
     stream.getpeername()  # where the other side has gone already, Python forgets to close what it makes
     return context.wrap_socket(stream)
 
 
-def trouble(error: ssl.SSLError, whose: str = "its certificate") -> str:
+def describe_tls_error(error: ssl.SSLError, whose: str = "its certificate") -> str:
     """What is wrong, for people."""
     if isinstance(error, ssl.SSLCertVerificationError):
         return f"{whose} {_BY_CODE.get(error.verify_code, error.verify_message)}"

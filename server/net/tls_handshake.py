@@ -11,12 +11,12 @@ from typing import Final
 
 from actors.clock import now
 from messages.ids import Instant
-from server.net.hello import MAGIC, TLS_BEGINS, Refusal, written
+from server.net.hello import MAGIC, TLS_FIRST_BYTE, Refusal, encode_hello
 from server.net.poller import READ, WRITE, poller
-from server.net.streams import SLICE_BYTES, Waker, peer
-from server.net.tls import trouble
+from server.net.streams import SLICE_BYTES, Waker, remote_address
+from server.net.tls import describe_tls_error
 
-HANDSHAKE_S: Final = 10.0
+HANDSHAKE_TIMEOUT_S: Final = 10.0
 HANDSHAKES_MAX: Final = 1024
 """So many may be under way; when one more comes, the oldest is given up."""
 
@@ -24,7 +24,7 @@ ONLY_TLS: Final = "this node speaks TLS only"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Unsafe:
+class FailedHandshake:
     """Somebody with whom there can be no TLS."""
 
     origin: str
@@ -32,7 +32,7 @@ class Unsafe:
 
 
 @dataclass(slots=True, kw_only=True)
-class _Coming:
+class _PendingHandshake:
     """Somebody who is not done yet."""
 
     stream: socket.socket
@@ -42,28 +42,28 @@ class _Coming:
     since: Instant
 
 
-class Handshakes:
+class TlsHandshaker:
     """`take` and `done` are for the core's thread, which is woken by `wake`."""
 
     def __init__(self, context: ssl.SSLContext, wake: Callable[[], None]) -> None:
         self._context: Final = context
         self._wake: Final = wake
-        self._coming: Final[queue.SimpleQueue[_Coming | None]] = queue.SimpleQueue()
-        self._done: Final[queue.SimpleQueue[socket.socket | Unsafe]] = queue.SimpleQueue()
+        self._coming: Final[queue.SimpleQueue[_PendingHandshake | None]] = queue.SimpleQueue()
+        self._done: Final[queue.SimpleQueue[socket.socket | FailedHandshake]] = queue.SimpleQueue()
         self._waker: Final = Waker()
         self._poller: Final = poller()
         self._poller.register(self._waker.fileno(), READ)
-        self._open: Final[dict[int, _Coming]] = {}
+        self._open: Final[dict[int, _PendingHandshake]] = {}
         """By descriptor, in the order in which they came."""
         self._thread: Final = threading.Thread(target=self._run, name="handshakes", daemon=True)
         self._thread.start()
 
     def take(self, stream: socket.socket, at: Instant) -> None:
         """Begin with a connection that has come."""
-        self._coming.put(_Coming(stream=stream, origin=peer(stream), since=at))
+        self._coming.put(_PendingHandshake(stream=stream, origin=remote_address(stream), since=at))
         self._waker.wake()
 
-    def done(self) -> Iterator[socket.socket | Unsafe]:
+    def done(self) -> Iterator[socket.socket | FailedHandshake]:
         """Whoever is ready to speak now, and who never will be."""
         with contextlib.suppress(queue.Empty):
             while True:
@@ -87,7 +87,7 @@ class Handshakes:
                     self._waker.rest()
                 else:
                     self._go_on(fd)
-            self._give_up(Instant(now() - HANDSHAKE_S))
+            self._give_up(Instant(now() - HANDSHAKE_TIMEOUT_S))
 
     def _enter(self) -> bool:
         """Take those who have come; False when it is over."""
@@ -103,7 +103,7 @@ class Handshakes:
             return False
         return True
 
-    def _leave(self, fd: int) -> _Coming:
+    def _leave(self, fd: int) -> _PendingHandshake:
         with contextlib.suppress(OSError):  # `wrap_socket` closes a connection that was reset, which unregisters it
             self._poller.unregister(fd)
         return self._open.pop(fd)
@@ -119,7 +119,7 @@ class Handshakes:
         try:
             if not isinstance(stream, ssl.SSLSocket):
                 begin = stream.recv(1, socket.MSG_PEEK)
-                if begin and begin[0] != TLS_BEGINS:
+                if begin and begin[0] != TLS_FIRST_BYTE:
                     self._refuse(fd, begin)
                     return
                 stream = coming.stream = self._wrapped(stream)
@@ -129,7 +129,7 @@ class Handshakes:
         except ssl.SSLWantWriteError:
             self._poller.modify(fd, WRITE)
         except ssl.SSLError as error:
-            self._end(fd, trouble(error))
+            self._end(fd, describe_tls_error(error))
         except OSError:
             self._leave(fd).stream.close()
         else:
@@ -144,11 +144,11 @@ class Handshakes:
         stream = self._open[fd].stream
         stream.recv(SLICE_BYTES)
         is_node = begin[0] == MAGIC[0]
-        stream.send(written(Refusal(reason=ONLY_TLS)) if is_node else f"-ERR {ONLY_TLS}\r\n".encode())
+        stream.send(encode_hello(Refusal(reason=ONLY_TLS)) if is_node else f"-ERR {ONLY_TLS}\r\n".encode())
         self._end(fd, "it speaks no TLS, and this node speaks nothing else")
 
     def _end(self, fd: int, reason: str) -> None:
         coming = self._leave(fd)
-        self._done.put(Unsafe(origin=coming.origin, reason=reason))
+        self._done.put(FailedHandshake(origin=coming.origin, reason=reason))
         coming.stream.close()
         self._wake()

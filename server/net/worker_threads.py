@@ -8,46 +8,46 @@ from collections.abc import Callable
 from typing import Final, Generic, TypeVar
 
 from server.net.errors import ClusterError
-from server.net.hello import Refusal, written
+from server.net.hello import Refusal, encode_hello
 
-SILENT_S: Final = 30.0
+SOCKET_TIMEOUT_S: Final = 30.0
 """Who takes nothing for so long has gone."""
 
-VISITORS_MAX: Final = 8
+WORKERS_MAX: Final = 8
 
 _LOG: Final = logging.getLogger("request.failed")
 
-Asked = TypeVar("Asked")
+Request = TypeVar("Request")
 
 
-class Visitors(Generic[Asked]):
-    """`attend` answers one of them, and raises ClusterError, or TimeoutError, for a refusal; `name` is for threads."""
+class WorkerThreads(Generic[Request]):
+    """`handle` answers one of them, and raises ClusterError, or TimeoutError, for a refusal; `name` is for threads."""
 
-    def __init__(self, name: str, attend: Callable[[socket.socket, Asked], None]) -> None:
+    def __init__(self, name: str, handle: Callable[[socket.socket, Request], None]) -> None:
         self._name: Final = name
-        self._answer: Final = attend
-        self._room: Final = threading.Semaphore(VISITORS_MAX)
+        self._answer: Final = handle
+        self._room: Final = threading.Semaphore(WORKERS_MAX)
 
-    def take(self, stream: socket.socket, asked: Asked) -> None:
+    def take(self, stream: socket.socket, asked: Request) -> None:
         """Take a connection over; for the core's thread."""
         if not self._room.acquire(blocking=False):
             stream.close()
             return
         try:
-            threading.Thread(target=self._attend, args=(stream, asked), name=self._name, daemon=True).start()
+            threading.Thread(target=self._handle, args=(stream, asked), name=self._name, daemon=True).start()
         except RuntimeError as error:  # the process has reached its limit of threads
             _LOG.warning("Cannot serve a %s request: %s.", self._name, error)
             self._room.release()
             stream.close()
 
-    def _attend(self, stream: socket.socket, asked: Asked) -> None:
+    def _handle(self, stream: socket.socket, asked: Request) -> None:
         try:
             with contextlib.suppress(OSError), stream:
-                stream.settimeout(SILENT_S)
+                stream.settimeout(SOCKET_TIMEOUT_S)
                 try:
                     self._answer(stream, asked)
                 except (ClusterError, TimeoutError) as error:
-                    stream.sendall(written(Refusal(reason=str(error))))
+                    stream.sendall(encode_hello(Refusal(reason=str(error))))
         except Exception:  # noqa: BLE001  # one request fails, and the node continues
             _LOG.exception("Cannot serve a %s request: unexpected error.", self._name)
         finally:

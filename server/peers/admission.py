@@ -17,37 +17,37 @@ from server.net.address import Address
 from server.net.errors import ClusterError
 from server.net.hello import (
     MEMBERS,
-    Backup,
-    Founded,
-    Founder,
-    Greeting,
-    Joiner,
-    Later,
-    Link,
-    Newcomer,
+    BackupRequest,
+    BootstrapRequest,
+    ClusterInfo,
+    Hello,
+    HelloReply,
+    InvitedJoinRequest,
+    JoinRequest,
+    LinkRequest,
+    PeerInfo,
     Refusal,
-    Reply,
-    Sender,
+    RetryLater,
     Welcome,
-    other_protocol,
+    protocol_mismatch,
 )
-from server.peers.identity import Identity, members
-from server.peers.member_registry import Register
+from server.peers.identity import Identity, member_infos
+from server.peers.member_registry import MemberRegistry
 
-Word: TypeAlias = Literal["member", "stranger", "unclear"]
+Membership: TypeAlias = Literal["member", "stranger", "unclear"]
 """`unclear`: others are being asked."""
 
-STRANGERS_MAX: Final = 100
+NON_MEMBERS_MAX: Final = 100
 
 
-class Vouching:
+class MembershipVerifier:
     """`ask` asks a member who belongs to the cluster, and may take a while; raises ClusterError.
 
     All but the asking is for any thread, and answers at once.
     """
 
-    def __init__(self, register: Register, ask: Callable[[Address], Founded]) -> None:
-        self._register: Final = register
+    def __init__(self, registry: MemberRegistry, ask: Callable[[Address], ClusterInfo]) -> None:
+        self._registry: Final = registry
         self._ask: Final = ask
         self._named: dict[str, NodeId] = {}
         """By the name of his directory, whom others have named."""
@@ -57,13 +57,13 @@ class Vouching:
 
     def trusts(self, disk: str) -> bool:
         """Whether that directory is known to be a member's."""
-        identity = self._register.identity
+        identity = self._registry.identity
         if disk in identity.disks.values():
             return True
         node = self._named.get(disk)
         return node is not None and not identity.has_removed(node)
 
-    def word_for(self, disk: str) -> Word:
+    def membership_of(self, disk: str) -> Membership:
         """The same; who is not known is asked about, for the next time."""
         if self.trusts(disk):
             return "member"
@@ -74,18 +74,18 @@ class Vouching:
     def _ask_about(self, disk: str) -> None:
         """All are asked, for one who is behind himself knows no more."""
         try:
-            said, is_alone = [*self._said()], len(self._register.identity.members) == 1
+            said, is_alone = [*self._said()], len(self._registry.identity.members) == 1
             self._named = {member.disk: NodeId(member.node) for founded in said for member in founded.members}
             self._strangers.pop(disk, None)
             if (said or is_alone) and not self.trusts(disk):
                 self._strangers[disk] = None
-                if len(self._strangers) > STRANGERS_MAX:
+                if len(self._strangers) > NON_MEMBERS_MAX:
                     del self._strangers[next(iter(self._strangers))]
         finally:
             self._asking.release()
 
-    def _said(self) -> Iterator[Founded]:
-        identity = self._register.identity
+    def _said(self) -> Iterator[ClusterInfo]:
+        identity = self._registry.identity
         for node, address in identity.members.items():
             if node != identity.node:
                 try:
@@ -96,7 +96,7 @@ class Vouching:
                     yield founded
 
 
-def nobody(joiner: Joiner) -> Reply:
+def refuse_join(joiner: JoinRequest) -> HelloReply:
     """Where nobody can join."""
     return Refusal(reason=f"{joiner.address} cannot join here")
 
@@ -105,44 +105,44 @@ class Admission:
     """Who this node is, and what it objects to in others. Each objection names both sides: both of them read it.
 
     `join` answers who wants to be a member; `others` says where those are that are linked to this node. Where nodes are
-    known by their keys, `word_for` says whether the directory with a name like that is a member's.
+    known by their keys, `membership_of` says whether the directory with a name like that is a member's.
     """
 
     def __init__(
         self,
-        register: Register,
-        me: Sender,
-        join: Callable[[Joiner], Reply] = nobody,
+        registry: MemberRegistry,
+        me: PeerInfo,
+        join: Callable[[JoinRequest], HelloReply] = refuse_join,
         others: Callable[[], Mapping[NodeId, str]] = dict,
-        word_for: Callable[[str], Word] = lambda _: "member",
+        membership_of: Callable[[str], Membership] = lambda _: "member",
     ) -> None:
         self.me: Final = me
-        self._register: Final = register
+        self._registry: Final = registry
         self._join: Final = join
         self._others: Final = others
-        self._word_for: Final = word_for
+        self._membership_of: Final = membership_of
 
-    def reply(self, greeting: Greeting, owner: str | None = None) -> Reply:
+    def reply(self, hello: Hello, owner: str | None = None) -> HelloReply:
         """Let in who belongs here, and tell who wants to found a cluster of the one that there is.
 
         `owner` is whose key was shown, where nodes are known by their keys.
         """
-        if isinstance(greeting, Backup | Newcomer):
+        if isinstance(hello, BackupRequest | InvitedJoinRequest):
             raise ClusterError("this cannot be had here")
-        if isinstance(greeting, Link):
-            return self._linked(greeting.sender, owner)
-        if self._is_unclear(greeting.address, owner):
-            return Later(reason=self._asks_about(greeting.address))
-        if isinstance(greeting, Founder):
-            return self.founded()
-        if wrong := other_protocol(greeting.protocol, greeting.address, self.me.address):
+        if isinstance(hello, LinkRequest):
+            return self._linked(hello.sender, owner)
+        if self._is_unclear(hello.address, owner):
+            return RetryLater(reason=self._asks_about(hello.address))
+        if isinstance(hello, BootstrapRequest):
+            return self.cluster_info()
+        if wrong := protocol_mismatch(hello.protocol, hello.address, self.me.address):
             raise ClusterError(wrong)
-        if (removed := self._register.identity.removed.get(greeting.disk)) is not None:
+        if (removed := self._registry.identity.removed.get(hello.disk)) is not None:
             return Refusal(reason=f"node {removed} was removed; to join again, start with a new directory")
-        Address.parse(greeting.address)  # all members read it in the log, and none could go on with what is no address
-        return self._join(greeting)
+        Address.parse(hello.address)  # all members read it in the log, and none could go on with what is no address
+        return self._join(hello)
 
-    def _linked(self, sender: Sender, owner: str | None) -> Reply:
+    def _linked(self, sender: PeerInfo, owner: str | None) -> HelloReply:
         if self.has_removed(sender):
             return Refusal(reason=f"node {sender.node} was removed from this cluster", is_final=True)
         if objection := self.objection(sender, owner):
@@ -156,7 +156,7 @@ class Admission:
 
         Raises ClusterError when it is no member.
         """
-        word = "member" if owner is None else self._word_for(owner)
+        word = "member" if owner is None else self._membership_of(owner)
         if word == "stranger":
             raise ClusterError(
                 f"{address} shows the key of no member; `typed-raft invite {self.me.address}` says how to join"
@@ -166,26 +166,26 @@ class Admission:
     def _asks_about(self, address: str) -> str:
         return f"{self.me.address} asks the others whether {address} is a member"
 
-    def founded(self) -> Founded:
+    def cluster_info(self) -> ClusterInfo:
         """Who belongs to this cluster."""
-        who = self._register.identity
-        return Founded(cluster=self.me.cluster, members=members(who), configuration=who.configuration)
+        who = self._registry.identity
+        return ClusterInfo(cluster=self.me.cluster, members=member_infos(who), configuration=who.configuration)
 
-    def has_removed(self, other: Sender) -> bool:
+    def has_removed(self, other: PeerInfo) -> bool:
         """Whether `other` was a member once, and is no more."""
-        return other.cluster == self.me.cluster and self._register.identity.has_removed(NodeId(other.node))
+        return other.cluster == self.me.cluster and self._registry.identity.has_removed(NodeId(other.node))
 
-    def has_outlived(self, other: Sender) -> bool:
+    def is_obsolete(self, other: PeerInfo) -> bool:
         """Whether the cluster has gone on without `other`, or to a version of the data that it does not know."""
         return self.has_removed(other) or self._outdated(other) is not None
 
-    def _outdated(self, other: Sender) -> str | None:
-        return outdated(other.address, other.knows, version_of(self._register.identity.last_configuration))
+    def _outdated(self, other: PeerInfo) -> str | None:
+        return outdated(other.address, other.knows, version_of(self._registry.identity.last_configuration))
 
-    def objection(self, other: Sender, owner: str | None = None) -> str | None:
+    def objection(self, other: PeerInfo, owner: str | None = None) -> str | None:
         """What is wrong with `other`, who has shown the key of `owner`; None when nothing is."""
-        me, who = self.me, self._register.identity
-        if wrong := other_protocol(other.protocol, other.address, me.address):
+        me, who = self.me, self._registry.identity
+        if wrong := protocol_mismatch(other.protocol, other.address, me.address):
             return wrong
         if other.cluster != me.cluster:
             return (
@@ -197,11 +197,11 @@ class Admission:
         if wrong := self._outdated(other):
             return wrong
         if other.node == me.node and other.disk == me.disk and other.process != me.process:
-            return copied(other, me.address)
-        return _other_name(other, who, owner)
+            return duplicate_node_reason(other, me.address)
+        return _identity_mismatch(other, who, owner)
 
 
-def _other_name(other: Sender, who: Identity, owner: str | None) -> str | None:
+def _identity_mismatch(other: PeerInfo, who: Identity, owner: str | None) -> str | None:
     """What is wrong with the name that a node of this cluster gives; it may be newer than all that is known here."""
     if owner not in {None, other.disk}:
         return f"{other.address} shows the key of another directory than that of node {other.node}"
@@ -217,7 +217,7 @@ def _other_name(other: Sender, who: Identity, owner: str | None) -> str | None:
     return None
 
 
-def copied(other: Sender, address: str) -> str:
+def duplicate_node_reason(other: PeerInfo, address: str) -> str:
     """Two processes have the same directory, or copies of it."""
     return (
         f"{other.address} and {address} both run as node {other.node}, so one has a copy of the other's directory; "

@@ -14,8 +14,8 @@ from messages.members import Configuration
 from messages.store import TimeOfDay
 from util.log_message import LogMessage
 
-APART_MS: Final = 1000
-TOLD: Final = 30
+SKEW_WARNING_MS: Final = 1000
+SAMPLES: Final = 30
 """So many times of day are looked at together: what is late on its way makes the other clock seem to be behind."""
 
 
@@ -28,11 +28,11 @@ class Timekeeper:
     """Runs a `ClusterClock` on this machine's clocks, and logs what an operator must know of it; thread-safe."""
 
     def __init__(
-        self, me: NodeId, configuration: Configuration, audit: FilteringBoundLogger, say: Callable[[str], None]
+        self, me: NodeId, configuration: Configuration, audit: FilteringBoundLogger, log: Callable[[str], None]
     ) -> None:
         self._clock: Final = ClusterClock(me, _voters(configuration))
         self._audit: Final = audit
-        self._say: Final = say
+        self._log: Final = log
         self._lock: Final = threading.Lock()
         self._time = TimeOfDay(at=Instant(0.0), unix_ms=0, has_majority=False)
         self.tell_store: Callable[[TimeOfDay], None] = lambda _: None
@@ -60,10 +60,10 @@ class Timekeeper:
                 self.tell_store(after)
             cluster_ms = self._clock.cluster_ms(at)
         if after is not None and after.has_majority:
-            self._log(before, after)
+            self._log_change(before, after)
         return wall, cluster_ms
 
-    def _log(self, before: TimeOfDay, after: TimeOfDay) -> None:
+    def _log_change(self, before: TimeOfDay, after: TimeOfDay) -> None:
         was_uncertain = before.has_majority and before.uncertainty_ms > 0
         if after.uncertainty_ms:
             if not was_uncertain:
@@ -72,26 +72,26 @@ class Timekeeper:
                     f"The clocks of the reachable voters differ by {after.uncertainty_ms / 1000:.1f} s, and no "
                     "majority agrees: keys may expire that much late. Correct the wrong clock, or start more voters."
                 )
-                self._say(LogMessage("warning", "clock.uncertain", text, uncertainty_ms=after.uncertainty_ms))
+                self._log(LogMessage("warning", "clock.uncertain", text, uncertainty_ms=after.uncertainty_ms))
         elif was_uncertain:
             self._audit.info("clock.agreed")
-            self._say(LogMessage("info", "clock.agreed", "A majority of the voters' clocks agrees now."))
-        elif before.has_majority and abs(by_ms := step_ms(before, after)) > APART_MS:
+            self._log(LogMessage("info", "clock.agreed", "A majority of the voters' clocks agrees now."))
+        elif before.has_majority and abs(by_ms := step_ms(before, after)) > SKEW_WARNING_MS:
             self._audit.warning("clock.stepped", by_ms=by_ms)
             text = f"Cluster time on this node was stepped by {by_ms / 1000:+.1f} s to follow the voters' clocks."
-            self._say(LogMessage("warning", "clock.stepped", text, by_ms=by_ms))
+            self._log(LogMessage("warning", "clock.stepped", text, by_ms=by_ms))
 
 
 def _voters(configuration: Configuration) -> list[NodeId]:
     return [NodeId(member.node) for member in configuration.members if member.standing == "voter"]
 
 
-class Clocks:
-    """Compares the time of day that other nodes tell with that of this one; `say` is told once where they differ."""
+class ClockSkewDetector:
+    """Compares the time of day that other nodes tell with that of this one; `log` is told once where they differ."""
 
-    def __init__(self, audit: FilteringBoundLogger, say: Callable[[str], None]) -> None:
+    def __init__(self, audit: FilteringBoundLogger, log: Callable[[str], None]) -> None:
         self._audit: Final = audit
-        self._say: Final = say
+        self._log: Final = log
         self._told: Final[dict[NodeId, list[int]]] = {}
         self.ahead_ms: Final[dict[NodeId, int]] = {}
         """By how much the clocks of other nodes are ahead, where that is more than a second, or less than minus one."""
@@ -102,22 +102,22 @@ class Clocks:
             return
         told = self._told.setdefault(node, [])
         told.append(theirs_ms - ours_ms)
-        if len(told) == TOLD:
+        if len(told) == SAMPLES:
             self._judge(node, max(told))
             told.clear()
 
     def _judge(self, node: NodeId, ahead_ms: int) -> None:
-        if abs(ahead_ms) <= APART_MS:
+        if abs(ahead_ms) <= SKEW_WARNING_MS:
             self.ahead_ms.pop(node, None)
             return
         is_known = node in self.ahead_ms
         self.ahead_ms[node] = ahead_ms
         if not is_known:
             self._audit.warning("clock.differs", peer=node, ahead_ms=ahead_ms)
-            text = f"{described(node, ahead_ms)} this node's; synchronize the machines' clocks."
-            self._say(LogMessage("warning", "clock.differs", text, peer=node, ahead_ms=ahead_ms))
+            text = f"{describe_skew(node, ahead_ms)} this node's; synchronize the machines' clocks."
+            self._log(LogMessage("warning", "clock.differs", text, peer=node, ahead_ms=ahead_ms))
 
 
-def described(node: str, ahead_ms: int) -> str:
+def describe_skew(node: str, ahead_ms: int) -> str:
     """The beginning of a sentence, which ends with another node."""
     return f"The clock of node {node} is {abs(ahead_ms) / 1000:.1f} s {'ahead of' if ahead_ms > 0 else 'behind'}"

@@ -9,7 +9,7 @@
 always replaced as a whole, so that after a crash there is the one before or the one behind.
 
 Once members have changed, `configuration` is the latest that is known to be committed, as the log has it
-(`messages.members`); `members` says where each was reached last. `removed` has the disks of those that were members,
+(`messages.members`); `member_infos` says where each was reached last. `removed` has the disks of those that were members,
 each with its name: none of them ever is again. While `begun` is false, the node has promised nothing.
 """
 
@@ -26,7 +26,7 @@ from messages.members import Configuration, at_version
 from messages.members import Member as member  # noqa: N813  # the other one is that of first frames
 from server.net.address import Address
 from server.net.errors import ClusterError
-from server.net.hello import Member
+from server.net.hello import MemberInfo
 from storage.atomic_file import keep
 from storage.schema import PRIVATE, sync
 
@@ -42,7 +42,7 @@ REMOVED_MAX: Final = 1000
 class Identity:
     """Who a node is, for good, and who else belongs to its cluster as far as it knows.
 
-    `members` are all nodes of the cluster, this one included, each with the address under which it was last known.
+    `member_infos` are all nodes of the cluster, this one included, each with the address under which it was last known.
     `disks` says which directory belongs to which of them. `configuration` is None while they are the founders.
     `removed` says of directories whose they were, as far as this node has seen them go.
     """
@@ -75,7 +75,7 @@ class Identity:
         known = self.last_configuration
         return node not in self.members and int(node, 16) < known.next
 
-    def configured(self, configuration: Configuration) -> "Identity":
+    def with_configuration(self, configuration: Configuration) -> "Identity":
         """The same node, in a cluster of other members; who has said lately where he is stays there."""
         before = {each.node: each.address for each in self.last_configuration.members}
         addresses = {
@@ -95,7 +95,7 @@ class _File(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     disk: str
     cluster: str = ""
     node: str = ""
-    members: tuple[Member, ...] = ()
+    members: tuple[MemberInfo, ...] = ()
     configuration: Configuration | None = None
     removed: dict[str, NodeId] = {}
     begun: bool = True
@@ -103,7 +103,7 @@ class _File(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """It was to become a member of a cluster that there is, and belongs to none yet."""
 
 
-class Papers:
+class IdentityFile:
     """The file `node.json` in the directory of one node; whatever is wrong with it raises ClusterError."""
 
     def __init__(self, directory: Path, disk: str | None = None) -> None:
@@ -128,7 +128,7 @@ class Papers:
         known = self._read()
         if known is None or not known.cluster:
             return None
-        who = identity(known.cluster, known.disk, known.members, known.configuration)
+        who = identity_of(known.cluster, known.disk, known.members, known.configuration)
         return None if who is None else replace(who, removed=known.removed)
 
     @property
@@ -137,24 +137,24 @@ class Papers:
         known = self._read()
         return known is not None and bool(known.cluster) and known.begun
 
-    def join(self) -> None:
+    def mark_joining(self) -> None:
         """Return when it is durable that this directory is to join a cluster; from now on, it founds none."""
         self._write(_File(format=1, disk=self.disk, joins=True))
 
     @property
-    def is_to_join(self) -> bool:
+    def is_joining(self) -> bool:
         """Whether it was, and belongs to none yet."""
         known = self._read()
         return known is not None and known.joins
 
-    def keep(self, who: Identity, *, has_begun: bool = True) -> None:
+    def save(self, who: Identity, *, has_begun: bool = True) -> None:
         """Return when `who` is durable."""
         content = _File(
             format=1 if who.configuration is None else FORMAT,
             disk=self.disk,
             cluster=who.cluster,
             node=who.node,
-            members=members(who),
+            members=member_infos(who),
             configuration=who.configuration,
             removed=dict(who.removed),
             begun=has_begun,
@@ -184,8 +184,8 @@ class Papers:
             raise ClusterError(f"{path} cannot be written: {error.strerror}.") from None
 
 
-def identity(
-    cluster: str, disk: str, known: tuple[Member, ...], configuration: Configuration | None = None
+def identity_of(
+    cluster: str, disk: str, known: tuple[MemberInfo, ...], configuration: Configuration | None = None
 ) -> Identity | None:
     """Who the one of the `known` members is that has `disk`; None when nobody has it."""
     me = next((each.node for each in known if each.disk == disk), None)
@@ -200,6 +200,8 @@ def identity(
     )
 
 
-def members(who: Identity) -> tuple[Member, ...]:
+def member_infos(who: Identity) -> tuple[MemberInfo, ...]:
     """All nodes of a cluster, as files and first frames have them."""
-    return tuple(Member(node=node, disk=who.disks[node], address=str(address)) for node, address in who.members.items())
+    return tuple(
+        MemberInfo(node=node, disk=who.disks[node], address=str(address)) for node, address in who.members.items()
+    )

@@ -18,22 +18,22 @@ from messages.ids import NodeId
 from server.net.errors import ClusterError
 from server.net.hello import Lane
 from server.net.streams import SLICE_BYTES, WOULD_BLOCK, Outbox, Waker, frame
-from server.peers.dialer import SILENT_S
+from server.peers.dialer import IDLE_TIMEOUT_S
 from util.log_message import LogMessage
 
-PATIENCE_S: Final = 2.0
+OUTAGE_LOG_DELAY_S: Final = 2.0
 """People hear of an absence that lasts longer: a node that is started again is soon back."""
 
 REASONS_MAX: Final = 8
 
 
-class News:
+class LinkStateLogger:
     """Tells the trail at once, and people of what lasts; each reason once, until the link was up for a while."""
 
-    def __init__(self, node: NodeId, audit: FilteringBoundLogger, say: Callable[[str], None]) -> None:
+    def __init__(self, node: NodeId, audit: FilteringBoundLogger, log: Callable[[str], None]) -> None:
         self._node: Final = node
         self._audit: Final = audit
-        self._say: Final = say
+        self._log: Final = log
         self._reasons: Final[set[str]] = set()
         self._said: Final[set[str]] = set()
         self._is_down = True
@@ -48,12 +48,12 @@ class News:
             self._audit.info("link.up")
         if self._is_missed:
             self._is_missed = False
-            self._say(LogMessage("info", "peer.connected", f"Connected to node {self._node}.", peer=self._node))
+            self._log(LogMessage("info", "peer.connected", f"Connected to node {self._node}.", peer=self._node))
 
     def lost(self, reason: str, lasted_s: float) -> None:
         """It was linked for so long, and is no more."""
         self._since = time.monotonic()
-        if lasted_s > PATIENCE_S:
+        if lasted_s > OUTAGE_LOG_DELAY_S:
             self._reasons.clear()
             self._said.clear()
         self.down(reason)
@@ -64,24 +64,24 @@ class News:
             self._reasons.add(reason)
             self._is_down = True
             self._audit.warning("link.down", reason=reason)
-        if time.monotonic() - self._since < PATIENCE_S:
+        if time.monotonic() - self._since < OUTAGE_LOG_DELAY_S:
             return
         if reason not in self._said and len(self._said) < REASONS_MAX:
             self._said.add(reason)
             self._is_missed = True
             text = f"Cannot reach node {self._node}: {reason}."
-            self._say(LogMessage("warning", "peer.unreachable", text, peer=self._node, reason=reason))
+            self._log(LogMessage("warning", "peer.unreachable", text, peer=self._node, reason=reason))
 
 
-PAUSE_S: Final = (0.1, 0.5)
+RECONNECT_DELAY_S: Final = (0.1, 0.5)
 """Between two attempts to reach a node, from - to: so that not all dial at once."""
 
-SIGN_OF_LIFE: Final = frame(b"")
-SIGN_S: Final = 1.0
+KEEPALIVE: Final = frame(b"")
+KEEPALIVE_INTERVAL_S: Final = 1.0
 """Who is linked says at least so often that he is there: an empty frame."""
 
 
-class Link:
+class OutboundLink:
     """One connection to another node, which it dials again for as long as it takes; only for sending.
 
     What cannot be sent at once waits in a queue of about `bytes_max`. While there is no connection, or the queue is
@@ -97,7 +97,7 @@ class Link:
         connect: Callable[[NodeId, Lane], socket.socket],
         bytes_max: int,
         audit: FilteringBoundLogger,
-        say: Callable[[str], None],
+        log: Callable[[str], None],
         renewed: Callable[[float], None] = lambda _: None,
     ) -> None:
         """`renewed` is told when a connection takes the place of one that was lost at that time."""
@@ -106,7 +106,7 @@ class Link:
         self._connect: Final = connect
         self._bytes_max: Final = bytes_max
         self._audit: Final = audit.bind(peer=node, lane=lane)
-        self._news: Final = News(node, self._audit, say)
+        self._state_log: Final = LinkStateLogger(node, self._audit, log)
         self._renewed: Final = renewed
         self._lock: Final = threading.Lock()
         self._stream: socket.socket | None = None
@@ -225,12 +225,12 @@ class Link:
             try:
                 stream = self._connect(self._node, self._lane)
             except ClusterError as error:
-                self._news.down(str(error))
+                self._state_log.down(str(error))
             except Exception as error:  # noqa: BLE001  # it is logged, and a failed attempt leaves no state behind
-                self._news.down(f"unexpected error: {error!r}")
+                self._state_log.down(f"unexpected error: {error!r}")
             else:
                 self._use(stream)
-            self._hurry.wait(random.uniform(*PAUSE_S))
+            self._hurry.wait(random.uniform(*RECONNECT_DELAY_S))
         self._waker.close()
 
     def _use(self, stream: socket.socket) -> None:
@@ -240,7 +240,7 @@ class Link:
         with self._lock:
             self._stream, self._outbox, self._lost, self._moved_at = stream, Outbox(), "", begun
             self._begun = begun
-        self._news.up()
+        self._state_log.up()
         if self._ended_at is not None:
             self._renewed(self._ended_at)
         reason = self._attend(stream)
@@ -250,7 +250,7 @@ class Link:
             stream.close()
         self._ended_at = time.monotonic()
         if not self._is_closed:
-            self._news.lost(reason, time.monotonic() - begun)
+            self._state_log.lost(reason, time.monotonic() - begun)
 
     def _attend(self, stream: socket.socket) -> str:
         """Send what others could not send at once, and signs of life; returns why the connection is lost."""
@@ -259,12 +259,12 @@ class Link:
         while not self._is_closed:
             self._write_next()
             watched.register(stream, select.POLLIN | (select.POLLOUT if self._outbox.size else 0))
-            ready = dict(watched.poll(SIGN_S * 1000))
+            ready = dict(watched.poll(KEEPALIVE_INTERVAL_S * 1000))
             if self._waker.fileno() in ready:
                 self._waker.rest()
             with self._lock:
                 if not ready:
-                    self._outbox.put(SIGN_OF_LIFE)
+                    self._outbox.put(KEEPALIVE)
                 if self._outbox.size:
                     self._flush(stream)
                 if lost := self._lost or self._ended(stream):
@@ -276,7 +276,7 @@ class Link:
         now = time.monotonic()
         if not self._outbox.size:
             self._moved_at = now
-        elif now - self._moved_at > SILENT_S:
+        elif now - self._moved_at > IDLE_TIMEOUT_S:
             return "it takes nothing any more"
         try:
             return "" if stream.recv(SLICE_BYTES) else "it has closed the connection"

@@ -5,7 +5,7 @@ other one. Each node tells the others several times a second whom it hears, and 
 knows whether he is heard, also when a connection stays open and nothing passes.
 
 Between nodes that both name the feature `detours` in their first frames, a frame may begin with one of two bytes, with
-which no message begins: `SIGHT`, before such a telling, and `ONWARD`, before the name of a node and a message for it.
+which no message begins: `REPORT_PREFIX`, before such a telling, and `RELAY_PREFIX`, before the name of a node and a message for it.
 """
 
 from collections.abc import Iterable, Mapping
@@ -15,18 +15,18 @@ import msgspec
 
 from messages.ids import Instant, NodeId, WireNodeId
 
-FEATURE: Final = "detours"
+RELAY_FEATURE: Final = "detours"
 
-SIGHT: Final = b"\x01"
-ONWARD: Final = b"\x02"
-SIGHTS_EVERY_S: Final = 0.1
-HEARD_S: Final = 0.4
+REPORT_PREFIX: Final = b"\x01"
+RELAY_PREFIX: Final = b"\x02"
+REPORT_INTERVAL_S: Final = 0.1
+REPORT_TIMEOUT_S: Final = 0.4
 """Who has told nothing for so long is not heard."""
 
 _Milliseconds: TypeAlias = Annotated[int, msgspec.Meta(ge=-(2**53), le=2**53)]
 
 
-class Sight(msgspec.Struct, frozen=True, kw_only=True):
+class ReachabilityReport(msgspec.Struct, frozen=True, kw_only=True):
     """Whom `node` hears, and whom those hear, as they have told it."""
 
     node: WireNodeId
@@ -37,26 +37,26 @@ class Sight(msgspec.Struct, frozen=True, kw_only=True):
     """The sender's cluster time; 0 if it has none."""
 
 
-_decode: Final = msgspec.json.Decoder(Sight).decode
+_decode: Final = msgspec.json.Decoder(ReachabilityReport).decode
 _encode: Final = msgspec.json.Encoder().encode
 
 
-def onward(node: NodeId, payload: bytes) -> bytes:
+def wrap_relayed(node: NodeId, payload: bytes) -> bytes:
     """A message for `node`, as it is given to another one."""
-    return ONWARD + node.encode("ascii") + payload
+    return RELAY_PREFIX + node.encode("ascii") + payload
 
 
-def destination(payload: bytes) -> tuple[NodeId, bytes]:
-    """For whom a payload is that begins with `ONWARD`, and the message."""
+def unwrap_relayed(payload: bytes) -> tuple[NodeId, bytes]:
+    """For whom a payload is that begins with `RELAY_PREFIX`, and the message."""
     return NodeId(payload[1:5].decode("ascii", "replace")), payload[5:]
 
 
-class Detours:
+class RelayRouter:
     """Knows who hears whom; one thread may use `take`, and one `look`."""
 
     def __init__(self, me: NodeId, others: Iterable[NodeId]) -> None:
         self._me: Final = me
-        self._told: dict[NodeId, tuple[Instant, Sight] | None] = dict.fromkeys(others)
+        self._told: dict[NodeId, tuple[Instant, ReachabilityReport] | None] = dict.fromkeys(others)
         self.by: Mapping[NodeId, NodeId] = {}
         """Who is not reached, and by whom he is."""
         self.silent: frozenset[NodeId] = frozenset()
@@ -66,7 +66,7 @@ class Detours:
         """These are the others from now on."""
         self._told = {node: self._told.get(node) for node in others}
 
-    def take(self, payload: bytes, at: Instant) -> Sight | None:
+    def take(self, payload: bytes, at: Instant) -> ReachabilityReport | None:
         """Another node has told whom it hears; what nobody could have told is dropped."""
         try:
             sight = _decode(payload[1:])
@@ -79,12 +79,16 @@ class Detours:
 
     def look(self, at: Instant, unix_ms: int = 0, cluster_ms: int = 0) -> bytes:
         """Find out who is to be reached by whom, and what to tell the others, which includes this node's clocks."""
-        heard = {node: told[1] for node, told in self._told.items() if told is not None and at - told[0] <= HEARD_S}
+        heard = {
+            node: told[1] for node, told in self._told.items() if told is not None and at - told[0] <= REPORT_TIMEOUT_S
+        }
         hears = {node: sight.hears.get(node, ()) for node, sight in heard.items()} | {self._me: tuple(heard)}
         known = {other: told for sight in heard.values() for other, told in sight.hears.items()} | hears
         self.by = {node: by for node in self._told if (by := self._detour(node, known)) is not None}
         self.silent = frozenset(self._told).difference(heard, *known.values())
-        return SIGHT + _encode(Sight(node=self._me, hears=hears, unix_ms=unix_ms, cluster_ms=cluster_ms))
+        return REPORT_PREFIX + _encode(
+            ReachabilityReport(node=self._me, hears=hears, unix_ms=unix_ms, cluster_ms=cluster_ms)
+        )
 
     def _detour(self, node: NodeId, known: Mapping[NodeId, tuple[NodeId, ...]]) -> NodeId | None:
         """Who is to pass on what is for `node`; None when that one is reached, or nobody reaches him.

@@ -21,32 +21,40 @@ from messages.socket_reader import Datagrams
 from messages.versions import NEWEST
 from messages.wire import InstallSnapshot, Outbound
 from server.net.address import Address
-from server.net.clients import Limits
+from server.net.clients import ClientLimits
 from server.net.errors import ClusterError
 from server.net.hello import (
     ATTACHMENTS,
     LANES,
     MEMBERS,
-    Backup,
-    Founded,
-    Founder,
-    Joiner,
+    BackupRequest,
+    BootstrapRequest,
+    ClusterInfo,
+    HelloReply,
+    InvitedJoinRequest,
+    JoinRequest,
     Lane,
-    Newcomer,
-    Reply,
-    Sender,
+    PeerInfo,
 )
 from server.net.streams import frame
 from server.net.tls import Tls
-from server.peers.admission import Admission, Vouching, nobody
-from server.peers.clock_skew import Clocks, Timekeeper, wall_ms
-from server.peers.dialer import Dialler, ask
+from server.peers.admission import Admission, MembershipVerifier, refuse_join
+from server.peers.clock_skew import ClockSkewDetector, Timekeeper, wall_ms
+from server.peers.dialer import Dialer, dial
 from server.peers.identity import Identity
-from server.peers.inbound import Visit
-from server.peers.listener import SWEEP_S, Port
-from server.peers.member_registry import Register
-from server.peers.outbound import Link
-from server.peers.relay import FEATURE, ONWARD, SIGHT, SIGHTS_EVERY_S, Detours, destination, onward
+from server.peers.inbound import WorkerRequest
+from server.peers.listener import SWEEP_S, Listener
+from server.peers.member_registry import MemberRegistry
+from server.peers.outbound import OutboundLink
+from server.peers.relay import (
+    RELAY_FEATURE,
+    RELAY_PREFIX,
+    REPORT_INTERVAL_S,
+    REPORT_PREFIX,
+    RelayRouter,
+    unwrap_relayed,
+    wrap_relayed,
+)
 from util.version import VERSION
 
 TCP: Final = Framing(frame_bytes_max=64 * 1024 * 1024)
@@ -61,7 +69,7 @@ class Network:
     """The core's `Intake`, and the port `Datagrams` between nodes; its `connections` are the port to clients.
 
     `address` is what others are told, `listener` is bound and listens, `cluster` says where to look for nodes that are
-    not where they were, and `keep` is told when they have moved, or changed (`Papers.keep`). `say` is given sentences
+    not where they were, and `save` is told when they have moved, or changed (`IdentityFile.save`). `log` is given sentences
     for people, each once. `join` answers who wants to be a member, and `removed` is called when this node is none any
     more. Set `read` and `clients`, then `start`.
     """
@@ -74,13 +82,13 @@ class Network:
         listener: socket.socket,
         clock: LogicalClock,
         audit: FilteringBoundLogger,
-        say: Callable[[str], None],
+        log: Callable[[str], None],
         cluster: Iterable[Address] = (),
-        keep: Callable[[Identity], None] = lambda _: None,
+        save: Callable[[Identity], None] = lambda _: None,
         tls: Tls | None = None,
         framing: Framing = TCP,
-        limits: Limits = Limits(),  # noqa: B008  # it cannot be changed
-        join: Callable[[Joiner], Reply] | None = None,
+        limits: ClientLimits = ClientLimits(),  # noqa: B008  # it cannot be changed
+        join: Callable[[JoinRequest], HelloReply] | None = None,
         removed: Callable[[], None] = lambda: None,
     ) -> None:
         self.read: Callable[[Datagrams], object] | None = None
@@ -89,15 +97,15 @@ class Network:
         self._clock: Final = clock
         self._audit: Final = audit
         self._frame_bytes_max: Final = framing.frame_bytes_max
-        self.register: Final = Register(identity, keep)
-        vouching = Vouching(self.register, self._founded_at)
+        self.registry: Final = MemberRegistry(identity, save)
+        verifier = MembershipVerifier(self.registry, self._founded_at)
         self.admission: Final = Admission(
-            self.register, _greeter(identity, address), join or nobody, self._linked, vouching.word_for
+            self.registry, _own_peer_info(identity, address), join or refuse_join, self._linked, verifier.membership_of
         )
         self._tls: Final = tls
         if tls is not None:
-            tls.trusts = vouching.trusts
-        self._port: Final = Port(
+            tls.trusts = verifier.trusts
+        self._listener: Final = Listener(
             listener,
             host=self.admission,
             heard=self._has_come,
@@ -105,19 +113,19 @@ class Network:
             limits=limits,
             tls=tls,
             audit=audit,
-            say=say,
+            log=log,
         )
-        self.connections: Final = self._port.clients
-        self.wake: Final = self._port.wake
-        self._dialler: Final = Dialler(self.register, self.admission, cluster, tls, removed)
-        self._say: Final = say
+        self.connections: Final = self._listener.clients
+        self.wake: Final = self._listener.wake
+        self._dialer: Final = Dialer(self.registry, self.admission, cluster, tls, removed)
+        self._log: Final = log
         self._me: Final = identity.node
-        self._links: Mapping[Lane, Mapping[NodeId, Link]] = {lane: {} for lane in LANES}
-        self._detours: Final = Detours(identity.node, ())
-        self.clocks: Final = Clocks(audit, say)
-        self.timekeeper: Final = Timekeeper(identity.node, identity.last_configuration, audit, say)
+        self._links: Mapping[Lane, Mapping[NodeId, OutboundLink]] = {lane: {} for lane in LANES}
+        self._router: Final = RelayRouter(identity.node, ())
+        self.clocks: Final = ClockSkewDetector(audit, log)
+        self.timekeeper: Final = Timekeeper(identity.node, identity.last_configuration, audit, log)
         self._is_started = False
-        self.told: Mapping[NodeId, str] = {identity.node: str(address)}
+        self.advertised: Mapping[NodeId, str] = {identity.node: str(address)}
         """Where nodes have said that they are since this one began."""
         self._link_to(identity.members)
         self._is_closed: Final = threading.Event()
@@ -130,33 +138,33 @@ class Network:
         self._links = {
             lane: {node: before[lane].get(node) or self._link(node, lane) for node in others} for lane in LANES
         }
-        self._detours.replace(others)
+        self._router.replace(others)
         for lane, links in before.items():
             for link in (link for node, link in links.items() if node not in self._links[lane]):
                 link.end()
 
     def _is_other(self, node: NodeId) -> bool:
-        return node != self._me and not self.register.identity.has_removed(node)
+        return node != self._me and not self.registry.identity.has_removed(node)
 
     def _linked(self) -> Mapping[NodeId, str]:
         """Where those are that have linked themselves to this node."""
-        return self._port.arrivals.linked
+        return self._listener.inbound.linked
 
-    def configured(self, configuration: Configuration) -> None:
+    def configure(self, configuration: Configuration) -> None:
         """These are the members, for good."""
-        self.register.configured(configuration)
-        self._link_to(self.register.identity.members)
-        self._port.arrivals.dismiss(self.admission.has_outlived)
+        self.registry.configure(configuration)
+        self._link_to(self.registry.identity.members)
+        self._listener.inbound.dismiss(self.admission.is_obsolete)
 
-    def _link(self, node: NodeId, lane: Lane) -> Link:
+    def _link(self, node: NodeId, lane: Lane) -> OutboundLink:
         """Only one of both connections tells people that a node is gone."""
-        link = Link(
+        link = OutboundLink(
             node=node,
             lane=lane,
-            connect=self._dialler.link,
+            connect=self._dialer.link,
             bytes_max=QUEUE_BYTES_MAX[lane],
             audit=self._audit,
-            say=self._say if lane == "urgent" else lambda _: None,
+            log=self._log if lane == "urgent" else lambda _: None,
             renewed=lambda since: self._renew(node, since) if lane == "urgent" else None,
         )
         if self._is_started:
@@ -182,53 +190,55 @@ class Network:
             self._sights.join()
         for link in self._all_links():
             link.close()
-        self._port.close()
+        self._listener.close()
 
-    def _all_links(self) -> tuple[Link, ...]:
+    def _all_links(self) -> tuple[OutboundLink, ...]:
         return tuple(link for links in self._links.values() for link in links.values())
 
-    def _founded_at(self, address: Address) -> Founded:
+    def _founded_at(self, address: Address) -> ClusterInfo:
         """Who belongs to the cluster, as another member knows it; raises ClusterError."""
         me = self.admission.me
-        stream, reply = ask(address, Founder(disk=me.disk, address=me.address, cluster=()), self._tls)
+        stream, reply = dial(address, BootstrapRequest(disk=me.disk, address=me.address, cluster=()), self._tls)
         stream.close()
-        if not isinstance(reply, Founded):
+        if not isinstance(reply, ClusterInfo):
             raise ClusterError(f"{address} does not know it.")
         return reply
 
-    def visited_by(
-        self, back_up: Callable[[socket.socket, Backup], None], welcome: Callable[[socket.socket, Newcomer], None]
+    def set_request_handlers(
+        self,
+        back_up: Callable[[socket.socket, BackupRequest], None],
+        welcome: Callable[[socket.socket, InvitedJoinRequest], None],
     ) -> None:
         """Let these take over the connections of those who want a backup, and of those who were invited."""
 
-        def visit(stream: socket.socket, asked: Visit) -> None:
-            if isinstance(asked, Backup):
+        def visit(stream: socket.socket, asked: WorkerRequest) -> None:
+            if isinstance(asked, BackupRequest):
                 back_up(stream, asked)
             else:
                 welcome(stream, asked)
 
-        self._port.arrivals.visit = visit
+        self._listener.inbound.visit = visit
 
     def refused(self, who: str, reason: str) -> None:
         """Tell people whom this node has refused, and why, each once; on the core's thread."""
-        self._port.arrivals.tell_refused(who, reason)
+        self._listener.inbound.log_refusal(who, reason)
 
     def linked(self) -> Mapping[NodeId, bool]:
         """Of each other node, whether there is a connection to it; for who watches."""
         return {node: link.is_up for node, link in self._links["urgent"].items()}
 
-    def met(self) -> Mapping[NodeId, Sender]:
+    def met(self) -> Mapping[NodeId, PeerInfo]:
         """What the other nodes have said of themselves that there is a connection to, and this one."""
-        linked = (self._dialler.met(node) for node, is_up in self.linked().items() if is_up)
+        linked = (self._dialer.met(node) for node, is_up in self.linked().items() if is_up)
         return {NodeId(each.node): each for each in (self.admission.me, *linked) if each is not None}
 
     def silent(self) -> Collection[NodeId]:
         """Of whom nothing is heard now, neither here nor by those that are heard."""
-        unheard = self._detours.silent
+        unheard = self._router.silent
         return tuple(
             node
             for node, is_up in self.linked().items()
-            if (node in unheard if self._dialler.understands(node, FEATURE) else not is_up)
+            if (node in unheard if self._dialer.understands(node, RELAY_FEATURE) else not is_up)
         )
 
     def send(self, message: Outbound, /) -> None:
@@ -239,7 +249,7 @@ class Network:
 
     def transmit(self, message: Outbound, stamp: int) -> None:
         """Send a message that was stamped already; what cannot leave, or wait, is lost."""
-        attaches = self._dialler.understands(message.dst, ATTACHMENTS)
+        attaches = self._dialer.understands(message.dst, ATTACHMENTS)
         size = long_characters(message) if attaches else 0
         if size > URGENT_BYTES_MAX:
             self._send_large(message, stamp, size)
@@ -248,7 +258,7 @@ class Network:
         if not self._fits(payload, message):
             return
         links = self._lane(payload, is_snapshot=isinstance(message, InstallSnapshot))
-        if message.dst == NOBODY or self._detours.by:
+        if message.dst == NOBODY or self._router.by:
             for node in links if message.dst == NOBODY else (NodeId(message.dst),):
                 self._send(links, node, payload)
         elif (link := links.get(NodeId(message.dst))) is not None:
@@ -257,13 +267,13 @@ class Network:
     def _send_large(self, message: Outbound, stamp: int, size: int) -> None:
         """Let the thread of a connection write what is large, so that nobody waits for it."""
         node = NodeId(message.dst)
-        by = self._detours.by.get(node)
+        by = self._router.by.get(node)
 
         def write() -> bytes:
             payload = framed(message, stamp)
             if not self._fits(payload, message):
                 return b""
-            return frame(payload if by is None else onward(node, payload))
+            return frame(payload if by is None else wrap_relayed(node, payload))
 
         link = self._links["bulk"].get(node if by is None else by)
         if link is not None:
@@ -275,32 +285,32 @@ class Network:
         self._audit.warning("datagram.unsent", type=message.type, dst=message.dst, error=f"{len(payload)} bytes")
         return False
 
-    def _lane(self, payload: bytes, *, is_snapshot: bool = False) -> Mapping[NodeId, Link]:
+    def _lane(self, payload: bytes, *, is_snapshot: bool = False) -> Mapping[NodeId, OutboundLink]:
         """The connections for a message: what is large, or has time, delays nothing else."""
         return self._links["urgent" if len(payload) <= URGENT_BYTES_MAX and not is_snapshot else "bulk"]
 
-    def _send(self, links: Mapping[NodeId, Link], node: NodeId, payload: bytes) -> None:
+    def _send(self, links: Mapping[NodeId, OutboundLink], node: NodeId, payload: bytes) -> None:
         """Send a message to a node, or to the one that reaches it."""
-        by = self._detours.by.get(node)
+        by = self._router.by.get(node)
         link = links.get(node if by is None else by)
         if link is not None:
-            link.send(frame(payload if by is None else onward(node, payload)))
+            link.send(frame(payload if by is None else wrap_relayed(node, payload)))
 
     def _tell_sights(self) -> None:
         """Tell the others whom this node hears, as long as it runs."""
-        while not self._is_closed.wait(SIGHTS_EVERY_S):
-            sight = frame(self._detours.look(now(), *self.timekeeper.update()))
+        while not self._is_closed.wait(REPORT_INTERVAL_S):
+            sight = frame(self._router.look(now(), *self.timekeeper.update()))
             for node, link in self._links["urgent"].items():
-                if self._dialler.understands(node, FEATURE):
+                if self._dialer.understands(node, RELAY_FEATURE):
                     link.send(sight)
 
     def look(self) -> bool:
         """Take what has come, up to a bound, and do not wait; whether there was anything."""
-        return self._port.take(0)
+        return self._listener.take(0)
 
     def wait(self) -> bool:
         """Wait until something comes, somebody calls `wake`, or a time limit may have passed."""
-        return self._port.take(SWEEP_S)
+        return self._listener.take(SWEEP_S)
 
     def deliver(self) -> None:
         """Tell the readers what was taken, other nodes first."""
@@ -316,33 +326,33 @@ class Network:
 
     def _messages(self) -> Iterator[bytes]:
         """What was taken for this node; the rest is passed on, or tells whom others hear."""
-        for payload in self._port.arrivals.taken:
-            if payload.startswith(SIGHT):
-                if (sight := self._detours.take(payload, now())) is not None:
+        for payload in self._listener.inbound.taken:
+            if payload.startswith(REPORT_PREFIX):
+                if (sight := self._router.take(payload, now())) is not None:
                     self.clocks.heard(sight.node, sight.unix_ms, wall_ms())
                     self.timekeeper.receive(sight.node, sight.unix_ms, sight.cluster_ms)
-            elif payload.startswith(ONWARD):
-                node, message = destination(payload)
+            elif payload.startswith(RELAY_PREFIX):
+                node, message = unwrap_relayed(payload)
                 if (link := self._lane(message).get(node)) is not None:
                     link.send(frame(message))
             else:
                 yield payload
-        self._port.arrivals.taken.clear()
+        self._listener.inbound.taken.clear()
 
     def _has_come(self, node: NodeId, address: Address) -> None:
         """Who links himself to this node can be reached now, and says where."""
-        self._dialler.learn(node, address)
-        self.told = {**self.told, node: str(address)}
+        self._dialer.learn(node, address)
+        self.advertised = {**self.advertised, node: str(address)}
         if node not in self._links["urgent"]:
             self._link_to((node,))
         for links in self._links.values():
             links[node].hurry()
 
 
-def _greeter(identity: Identity, address: Address) -> Sender:
+def _own_peer_info(identity: Identity, address: Address) -> PeerInfo:
     """What this process says of itself."""
-    return Sender(
-        features=(ATTACHMENTS, FEATURE, MEMBERS),
+    return PeerInfo(
+        features=(ATTACHMENTS, RELAY_FEATURE, MEMBERS),
         release=VERSION,
         knows=NEWEST,
         cluster=identity.cluster,

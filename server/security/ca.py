@@ -20,8 +20,8 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 from server.net.errors import ClusterError
 from server.net.tls import ENCRYPTED
 
-AUTHORITY_LASTS: Final = timedelta(days=20 * 365)
-EARLIER: Final = timedelta(hours=1)
+CA_VALIDITY: Final = timedelta(days=20 * 365)
+BACKDATING: Final = timedelta(hours=1)
 """Certificates count from so long ago: the clocks of machines differ."""
 
 DISK_DIGITS: Final = 32
@@ -39,18 +39,18 @@ def new_key() -> bytes:
 
 def disk_of(key: bytes) -> str:
     """The name of the directory that has this private key."""
-    return _named_after(_private(key).public_key())
+    return _disk_id(_private(key).public_key())
 
 
 def owner_of(certificate: bytes) -> str:
     """The name of the directory whose key somebody has shown, by his certificate in DER; raises ClusterError."""
     try:
-        return _named_after(x509.load_der_x509_certificate(certificate).public_key())
+        return _disk_id(x509.load_der_x509_certificate(certificate).public_key())
     except Exception:  # noqa: BLE001  # strangers send anything, and this node goes on
         raise ClusterError("its certificate cannot be read") from None
 
 
-def _named_after(key: CertificatePublicKeyTypes) -> str:
+def _disk_id(key: CertificatePublicKeyTypes) -> str:
     content = key.public_bytes(_DER, serialization.PublicFormat.SubjectPublicKeyInfo)
     return hashlib.sha256(content).hexdigest()[:DISK_DIGITS]
 
@@ -82,11 +82,11 @@ def proof_of(key: bytes) -> str:
     )
 
 
-def proven(proof: str) -> str:
+def verify_proof(proof: str) -> str:
     """The name of the directory that has made a proof; raises ClusterError."""
     try:
         request = x509.load_pem_x509_csr(proof.encode())
-        disk = _named_after(request.public_key()) if request.is_signature_valid else ""
+        disk = _disk_id(request.public_key()) if request.is_signature_valid else ""
     except Exception:  # noqa: BLE001  # as above
         disk = ""
     if not disk:
@@ -99,11 +99,11 @@ def proven(proof: str) -> str:
 
 def new_authority(key: bytes) -> bytes:
     """The certificate of the authority that has `key`."""
-    private, name = _private(key), _called("Typed Raft")
+    private, name = _private(key), _common_name("Typed Raft")
     return (
-        _begun(name, name, private.public_key(), AUTHORITY_LASTS)
+        _certificate_builder(name, name, private.public_key(), CA_VALIDITY)
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
-        .add_extension(usage(signs=True), critical=True)
+        .add_extension(key_usage(signs=True), critical=True)
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(private.public_key()), critical=False)
         .sign(private, hashes.SHA256())
         .public_bytes(_PEM)
@@ -115,7 +115,9 @@ def fingerprint(authority: bytes) -> str:
     return _certificate(authority).fingerprint(hashes.SHA256()).hex()
 
 
-def signed(key: bytes, hosts: Iterable[str], lasts: timedelta, authority: bytes, authority_key: bytes) -> bytes:
+def sign_certificate(
+    key: bytes, hosts: Iterable[str], validity: timedelta, authority: bytes, authority_key: bytes
+) -> bytes:
     """A certificate for the node that has `key`, and is reached under any of `hosts`.
 
     Raises ClusterError when the two files of the authority do not belong together.
@@ -126,9 +128,9 @@ def signed(key: bytes, hosts: Iterable[str], lasts: timedelta, authority: bytes,
     by = x509.AuthorityKeyIdentifier.from_issuer_public_key(signer.public_key())
     purposes = [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
     return (
-        _begun(_called(disk_of(key)), issuer.subject, private.public_key(), lasts)
+        _certificate_builder(_common_name(disk_of(key)), issuer.subject, private.public_key(), validity)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
-        .add_extension(usage(signs=False), critical=True)
+        .add_extension(key_usage(signs=False), critical=True)
         .add_extension(x509.ExtendedKeyUsage(purposes), critical=False)
         .add_extension(x509.SubjectAlternativeName([*map(_host, hosts)]), critical=False)
         .add_extension(by, critical=False)
@@ -137,7 +139,7 @@ def signed(key: bytes, hosts: Iterable[str], lasts: timedelta, authority: bytes,
     )
 
 
-def serves(certificate: bytes, hosts: Iterable[str], lasts: timedelta, authority: bytes) -> bool:
+def is_current(certificate: bytes, hosts: Iterable[str], validity: timedelta, authority: bytes) -> bool:
     """Whether a node's certificate is still the right one: a third of its time is left for trouble with a new one."""
     try:
         known, issuer = _certificate(certificate), _certificate(authority)
@@ -146,7 +148,7 @@ def serves(certificate: bytes, hosts: Iterable[str], lasts: timedelta, authority
     except (ClusterError, ValueError, TypeError, x509.ExtensionNotFound, InvalidSignature):
         return False
     left = known.not_valid_after_utc - datetime.now(UTC)
-    return lasts / 3 < left <= lasts and list(named) == [*map(_host, hosts)]
+    return validity / 3 < left <= validity and list(named) == [*map(_host, hosts)]
 
 
 def _certificate(text: bytes) -> x509.Certificate:
@@ -156,8 +158,8 @@ def _certificate(text: bytes) -> x509.Certificate:
         raise ClusterError("it holds no certificate") from None
 
 
-def _begun(
-    subject: x509.Name, issuer: x509.Name, key: ec.EllipticCurvePublicKey, lasts: timedelta
+def _certificate_builder(
+    subject: x509.Name, issuer: x509.Name, key: ec.EllipticCurvePublicKey, validity: timedelta
 ) -> x509.CertificateBuilder:
     now = datetime.now(UTC)
     return x509.CertificateBuilder(
@@ -165,12 +167,12 @@ def _begun(
         subject_name=subject,
         public_key=key,
         serial_number=x509.random_serial_number(),
-        not_valid_before=now - EARLIER,
-        not_valid_after=now + lasts,
+        not_valid_before=now - BACKDATING,
+        not_valid_after=now + validity,
     )
 
 
-def _called(name: str) -> x509.Name:
+def _common_name(name: str) -> x509.Name:
     return x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
 
 
@@ -181,7 +183,7 @@ def _host(host: str) -> x509.GeneralName:
         return x509.DNSName(host)
 
 
-def usage(*, signs: bool) -> x509.KeyUsage:
+def key_usage(*, signs: bool) -> x509.KeyUsage:
     """An authority signs certificates, and a node what it says."""
     return x509.KeyUsage(
         digital_signature=not signs,

@@ -7,31 +7,31 @@ from pathlib import Path
 from typing import Final, Never
 
 from server.net.errors import ClusterError
-from server.net.tls import AUTHORITY, CERTIFICATE, KEY, Tls
+from server.net.tls import CA_CERTIFICATE, CERTIFICATE, KEY, Tls
 from util.log_message import LogMessage
 
-LOOKS_EVERY_S: Final = 60.0
+CHECK_INTERVAL_S: Final = 60.0
 
 
-class Renewing:
+class CertificateReloader:
     """Looks now and then whether there are new files in `folder`; `renew` makes them, where it is time for that.
 
     Connections that are open stay as they are. Files that are of no use are told of once, and the old ones go on.
     """
 
     def __init__(
-        self, folder: Path, tls: Tls, say: Callable[[str], None], renew: Callable[[], object] = lambda: None
+        self, folder: Path, tls: Tls, log: Callable[[str], None], renew: Callable[[], object] = lambda: None
     ) -> None:
-        self._files: Final = tuple(folder / name for name in (AUTHORITY, CERTIFICATE, KEY))
+        self._files: Final = tuple(folder / name for name in (CA_CERTIFICATE, CERTIFICATE, KEY))
         self._tls: Final = tls
-        self._say: Final = say
+        self._log: Final = log
         self._renew: Final = renew
         self._seen = self._stamps()
         self._trouble = ""
         """What was wrong at the last look."""
         self._told: Final[set[str]] = set()
 
-    def start(self, every_s: float = LOOKS_EVERY_S) -> None:
+    def start(self, every_s: float = CHECK_INTERVAL_S) -> None:
         """Go on until the process ends."""
         threading.Thread(target=self._run, args=(every_s,), name="certificates", daemon=True).start()
 
@@ -46,10 +46,10 @@ class Renewing:
             self._renew()
             stamps = self._stamps()
             if stamps != self._seen:
-                self._tls.read_again()
+                self._tls.reload()
                 self._seen = stamps
                 text = f"Reloaded {self._files[1]}: new connections use the new certificate."
-                self._say(LogMessage("info", "certificate.reloaded", text, path=self._files[1]))
+                self._log(LogMessage("info", "certificate.reloaded", text, path=self._files[1]))
             self._trouble = ""
             self._told.clear()
         except ClusterError as error:
@@ -62,7 +62,7 @@ class Renewing:
         if reason == self._trouble and reason not in self._told:
             self._told.add(reason)
             text = f"{reason} The previous certificate stays in use."
-            self._say(LogMessage("error", "certificate.reload_failed", text, reason=reason))
+            self._log(LogMessage("error", "certificate.reload_failed", text, reason=reason))
         self._trouble = reason
 
     def _stamps(self) -> tuple[object, ...]:

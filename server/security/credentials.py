@@ -20,13 +20,13 @@ from typing import Final, TypeVar
 
 from server.net.address import Address
 from server.net.errors import ClusterError
-from server.net.tls import AUTHORITY, AUTHORITY_KEY, BESIDE, CERTIFICATE, KEY
-from server.security.ca import disk_of, fingerprint, new_authority, new_key, proof_of, serves, signed
-from server.security.provider import password_in
+from server.net.tls import CA_CERTIFICATE, CA_KEY, CERTIFICATE, KEY, PASSWORD_FILE
+from server.security.ca import disk_of, fingerprint, is_current, new_authority, new_key, proof_of, sign_certificate
+from server.security.provider import read_password
 from storage.atomic_file import FOR_ALL, FOR_ITS_OWNER, keep
 from storage.schema import PRIVATE, sync
 
-HERE: Final = ("localhost", "127.0.0.1", "::1")
+LOOPBACK_NAMES: Final = ("localhost", "127.0.0.1", "::1")
 """So clients of the same machine find a node, too."""
 
 
@@ -34,7 +34,7 @@ T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Shared:
+class ClusterSecrets:
     """What all members have, and newcomers get: the authority's certificate and key, and clients' password."""
 
     authority: bytes
@@ -45,13 +45,13 @@ class Shared:
 class Credentials:
     """The files of one node, in `folder`; whatever is wrong with them raises ClusterError."""
 
-    def __init__(self, folder: Path, lasts: timedelta, names: tuple[str, ...] = ()) -> None:
-        """Its certificates are good for as long as `lasts`, also where clients call it by one of `names`."""
+    def __init__(self, folder: Path, validity: timedelta, names: tuple[str, ...] = ()) -> None:
+        """Its certificates are good for as long as `validity`, also where clients call it by one of `names`."""
         self.folder: Final = folder
-        self.lasts: Final = lasts
+        self.validity: Final = validity
         self._names: Final = names
 
-    def begin(self) -> None:
+    def ensure_key(self) -> None:
         """Have a key of its own: it is made when there is none."""
         if not (self.folder / KEY).exists():
             try:
@@ -75,58 +75,60 @@ class Credentials:
     @property
     def fingerprint(self) -> str:
         """That of the authority."""
-        return self._of(AUTHORITY, fingerprint)
+        return self._of(CA_CERTIFICATE, fingerprint)
 
     @property
-    def are_shared(self) -> bool:
+    def has_secrets(self) -> bool:
         """Whether this node has what all members have."""
-        return (self.folder / AUTHORITY).exists()
+        return (self.folder / CA_CERTIFICATE).exists()
 
     @property
-    def shared(self) -> Shared:
+    def cluster_secrets(self) -> ClusterSecrets:
         """What newcomers get."""
-        return Shared(authority=self._read(AUTHORITY), authority_key=self._read(AUTHORITY_KEY), password=self.password)
+        return ClusterSecrets(
+            authority=self._read(CA_CERTIFICATE), authority_key=self._read(CA_KEY), password=self.password
+        )
 
     @property
     def password(self) -> bytes:
         """What clients must give."""
-        return password_in(self.folder / BESIDE)
+        return read_password(self.folder / PASSWORD_FILE)
 
-    def found(self, password: bytes | None) -> None:
+    def create_secrets(self, password: bytes | None) -> None:
         """Be the first of a cluster: make what is not there yet. Without a `password`, one is drawn by chance."""
-        if not self.are_shared:
+        if not self.has_secrets:
             key = new_key()
             word = password or secrets.token_hex(32).encode()
-            self.take(Shared(authority=new_authority(key), authority_key=key, password=word))
+            self.store_secrets(ClusterSecrets(authority=new_authority(key), authority_key=key, password=word))
 
-    def take(self, shared: Shared) -> None:
+    def store_secrets(self, cluster_secrets: ClusterSecrets) -> None:
         """Keep what all members have; `authority.pem` comes last, so who has that has all."""
-        self.remember(shared.password)
-        self._keep(AUTHORITY_KEY, shared.authority_key)
-        self._keep(AUTHORITY, shared.authority, FOR_ALL)
+        self.store_password(cluster_secrets.password)
+        self._keep(CA_KEY, cluster_secrets.authority_key)
+        self._keep(CA_CERTIFICATE, cluster_secrets.authority, FOR_ALL)
 
-    def remember(self, password: bytes) -> None:
+    def store_password(self, password: bytes) -> None:
         """Clients must give this from now on, and newcomers get it."""
-        self._keep(BESIDE, password + b"\n")
+        self._keep(PASSWORD_FILE, password + b"\n")
 
-    def forget(self) -> None:
+    def discard_secrets(self) -> None:
         """The node belongs to its cluster no more: what all members have goes, and it has a password for itself."""
         try:
-            (self.folder / AUTHORITY_KEY).unlink(missing_ok=True)
+            (self.folder / CA_KEY).unlink(missing_ok=True)
         except OSError as error:
-            raise ClusterError(f"{self.folder / AUTHORITY_KEY} cannot be removed: {error.strerror}.") from None
-        self.remember(secrets.token_hex(32).encode())
+            raise ClusterError(f"{self.folder / CA_KEY} cannot be removed: {error.strerror}.") from None
+        self.store_password(secrets.token_hex(32).encode())
 
     def renew(self, address: Address) -> bool:
         """Sign a new certificate for the node at `address`, if the one that is there will not do; whether it did."""
-        hosts = tuple(dict.fromkeys(map(_ascii, (address.host, *self._names, socket.gethostname(), *HERE))))
-        authority = self._read(AUTHORITY)
+        hosts = tuple(dict.fromkeys(map(_ascii, (address.host, *self._names, socket.gethostname(), *LOOPBACK_NAMES))))
+        authority = self._read(CA_CERTIFICATE)
         known = self._read(CERTIFICATE) if (self.folder / CERTIFICATE).exists() else b""
-        if serves(known, hosts, self.lasts, authority) or (known and not (self.folder / AUTHORITY_KEY).exists()):
+        if is_current(known, hosts, self.validity, authority) or (known and not (self.folder / CA_KEY).exists()):
             return False
         self._of(KEY, disk_of)  # so that an unusable node key is not blamed on the authority's
         key = self._read(KEY)
-        new = self._of(AUTHORITY_KEY, lambda signer: signed(key, hosts, self.lasts, authority, signer))
+        new = self._of(CA_KEY, lambda signer: sign_certificate(key, hosts, self.validity, authority, signer))
         self._keep(CERTIFICATE, new, FOR_ALL)
         return True
 

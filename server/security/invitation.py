@@ -23,7 +23,7 @@ from actors.clock import now
 from server.net.address import Address
 from server.net.errors import ClusterError
 
-GOOD_S: Final = 3600.0
+VALID_S: Final = 3600.0
 REMEMBERED_MAX: Final = 1000
 """So many are known, good or not; when one more is made, the oldest is forgotten."""
 
@@ -60,13 +60,13 @@ class Invitation:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Made:
+class _Issued:
     until: float
     guest: str = ""
     """The directory that has used it."""
 
 
-class Invitations:
+class IssuedInvitations:
     """Those that this process has made, by the digests of their secrets; any thread may use them.
 
     They are nowhere else: when the process ends, none of them is good any more.
@@ -74,14 +74,14 @@ class Invitations:
 
     def __init__(self, clock: Callable[[], float] = now) -> None:
         self._clock: Final = clock
-        self._made: Final[OrderedDict[str, _Made]] = OrderedDict()
+        self._made: Final[OrderedDict[str, _Issued]] = OrderedDict()
         self._lock: Final = threading.Lock()
 
     def make(self) -> str:
         """The secret of a new one."""
         secret = secrets.token_hex(_HALF_BYTES)
         with self._lock:
-            self._made[_digest(secret)] = _Made(until=self._clock() + GOOD_S)
+            self._made[_digest(secret)] = _Issued(until=self._clock() + VALID_S)
             if len(self._made) > REMEMBERED_MAX:
                 self._made.popitem(last=False)
         return secret
@@ -99,7 +99,7 @@ class Invitations:
             if made.guest:
                 raise ClusterError("the invitation was used already, by another node; each is good once")
             if self._clock() > made.until:
-                raise ClusterError(f"the invitation has expired; each is good for {GOOD_S / 60:.0f} minutes")
+                raise ClusterError(f"the invitation has expired; each is good for {VALID_S / 60:.0f} minutes")
             self._made[_digest(secret)] = replace(made, guest=guest)
 
 

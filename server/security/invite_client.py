@@ -9,22 +9,22 @@ from typing import Final
 
 from messages.ids import NodeId
 from messages.versions import NEWEST
-from server.bootstrap.join import PAUSE_S, Entrant
+from server.bootstrap.join import RETRY_DELAY_S, JoiningNode
 from server.net.address import Address
 from server.net.errors import ClusterError
-from server.net.hello import Admitted, Later, Newcomer, Reply
-from server.net.tls import wrapped
-from server.peers.dialer import RefusedError, ask
-from server.peers.identity import Identity, identity
+from server.net.hello import HelloReply, InviteAccepted, InvitedJoinRequest, RetryLater
+from server.net.tls import wrap_client
+from server.peers.dialer import RefusedError, dial
+from server.peers.identity import Identity, identity_of
 from server.security.ca import fingerprint, owner_of
-from server.security.credentials import Credentials, Shared
+from server.security.credentials import ClusterSecrets, Credentials
 from server.security.invitation import Invitation
 from util.log_message import LogMessage
 from util.terminal import as_text
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Invited:
+class JoinByInvitation:
     """Whose guest a node is; whether to vote in the end; and whom to replace, by name, if anybody."""
 
     invitation: Invitation
@@ -37,23 +37,23 @@ class Invited:
         """Whom to ask."""
         return (self.invitation.address,)
 
-    def enter(self, entrant: Entrant) -> Identity:
+    def enter(self, joining_node: JoiningNode) -> Identity:
         """Return when the node is a member, and has what members have; raises ClusterError when it is refused."""
         said = ""
-        while not isinstance(reply := self._asked(entrant.address), Admitted):
+        while not isinstance(reply := self._asked(joining_node.address), InviteAccepted):
             if reply != said:
                 said = reply
-                entrant.say(LogMessage("info", "join.waiting", f"Waiting for {reply}."))
-            time.sleep(random.uniform(*PAUSE_S))
+                joining_node.log(LogMessage("info", "join.waiting", f"Waiting for {reply}."))
+            time.sleep(random.uniform(*RETRY_DELAY_S))
         if fingerprint(reply.authority.encode()) != self.invitation.authority:
             raise ClusterError(
                 f"{self.invitation.address} gives the certificate of another authority than it has said."
             )
-        who = identity(reply.founded.cluster, entrant.disk, reply.founded.members, reply.founded.configuration)
+        who = identity_of(reply.founded.cluster, joining_node.disk, reply.founded.members, reply.founded.configuration)
         if who is None:
             raise ClusterError(f"{self.invitation.address} says that this node is a member, and does not know it.")
-        self.credentials.take(
-            Shared(
+        self.credentials.store_secrets(
+            ClusterSecrets(
                 authority=reply.authority.encode(),
                 authority_key=reply.authority_key.encode(),
                 password=reply.password.encode("latin-1"),
@@ -61,9 +61,9 @@ class Invited:
         )
         return who
 
-    def _asked(self, address: Address) -> Admitted | str:
+    def _asked(self, address: Address) -> InviteAccepted | str:
         """The answer, or what to wait for."""
-        host = _Host(self.invitation.host)
+        host = _PinnedTls(self.invitation.host)
         try:
             reply = self._ask(self._greeting(address, self.invitation.secret), host)
         except RefusedError as error:
@@ -72,22 +72,24 @@ class Invited:
             if host.is_another:
                 raise self._wrong(address) from None
             return str(error)
-        if isinstance(reply, Admitted):
+        if isinstance(reply, InviteAccepted):
             return reply
-        return f"{self.invitation.address}: {reply.reason if isinstance(reply, Later) else 'it looks for the leader'}"
+        return (
+            f"{self.invitation.address}: {reply.reason if isinstance(reply, RetryLater) else 'it looks for the leader'}"
+        )
 
     def _wrong(self, address: Address) -> ClusterError:
         """Let who has made no such invitation say so: then both sides know, and this one whom to ask."""
         try:
-            self._ask(self._greeting(address, ""), _Host(""))
+            self._ask(self._greeting(address, ""), _PinnedTls(""))
         except RefusedError as error:
             return ClusterError(f"{as_text(str(error))}.")
         except ClusterError:
             pass
         return ClusterError(f"{self.invitation.address} is not the node that has made this invitation.")
 
-    def _greeting(self, address: Address, secret: str) -> Newcomer:
-        return Newcomer(
+    def _greeting(self, address: Address, secret: str) -> InvitedJoinRequest:
+        return InvitedJoinRequest(
             host=self.invitation.host,
             secret=secret,
             proof=self.credentials.proof,
@@ -98,13 +100,13 @@ class Invited:
             knows=NEWEST,
         )
 
-    def _ask(self, greeting: Newcomer, host: "_Host") -> Reply:
-        stream, reply = ask(self.invitation.address, greeting, host)
+    def _ask(self, hello: InvitedJoinRequest, host: "_PinnedTls") -> HelloReply:
+        stream, reply = dial(self.invitation.address, hello, host)
         stream.close()
         return reply
 
 
-class _Host:
+class _PinnedTls:
     """TLS with the node that has this directory: its key says so, and no authority is known yet."""
 
     def __init__(self, disk: str) -> None:
@@ -117,7 +119,7 @@ class _Host:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE
-        safe = wrapped(context, stream)
+        safe = wrap_client(context, stream)
         shown = safe.getpeercert(binary_form=True)
         if self._disk and (not shown or owner_of(shown) != self._disk):
             self.is_another = True

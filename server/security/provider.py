@@ -8,12 +8,12 @@ from server.net.address import Address
 from server.net.bind import check_protected, is_loopback
 from server.net.errors import ClusterError
 from server.net.tls import Tls, tls_from
-from server.security.cert_renewal import Renewing
-from server.security.invite_port import Hosts, NoGuests
+from server.security.cert_renewal import CertificateReloader
+from server.security.invite_service import InviteServiceFactory, NoInviteService
 from util.text_files import unmarked
 
 
-class Protection(Protocol):
+class CredentialProvider(Protocol):
     """Certificates and a password; not all of it may be there before the node belongs to a cluster."""
 
     tls: Tls | None
@@ -32,14 +32,14 @@ class Protection(Protocol):
     def complete(self) -> None:
         """It belongs to one; likewise."""
 
-    def keep_fresh(self, say: Callable[[str], None]) -> None:
+    def start_renewal(self, log: Callable[[str], None]) -> None:
         """Take new certificates while the node runs."""
 
-    def hosts(self, address: Address) -> Hosts:
+    def invite_service_factory(self, address: Address) -> InviteServiceFactory:
         """What lets this node invite others, who find it at `address`."""
 
 
-class Files:
+class FileProvider:
     """`--tls` and `--password-file`; raises ClusterError for files that are of no use."""
 
     disk = None
@@ -48,7 +48,7 @@ class Files:
         self.folder = folder
         self.password_file = password_file
         self.tls: Tls | None = None if folder is None else tls_from(folder)
-        self.password = None if password_file is None else password_in(password_file)
+        self.password = None if password_file is None else read_password(password_file)
 
     def check(self, address: Address) -> None:
         """Raise ClusterError where strangers could listen at `address`, or ask for everything."""
@@ -62,18 +62,18 @@ class Files:
     def complete(self) -> None:
         """Likewise."""
 
-    def keep_fresh(self, say: Callable[[str], None]) -> None:
+    def start_renewal(self, log: Callable[[str], None]) -> None:
         """Whoever has made the files may replace them."""
         if self.folder is not None and self.tls is not None:
-            Renewing(self.folder, self.tls, say).start()
+            CertificateReloader(self.folder, self.tls, log).start()
 
-    def hosts(self, address: Address) -> Hosts:
+    def invite_service_factory(self, address: Address) -> InviteServiceFactory:
         """Nobody here can sign a certificate."""
         del address
-        return lambda _join, _identity: NoGuests()
+        return lambda _join, _identity: NoInviteService()
 
 
-def password_in(path: Path) -> bytes:
+def read_password(path: Path) -> bytes:
     """What clients must give; raises ClusterError, also for a file that would let everybody in."""
     try:
         password = unmarked(path.read_bytes()).rstrip(b"\r\n")

@@ -6,9 +6,9 @@ import pytest
 
 from benchmarks.support.links import Links, relayed
 from server.net.address import Address
-from server.net.hello import Founder, written
+from server.net.hello import BootstrapRequest, encode_hello
 from server.net.streams import frame
-from server.peers.dialer import connected
+from server.peers.dialer import connect_to
 
 FRAME = frame(b"x" * 1000)
 
@@ -44,8 +44,11 @@ def links():
 def ends(links):
     """The end of node 0, which has dialled node 1, and the end of that one."""
     one, other = links.endpoints
-    begin = written(Founder(disk="d", address=one.advertised, cluster=()))
-    with socket.create_server(("127.0.0.1", other.port)) as server, connected(Address.parse(other.advertised)) as dials:
+    begin = encode_hello(BootstrapRequest(disk="d", address=one.advertised, cluster=()))
+    with (
+        socket.create_server(("127.0.0.1", other.port)) as server,
+        connect_to(Address.parse(other.advertised)) as dials,
+    ):
         dials.sendall(begin)
         stream, _ = server.accept()
         with stream:

@@ -23,8 +23,8 @@ from messages.ids import NodeId
 from messages.members import version_of
 from server.backup.restore import adopt_restored
 from server.net.address import Address
-from server.net.tls import CREDENTIALS, tls_from
-from server.peers.identity import Papers
+from server.net.tls import CREDENTIALS_DIR, tls_from
+from server.peers.identity import IdentityFile
 from server.security.ca import owner_of
 from server.security.credentials import Credentials
 from storage import SqliteStorage
@@ -40,7 +40,7 @@ RUNS = sorted(Path(__file__).parent.glob("run_*.tar.xz"))
 
 def records_of(directory: Path) -> AppliedState:
     """All that a node of one would serve: each entry was committed when it was durable."""
-    identity = Papers(directory).identity()
+    identity = IdentityFile(directory).identity()
     assert identity is not None
     return records_of_replica(directory, identity.node, identity.members)
 
@@ -170,7 +170,7 @@ def test_the_record_of_a_run_tells_what_happened(archive, is_seen, tmp_path, cap
 def test_who_goes_on_alone_stays_at_the_version_of_the_data(tmp_path) -> None:
     unpack(Path(__file__).parent / "cluster_10.tar.xz", tmp_path)
     assert recover([str(tmp_path / "node"), "--yes"]) == 0
-    identity = Papers(tmp_path / "node").identity()
+    identity = IdentityFile(tmp_path / "node").identity()
     assert identity is not None
     assert version_of(identity.last_configuration) == 10
 
@@ -178,8 +178,8 @@ def test_who_goes_on_alone_stays_at_the_version_of_the_data(tmp_path) -> None:
 @pytest.mark.parametrize("archive", KEYS, ids=lambda archive: archive.name)
 def test_a_node_is_known_by_its_keys_as_it_was(archive, tmp_path) -> None:
     unpack(archive, tmp_path)
-    known = Credentials(tmp_path / "node" / CREDENTIALS, timedelta(days=30))
-    identity = Papers(tmp_path / "node").identity()
+    known = Credentials(tmp_path / "node" / CREDENTIALS_DIR, timedelta(days=30))
+    identity = IdentityFile(tmp_path / "node").identity()
     assert identity is not None
     assert known.disk == identity.disks[identity.node]
     assert known.password == b"open sesame"

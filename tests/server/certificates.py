@@ -8,7 +8,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
-from server.security.ca import usage
+from server.security.ca import key_usage
 
 DAY = timedelta(days=1)
 
@@ -48,7 +48,7 @@ class Authority:
         builder = builder.add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(own), critical=False)
         if is_authority:  # Python 3.13 wants to see both
             builder = builder.add_extension(x509.SubjectKeyIdentifier.from_public_key(own), critical=False)
-            builder = builder.add_extension(usage(signs=True), critical=True)
+            builder = builder.add_extension(key_usage(signs=True), critical=True)
         if names:
             builder = builder.add_extension(x509.SubjectAlternativeName(map(x509.DNSName, names)), critical=False)
         return builder.sign(self._key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)

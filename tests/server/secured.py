@@ -30,11 +30,11 @@ def meanwhile(stage: Stage, do: Callable[[], T]) -> T:
 def credentials(folder: Path, first: Credentials | None = None, lasts: timedelta = LASTS) -> Credentials:
     """Those of the first node, or of one that has what the first has."""
     made = Credentials(folder, lasts)
-    made.begin()
+    made.ensure_key()
     if first is None:
-        made.found(b"open sesame")
+        made.create_secrets(b"open sesame")
     else:
-        made.take(first.shared)
+        made.store_secrets(first.cluster_secrets)
     made.renew(Address(host="127.0.0.1", port=7001))
     return made
 

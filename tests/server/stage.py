@@ -11,7 +11,7 @@ from messages.gateway import Traffic
 from messages.ids import NodeId
 from messages.socket_reader import Datagrams
 from server.net.address import Address
-from server.net.clients import Event, Limits
+from server.net.clients import ClientLimits, Event
 from server.net.tls import Tls
 from server.peers.identity import Identity
 from server.peers.transport import TCP, Network
@@ -59,7 +59,7 @@ class Node:
         bound: socket.socket,
         cluster: Iterable[Address] = (),
         framing: Framing = TCP,
-        limits: Limits = Limits(),  # noqa: B008  # it cannot be changed
+        limits: ClientLimits = ClientLimits(),  # noqa: B008  # it cannot be changed
         tls: Tls | None = None,
     ) -> None:
         self.kept: list[Identity] = []
@@ -75,9 +75,9 @@ class Node:
             listener=bound,
             clock=self.clock,
             audit=self.audit.log,
-            say=self.said.append,
+            log=self.said.append,
             cluster=cluster,
-            keep=self.kept.append,
+            save=self.kept.append,
             framing=framing,
             limits=limits,
             tls=tls,
@@ -115,7 +115,7 @@ class Stage(ExitStack):
         self.nodes.append(node)
         return node
 
-    def alone(self, limits: Limits = Limits(), framing: Framing = TCP) -> Node:  # noqa: B008  # it cannot be changed
+    def alone(self, limits: ClientLimits = ClientLimits(), framing: Framing = TCP) -> Node:  # noqa: B008  # it cannot be changed
         (me,) = names(1)
         bound = listening()
         return self.add(Node(identity(me, {me: address_of(bound)}), bound, limits=limits, framing=framing))

@@ -6,7 +6,7 @@ import pytest
 
 from messages.members import Configuration, Member, Ruled, Seen, Surveyed
 from server.admin import MembershipAdmin
-from server.net.hello import Joiner, Later, Refusal
+from server.net.hello import JoinRequest, Refusal, RetryLater
 from server.peers.identity import Identity
 from tests.server.stage import identity, names
 
@@ -60,15 +60,15 @@ def test_who_wants_a_change_hears_that_nobody_can_decide_it(verb) -> None:
 def test_what_was_refused_is_asked_anew_by_who_comes_again() -> None:
     """What was in the way may be gone by now, such as a member with the same address."""
     known = Known()
-    joiner = Joiner(disk="new", address="b:1", votes=True, replaces=None, knows=1)
+    joiner = JoinRequest(disk="new", address="b:1", votes=True, replaces=None, knows=1)
 
     def join():
         return known.administration.join(joiner, pytest.fail)
 
-    assert isinstance(join(), Later)
+    assert isinstance(join(), RetryLater)
     known.administration.on_ruling(Ruled(number=known.told.pop().number, ruling="refused", reason="b:1 is taken"))
     assert (join(), known.told) == (Refusal(reason="b:1 is taken"), [])
-    assert isinstance(join(), Later)
+    assert isinstance(join(), RetryLater)
     assert len(known.told) == 1
 
 

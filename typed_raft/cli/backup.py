@@ -17,9 +17,9 @@ from server.backup.format import BackupError, BackupReader, Head
 from server.backup.key_count import KeyCounter
 from server.net.address import Address
 from server.net.errors import ClusterError
-from server.net.hello import Backup, Refusal, exchange
-from server.net.tls import trouble
-from server.peers.dialer import connected
+from server.net.hello import BackupRequest, Refusal, exchange_hello
+from server.net.tls import describe_tls_error
+from server.peers.dialer import connect_to
 from storage.schema import sync
 from typed_raft.cli.client import Access, NodeClient, tls_context
 from typed_raft.cli.status import access_from, add_access
@@ -126,19 +126,19 @@ def _create_private(path: Path) -> BinaryIO:
 def _request_backup(address: Address, access: Access) -> Iterator[socket.socket]:
     """A connection on which the backup comes; raises ClusterError."""
     try:
-        with connected(address) as plain:
+        with connect_to(address) as plain:
             plain.settimeout(IDLE_TIMEOUT_S)
             stream = plain
             if access.authority is not None:
                 stream = tls_context(access.authority).wrap_socket(plain, server_hostname=address.host)
             with stream:
-                reply = exchange(
-                    stream, Backup(user=access.user, password=(access.password or "").encode().decode("latin-1"))
+                reply = exchange_hello(
+                    stream, BackupRequest(user=access.user, password=(access.password or "").encode().decode("latin-1"))
                 )
                 if not isinstance(reply, Refusal):
                     stream.sendall(b"\n")
                     yield stream
                     return
     except ssl.SSLError as error:
-        raise ClusterError(f"{address}: {trouble(error)}.") from None
+        raise ClusterError(f"{address}: {describe_tls_error(error)}.") from None
     raise ClusterError(f"{address} gives no backup: {reply.reason}.")

@@ -11,7 +11,7 @@ import hiredis
 from kvstore.commands.acl_users import DEFAULT, UNCONFIRMED
 from server.net.address import Address
 from server.net.errors import ClusterError
-from server.net.tls import trouble
+from server.net.tls import describe_tls_error
 from server.net.tls_handshake import ONLY_TLS
 
 TIMEOUT_S: Final = 5.0
@@ -111,5 +111,5 @@ def _reason(error: OSError) -> str:
     if isinstance(error, ssl.SSLError):
         if error.reason == "WRONG_VERSION_NUMBER":
             return "speaks no TLS: ask it without --tls"
-        return f"cannot be trusted: {trouble(error)}"
+        return f"cannot be trusted: {describe_tls_error(error)}"
     return f"cannot be reached: {error.strerror or error}"

@@ -5,7 +5,7 @@ import sys
 from typing import Final
 
 from server.net.address import Address
-from server.net.bind import out_of_reach
+from server.net.bind import loopback_warning
 from server.net.errors import ClusterError
 from server.security.invitation import Invitation
 from typed_raft.cli.members import raft_command
@@ -43,7 +43,7 @@ def main(arguments: list[str]) -> int:
         sys.stderr.write(f"{parsed.address} invites nobody: {found['reason']}.\n")
         return 1
     sys.stderr.write("Run this on the new machine, within an hour; it is good once:\n")
-    if trouble := out_of_reach(Invitation.parse(found["invitation"]).address):
+    if trouble := loopback_warning(Invitation.parse(found["invitation"]).address):
         sys.stderr.write(f"{trouble}\n")
     sys.stderr.flush()
     sys.stdout.write(f"{COMMAND} start data --invitation {found['invitation']}\n")

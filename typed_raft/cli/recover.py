@@ -13,7 +13,7 @@ from messages.entry import Entry
 from messages.ids import Term
 from messages.members import Configuration, at_version, version_of
 from server.net.errors import ClusterError
-from server.peers.identity import Identity, Papers
+from server.peers.identity import Identity, IdentityFile
 from storage import SqliteStorage, StorageError
 from storage.schema import VERSION_OF_CLUSTERS, data_files
 from typed_raft.cli.start import check_stopped
@@ -41,7 +41,7 @@ def main(arguments: list[str]) -> int:
 def _recover(directory: Path, *, is_sure: bool) -> int:
     if not directory.is_dir():
         raise ClusterError(f"{directory} is no directory of a node.")
-    papers = Papers(directory)
+    papers = IdentityFile(directory)
     who = papers.identity()
     if who is None or not data_files(directory / who.node):
         raise ClusterError(f"{directory} holds nothing that a cluster could begin with.")
@@ -55,7 +55,7 @@ def _recover(directory: Path, *, is_sure: bool) -> int:
             sys.stdout.write(told)
             return 1
         alone = _single_node_identity(who, storage)
-        papers.keep(alone)  # first: whoever crashes in between belongs to no cluster that others know
+        papers.save(alone)  # first: whoever crashes in between belongs to no cluster that others know
         _append_configuration(storage, alone)
     sys.stdout.write(
         f"Node {who.node} is the cluster {alone.cluster[:8]} now, with the log up to entry {last}. Start it as before: "

@@ -16,15 +16,15 @@ from typing import Never
 from actors.logical_clock import LogicalClock
 from messages.ids import NodeId
 from server.backup.restore import RESTORED, adopt_restored
-from server.bootstrap.initial_cluster import found
-from server.bootstrap.join import Joining
+from server.bootstrap.initial_cluster import bootstrap_node
+from server.bootstrap.join import JoinByAddress
 from server.log import Log, process_log
 from server.metrics_endpoint import metrics_server_factory
 from server.net.address import Address
-from server.net.bind import listen, out_of_reach
+from server.net.bind import listen, loopback_warning
 from server.net.errors import ClusterError
-from server.net.tls import AUTHORITY, AUTHORITY_KEY, BESIDE, CREDENTIALS, KEY
-from server.peers.identity import FILE, Identity, Papers
+from server.net.tls import CA_CERTIFICATE, CA_KEY, CREDENTIALS_DIR, KEY, PASSWORD_FILE
+from server.peers.identity import FILE, Identity, IdentityFile
 from server.peers.transport import Network
 from server.process import SETTINGS, STOP_SIGNALS, NodeOptions, NodeProcess
 from server.resources import memory_limit
@@ -74,7 +74,7 @@ def _start(parsed: Namespace, log: Log) -> Never:
         log.say(LogMessage("warning", "start.notice", remark))
     for message in _ready_messages(who, plan, is_secure=parsed.secure):
         log.say(message)
-    plan.protection.keep_fresh(log.say)
+    plan.protection.start_renewal(log.say)
     _serve(process, who, plan, listener, log)
 
 
@@ -94,7 +94,7 @@ def _starting(plan: StartPlan) -> LogMessage:
 
 def _make_private(directory: Path, node: NodeId, log: Log) -> None:
     """Tighten the modes of existing files. `directory` itself keeps its mode: it may be a volume with other content."""
-    secrets = (f"{CREDENTIALS}/{name}" for name in (KEY, AUTHORITY_KEY, BESIDE))
+    secrets = (f"{CREDENTIALS_DIR}/{name}" for name in (KEY, CA_KEY, PASSWORD_FILE))
     for name in (FILE, node, "trail", RESTORED, *secrets):
         for error in make_private(directory / name)[:1]:
             reason = str(error.strerror).lower()
@@ -106,7 +106,7 @@ def _bootstrap(plan: StartPlan, listener: socket.socket, log: Log) -> Identity:
     """Who the node is, once it belongs to a cluster."""
     protection = plan.protection
     protection.begin()
-    who = found(
+    who = bootstrap_node(
         plan.directory,
         address=plan.address,
         cluster=plan.cluster,
@@ -114,7 +114,7 @@ def _bootstrap(plan: StartPlan, listener: socket.socket, log: Log) -> Identity:
         tls=protection.tls,
         joining=plan.joining,
         disk=protection.disk,
-        say=log.say,
+        log=log.say,
     )
     protection.complete()
     return who
@@ -131,17 +131,17 @@ def _options(parsed: Namespace, plan: StartPlan, metrics: socket.socket | None) 
         memory_max=parsed.memory or memory_limit(),
         metrics=None if metrics is None else metrics_server_factory(metrics, protection.tls, is_open=is_open),
         settings=replace(SETTINGS, lease_reads=int(parsed.reads == "lease")),
-        hosts=protection.hosts(plan.address),
+        hosts=protection.invite_service_factory(plan.address),
     )
 
 
 def _serve(process: NodeProcess, who: Identity, plan: StartPlan, listener: socket.socket, log: Log) -> Never:
-    papers = Papers(plan.directory)
-    papers.keep(who)
+    papers = IdentityFile(plan.directory)
+    papers.save(who)
 
     def keep(who: Identity) -> None:
         """Others have moved."""
-        papers.keep(who)
+        papers.save(who)
         process.moved(who)
 
     def network(clock: LogicalClock, process: NodeProcess) -> Network:
@@ -152,9 +152,9 @@ def _serve(process: NodeProcess, who: Identity, plan: StartPlan, listener: socke
             listener=listener,
             clock=clock,
             audit=process.audit,
-            say=log.say,
+            log=log.say,
             cluster=plan.cluster,
-            keep=keep,
+            save=keep,
             tls=plan.protection.tls,
             join=process.join,
             removed=process.removed,
@@ -193,7 +193,7 @@ def option_warnings(plan: StartPlan) -> Iterator[str]:
             f"{plan.directory} belongs to a cluster of {'one' if size == 1 else size} already: --cluster only says "
             "where to look for its nodes. New nodes join it with --join."
         )
-    if isinstance(plan.joining, Joining) and plan.joining.replaces in before.members:
+    if isinstance(plan.joining, JoinByAddress) and plan.joining.replaces in before.members:
         yield (
             f"This node is a member already, and --replace takes out nobody: `typed-raft remove {plan.address} "
             f"{plan.joining.replaces}` does."
@@ -216,14 +216,16 @@ def _ready_messages(who: Identity, plan: StartPlan, *, is_secure: bool) -> Itera
         )
     if is_secure:
         files = shlex.quote(str(plan.protection.folder))
-        text = out_of_reach(plan.address) or f"To add a machine, run: typed-raft invite {plan.address} --tls {files}"
+        text = (
+            loopback_warning(plan.address) or f"To add a machine, run: typed-raft invite {plan.address} --tls {files}"
+        )
         yield LogMessage("info", "start.notice", text)
 
 
 def _client_command(address: Address, tls: Path | None, password_file: Path | None) -> str:
     """What to type in a shell of this machine, to speak with the node."""
     host = "" if address.host in {"127.0.0.1", "localhost"} else f"-h {address.host} "
-    safely = "" if tls is None else f" --tls --cacert {shlex.quote(str(tls / AUTHORITY))}"
+    safely = "" if tls is None else f" --tls --cacert {shlex.quote(str(tls / CA_CERTIFICATE))}"
     known = "" if password_file is None else f"REDISCLI_AUTH=$(cat {shlex.quote(str(password_file))}) "
     return f"{known}redis-cli {host}-p {address.port}{safely}"
 

@@ -13,14 +13,14 @@ from typing import Final
 
 from messages.ids import HEXADECIMAL, NOBODY, NodeId
 from server.backup.restore import restored_fingerprint
-from server.bootstrap.join import Entry, Joining
+from server.bootstrap.join import JoinByAddress, JoinMethod
 from server.net.address import Address
-from server.net.bind import own_address
+from server.net.bind import local_address_towards
 from server.net.errors import ClusterError
-from server.net.tls import CREDENTIALS
-from server.peers.identity import FILE, Identity, Papers
+from server.net.tls import CREDENTIALS_DIR
+from server.peers.identity import FILE, Identity, IdentityFile
 from server.security.invitation import Invitation
-from server.security.provider import Files, Protection, password_in
+from server.security.provider import CredentialProvider, FileProvider, read_password
 from storage.schema import DATABASE, data_files
 from util.durations import seconds_of
 from util.text_files import text_of
@@ -162,9 +162,9 @@ class StartPlan:
     address: Address
     listens_at: Address | None
     cluster: tuple[Address, ...]
-    joining: Entry | None
+    joining: JoinMethod | None
     is_to_join: bool
-    protection: Protection
+    protection: CredentialProvider
     metrics: Address | None
 
 
@@ -188,12 +188,12 @@ def _plan_of(parsed: argparse.Namespace) -> StartPlan:
     address = _address(parsed, cluster, before, invitation)
     listens_at = Address.parse(parsed.listen) if parsed.listen else None
     metrics = Address.parse(parsed.metrics) if parsed.metrics else None
-    joining: Entry | None = _joining(parsed)
-    protection: Protection
-    if parsed.secure or _is_invited(parsed) or (directory / CREDENTIALS).is_dir():
+    joining: JoinMethod | None = _joining(parsed)
+    protection: CredentialProvider
+    if parsed.secure or _is_invited(parsed) or (directory / CREDENTIALS_DIR).is_dir():
         protection, joining = _secured(parsed, before, address, invitation)
     else:
-        protection = files = Files(parsed.tls, parsed.password_file)
+        protection = files = FileProvider(parsed.tls, parsed.password_file)
         for each in (address, listens_at or address, metrics or address):
             files.check(each)
     if before is None and joining is not None and set(joining.places) == {address}:
@@ -225,10 +225,10 @@ def _check_directory(directory: Path) -> None:
 
 def _stored_identity(directory: Path) -> Identity | None:
     """Who the node of a directory is; raises ClusterError where what it has promised is gone."""
-    papers = Papers(directory)
+    papers = IdentityFile(directory)
     who = papers.identity()
     if who is not None and papers.has_begun and not data_files(directory / who.node):
-        way = "--invitation" if (directory / CREDENTIALS).is_dir() else "--join"
+        way = "--invitation" if (directory / CREDENTIALS_DIR).is_dir() else "--join"
         raise ClusterError(
             f"{directory / who.node} is missing, with all that node {who.node} had promised, so it must not go on; "
             f"remove {directory}, and start it with {way} and --replace {who.node}."
@@ -245,7 +245,7 @@ def _address(
     if known is not None:
         return known.members[known.node]
     if invitation is not None:
-        return own_address(invitation.address, DEFAULT.port)
+        return local_address_towards(invitation.address, DEFAULT.port)
     if len(cluster) > 1:
         raise ClusterError("Several nodes need an --address each, so that it is known which of --cluster this one is.")
     return cluster[0] if cluster else DEFAULT
@@ -274,10 +274,10 @@ def _check_bootstrap_options(parsed: argparse.Namespace, cluster: tuple[Address,
         )
 
 
-def _joining(parsed: argparse.Namespace) -> Joining | None:
+def _joining(parsed: argparse.Namespace) -> JoinByAddress | None:
     if not parsed.join:
         return None
-    return Joining(places=addresses(parsed.join), votes=not parsed.learner, replaces=_replaced(parsed))
+    return JoinByAddress(places=addresses(parsed.join), votes=not parsed.learner, replaces=_replaced(parsed))
 
 
 def _replaced(parsed: argparse.Namespace) -> NodeId | None:
@@ -306,13 +306,13 @@ def _invitation(parsed: argparse.Namespace) -> Invitation | None:
 
 def _secured(
     parsed: argparse.Namespace, before: Identity | None, address: Address, invitation: Invitation | None
-) -> tuple[Protection, Entry | None]:
+) -> tuple[CredentialProvider, JoinMethod | None]:
     """Where the cluster makes its certificates itself; what that takes is imported only here."""
     from server.security.credentials import Credentials  # noqa: PLC0415  # it takes long, and few starts need it
-    from server.security.invite_client import Invited  # noqa: PLC0415  # the same
-    from server.security.managed_provider import Own  # noqa: PLC0415  # the same
+    from server.security.invite_client import JoinByInvitation  # noqa: PLC0415  # the same
+    from server.security.managed_provider import ManagedProvider  # noqa: PLC0415  # the same
 
-    folder = parsed.directory / CREDENTIALS
+    folder = parsed.directory / CREDENTIALS_DIR
     if parsed.tls:
         raise ClusterError(f"{folder} has the certificates of this node's cluster: leave --tls out.")
     if before is not None and not folder.is_dir():
@@ -326,10 +326,10 @@ def _secured(
         )
     names = tuple(each.strip() for each in parsed.names.split(",") if each.strip())
     credentials = Credentials(folder, timedelta(seconds=parsed.certificate_lifetime), names)
-    password = None if parsed.password_file is None else password_in(parsed.password_file)
-    own = Own(credentials, address, password, founds=before is None and invitation is None)
+    password = None if parsed.password_file is None else read_password(parsed.password_file)
+    own = ManagedProvider(credentials, address, password, founds=before is None and invitation is None)
     if invitation is None:
         return own, _joining(parsed)
-    return own, Invited(
+    return own, JoinByInvitation(
         invitation=invitation, credentials=credentials, votes=not parsed.learner, replaces=_replaced(parsed)
     )

@@ -13,9 +13,9 @@ import msgspec
 
 from server.net.address import Address
 from server.net.errors import ClusterError
-from server.net.tls import AUTHORITY, BESIDE
+from server.net.tls import CA_CERTIFICATE, PASSWORD_FILE
 from server.node_info import RAFT
-from server.peers.clock_skew import described
+from server.peers.clock_skew import describe_skew
 from typed_raft.cli.client import Access, NodeClient, UnconfirmedError
 from util.exit_codes import exit_code_of
 from util.text_files import text_of
@@ -90,8 +90,8 @@ def access_from(parsed: argparse.Namespace) -> Access:
     """The same, as it was said; raises ClusterError."""
     authority, file = parsed.tls, parsed.password_file
     if authority is not None and authority.is_dir():
-        beside = authority / BESIDE
-        authority, file = authority / AUTHORITY, beside if file is None and beside.exists() else file
+        beside = authority / PASSWORD_FILE
+        authority, file = authority / CA_CERTIFICATE, beside if file is None and beside.exists() else file
     try:
         password = None if file is None else text_of(file.read_bytes()).rstrip("\r\n")
     except OSError as error:
@@ -167,7 +167,9 @@ def _table(status: ClusterStatus) -> str:
     serves = "it serves" if status.serves else ": ".join(filter(None, ("it does not serve", status.missing)))
     if not status.cluster:
         return f"{serves}\n{status.nodes[0].address} shows more when a leader has confirmed its users.\n"
-    clocks = (f"{described(node, ms)} that of the node that was asked." for node, ms in status.clocks_ahead_ms.items())
+    clocks = (
+        f"{describe_skew(node, ms)} that of the node that was asked." for node, ms in status.clocks_ahead_ms.items()
+    )
     return "\n".join((f"cluster {status.cluster[:8]}: {reply}, and {serves}", *aligned(rows), *clocks, ""))
 
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from server.bootstrap.initial_cluster import found
+from server.bootstrap.initial_cluster import bootstrap_node
 from server.net.address import Address
 from server.net.tls import Tls
 from server.peers.identity import Identity
@@ -59,13 +59,13 @@ class Founders(Stage):
     def found(self, number: int, cluster: Sequence[Address] | None = None) -> Identity:
         """What the process does first, in the test's own thread."""
         self.bounds[number].listen()
-        return found(
+        return bootstrap_node(
             self.directories[number],
             address=self.addresses[number],
             cluster=self.addresses if cluster is None else tuple(cluster),
             listener=self.bounds[number],
             tls=self._tls,
-            say=self.said[number].append,
+            log=self.said[number].append,
         )
 
     def start(self, number: int, cluster: Sequence[Address] | None = None, crash_behind: int = 0) -> "Future[Identity]":

@@ -14,12 +14,12 @@ from messages.members import version_of
 from messages.versions import NEWEST
 from server.backup.image import LogPosition
 from server.backup.restore import restore_into
-from server.bootstrap.initial_cluster import found
+from server.bootstrap.initial_cluster import bootstrap_node
 from server.net.address import Address
 from server.net.errors import ClusterError
-from server.net.hello import Link, Sender
-from server.peers.dialer import RefusedError, ask
-from server.peers.identity import Identity, Papers
+from server.net.hello import LinkRequest, PeerInfo
+from server.peers.dialer import RefusedError, dial
+from server.peers.identity import Identity, IdentityFile
 from tests.server.bootstrap.founders import Crash, Founders
 from tests.server.secured import credentials
 from tests.server.stage import address_of, listening
@@ -88,13 +88,13 @@ def test_a_node_alone_is_a_cluster_at_once_and_stays_the_same(tmp_path: Path) ->
 
 def test_a_node_whose_disk_is_lost_founds_no_cluster_where_its_own_one_looks_for_it(tmp_path: Path) -> None:
     """Its clients would find an empty store."""
-    sender = Sender(cluster="c1", node=NodeId("0002"), disk="d2", process="p2", address="db2:7001")
+    sender = PeerInfo(cluster="c1", node=NodeId("0002"), disk="d2", process="p2", address="db2:7001")
     with Founders(tmp_path, 1) as one:
         (address,) = one.addresses
         one.bounds[0].listen()
         started = one.start(0, cluster=())
         with pytest.raises(RefusedError, match="belongs to no cluster yet"):
-            ask(address, Link(sender=sender, to=NodeId("0001"), lane="urgent"), None)
+            dial(address, LinkRequest(sender=sender, to=NodeId("0001"), lane="urgent"), None)
         one.until(started.done)
         sentence = f"^db2:7001 looks for node 0001 of its cluster at {address}, .* add --join db2:7001 --replace 0001;"
         assert re.match(sentence, str(started.exception()))
@@ -102,7 +102,7 @@ def test_a_node_whose_disk_is_lost_founds_no_cluster_where_its_own_one_looks_for
 
 
 @pytest.mark.parametrize(
-    "maker", [Papers, lambda new: credentials(new / "secure"), lambda new: restore_into(new, LAST, (), 9)]
+    "maker", [IdentityFile, lambda new: credentials(new / "secure"), lambda new: restore_into(new, LAST, (), 9)]
 )
 def test_no_other_user_of_the_machine_can_read_what_clients_store(
     tmp_path: Path, maker: Callable[[Path], object]
@@ -181,7 +181,7 @@ def test_a_cluster_begins_at_the_version_of_its_backup(tmp_path: Path) -> None:
     restore_into(tmp_path, LogPosition(index=LogIndex(7), term=Term(1)), (), version=NEWEST)
     with listening() as bound:
         for _ in range(2):
-            who = found(tmp_path, address=address_of(bound), cluster=(), listener=bound, say=print)
+            who = bootstrap_node(tmp_path, address=address_of(bound), cluster=(), listener=bound, log=print)
             assert version_of(who.last_configuration) == NEWEST
 
 
@@ -200,7 +200,7 @@ def test_a_directory_that_was_to_join_a_cluster_founds_none(tmp_path):
         here = Address(host="127.0.0.1", port=listener.getsockname()[1])
 
         def start(joining=None):
-            found(tmp_path, address=here, cluster=(), listener=listener, joining=joining, say=lambda _: None)
+            bootstrap_node(tmp_path, address=here, cluster=(), listener=listener, joining=joining, log=lambda _: None)
 
         for _ in range(2):
             with pytest.raises(KeyboardInterrupt):

@@ -5,9 +5,9 @@ import socket
 import pytest
 
 from server.net.address import Address
-from server.net.bind import check_advertised, check_protected, listen, own_address
+from server.net.bind import check_advertised, check_protected, listen, local_address_towards
 from server.net.errors import ClusterError
-from server.net.streams import peer
+from server.net.streams import remote_address
 from tests.server.stage import address_of, listening
 
 
@@ -59,12 +59,12 @@ def test_nodes_of_one_machine_may_use_loopback() -> None:
 
 @pytest.mark.parametrize(("host", "own"), [("127.0.0.1", "127.0.0.1"), ("::1", "::1")])
 def test_a_machine_is_where_it_is_seen_from_another(host: str, own: str) -> None:
-    assert own_address(Address(host=host, port=7001), 7009) == Address(host=own, port=7009)
+    assert local_address_towards(Address(host=host, port=7001), 7009) == Address(host=own, port=7009)
 
 
 def test_who_cannot_find_out_where_his_machine_is_is_asked() -> None:
     with pytest.raises(ClusterError, match=r"; or say with --address where this node is\.$"):
-        own_address(Address(host="a" * 64, port=7001), 7001)
+        local_address_towards(Address(host="a" * 64, port=7001), 7001)
 
 
 def test_a_taken_port_is_refused_in_a_sentence() -> None:
@@ -96,4 +96,4 @@ def test_who_comes_is_named_by_the_address_that_he_has() -> None:
         socket.create_connection(("127.0.0.1", bound.getsockname()[1])) as client,
         bound.accept()[0] as accepted,
     ):
-        assert peer(accepted) == f"127.0.0.1:{client.getsockname()[1]}"
+        assert remote_address(accepted) == f"127.0.0.1:{client.getsockname()[1]}"

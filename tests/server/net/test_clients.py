@@ -12,8 +12,8 @@ from actors.clock import now
 from kvstore.session.session import UNREAD_MAX
 from messages.gateway import Connected, Disconnected, Received
 from messages.ids import Instant
-from server.net.clients import FULL, LEAVING_S, NEWCOMERS, Limits
-from server.net.hello import Founder, written
+from server.net.clients import LINGER_S, TOO_MANY_CLIENTS, UNIDENTIFIED_MAX, ClientLimits
+from server.net.hello import BootstrapRequest, encode_hello
 from tests.server.stage import Node, Stage
 
 
@@ -48,7 +48,7 @@ def read_all(stream: socket.socket) -> bytes:
 
 
 def test_who_never_reads_is_closed_and_harms_nobody_else(stage: Stage) -> None:
-    node = stage.alone(Limits(unread_bytes_max=10_000_000))
+    node = stage.alone(ClientLimits(unread_bytes_max=10_000_000))
     deaf, other = client(stage, node), client(stage, node)
     stage.until(lambda: len(connected(node)) == 2)
     while not gone(node):
@@ -62,7 +62,7 @@ def test_who_never_reads_is_closed_and_harms_nobody_else(stage: Stage) -> None:
 
 
 def test_together_those_who_do_not_read_take_no_more_than_is_allowed(stage: Stage) -> None:
-    node = stage.alone(Limits(unread_total_bytes_max=20_000_000))
+    node = stage.alone(ClientLimits(unread_total_bytes_max=20_000_000))
     for _ in range(3):
         client(stage, node)
     stage.until(lambda: len(connected(node)) == 3)
@@ -75,7 +75,7 @@ def test_together_those_who_do_not_read_take_no_more_than_is_allowed(stage: Stag
 
 
 def test_together_those_whose_requests_are_never_whole_take_no_more_than_is_allowed(stage: Stage) -> None:
-    node = stage.alone(Limits(unanswered_total_bytes_max=1_000_000))
+    node = stage.alone(ClientLimits(unanswered_total_bytes_max=1_000_000))
     greedy, modest = client(stage, node), client(stage, node)
     stage.until(lambda: len(connected(node)) == 2)
     modest.sendall(b"y" * 300_000)
@@ -176,14 +176,14 @@ def has_seen(node: Node, which: Callable[[Node], list[int]], count: int) -> bool
 
 
 def test_one_client_too_many_is_told_so_and_other_nodes_are_let_in(stage: Stage) -> None:
-    node = stage.alone(Limits(clients_max=2))
+    node = stage.alone(ClientLimits(clients_max=2))
     for _ in range(2):
         client(stage, node)
     stage.until(lambda: len(connected(node)) == 2)
-    assert read_all_meanwhile(stage, client(stage, node)) == FULL
-    silent = [client(stage, node, b"") for _ in range(2 * NEWCOMERS)]
-    founder = Founder(disk="d", address="db2:7001", cluster=("db2:7001",))
-    answer = read_all_meanwhile(stage, client(stage, node, written(founder)))
+    assert read_all_meanwhile(stage, client(stage, node)) == TOO_MANY_CLIENTS
+    silent = [client(stage, node, b"") for _ in range(2 * UNIDENTIFIED_MAX)]
+    founder = BootstrapRequest(disk="d", address="db2:7001", cluster=("db2:7001",))
+    answer = read_all_meanwhile(stage, client(stage, node, encode_hello(founder)))
     assert b'"type":"founded"' in answer
     assert read_all_meanwhile(stage, silent[0]) == b"", "who has never said anything makes room"
     assert connected(node) == [1, 2]
@@ -197,7 +197,7 @@ def read_all_meanwhile(stage: Stage, stream: socket.socket) -> bytes:
 
 
 def test_who_is_idle_for_too_long_is_closed(stage: Stage) -> None:
-    node = stage.alone(Limits(idle_s=60))
+    node = stage.alone(ClientLimits(idle_s=60))
     stream = client(stage, node)
     stage.until(lambda: connected(node))
     node.network.connections.sweep(Instant(now() + 59))
@@ -213,7 +213,7 @@ def test_who_does_not_take_his_leave_is_let_go(stage: Stage) -> None:
     stage.until(lambda: connected(node))
     node.network.connections.close(1)
     assert read_all(stream) == b""
-    node.network.connections.sweep(Instant(now() + 2 * LEAVING_S))
+    node.network.connections.sweep(Instant(now() + 2 * LINGER_S))
     with pytest.raises(ConnectionError):
         stream.sendall(b"still here" * 10_000_000)
 

@@ -15,7 +15,7 @@ from messages.ids import NOBODY, Term
 from messages.wire import LeaderCheck
 from server.net import tls
 from server.net.errors import ClusterError
-from server.net.hello import TLS_BEGINS, Link, Refusal, Sender, exchange
+from server.net.hello import TLS_FIRST_BYTE, LinkRequest, PeerInfo, Refusal, exchange_hello
 from server.net.tls import Tls, tls_from
 from server.peers import outbound
 from tests.server.bootstrap.founders import Founders
@@ -39,7 +39,7 @@ def authority() -> Authority:
 
 @pytest.fixture(autouse=True)
 def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(outbound, "PATIENCE_S", 0)
+    monkeypatch.setattr(outbound, "OUTAGE_LOG_DELAY_S", 0)
 
 
 def pair(stage: Stage, one: Tls | None, two: Tls | None) -> tuple[Node, Node]:
@@ -92,7 +92,7 @@ def test_a_certificate_at_the_wrong_time_is_refused_on_both_sides(
     there: str,
 ) -> None:
     """As when a node runs for longer than its certificate lasts, or its clock is wrong."""
-    monkeypatch.setattr(tls, "_shake_own_hand", lambda *_: None)
+    monkeypatch.setattr(tls, "_handshake_with_self", lambda *_: None)
     late = tls_from(authority.directory(tmp_path / "b", since, until))
     one, two = pair(stage, tls_from(authority.directory(tmp_path / "a")), late)
     stage.until(lambda: any(here in said for said in one.said) and any(there in said for said in two.said))
@@ -142,10 +142,10 @@ def test_a_client_needs_no_certificate(stage: Stage, safe: Node, tmp_path: Path)
 
 
 def test_a_node_that_shows_no_certificate_is_refused(stage: Stage, safe: Node, tmp_path: Path) -> None:
-    me = Sender(cluster="c1", node=B, disk="disk of 0002", process="p", address="db2:7001")
+    me = PeerInfo(cluster="c1", node=B, disk="disk of 0002", process="p", address="db2:7001")
     stream = client(stage, safe, tmp_path / "a")
     with ThreadPoolExecutor(1) as thread:
-        reply = thread.submit(exchange, stream, Link(sender=me, to=A, lane="urgent"))
+        reply = thread.submit(exchange_hello, stream, LinkRequest(sender=me, to=A, lane="urgent"))
         stage.until(reply.done)
     assert reply.result() == Refusal(reason="nodes must show a certificate, and it has shown none")
 
@@ -226,7 +226,7 @@ def test_a_connection_reset_before_the_handshake_does_not_end_the_thread(
     stage: Stage, safe: Node, tmp_path: Path
 ) -> None:
     with socket.create_connection(safe.bound.getsockname()) as early:
-        early.sendall(bytes([TLS_BEGINS]))
+        early.sendall(bytes([TLS_FIRST_BYTE]))
         early.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
     client(stage, safe, tmp_path / "a").sendall(b"PING\r\n")
     stage.until(safe.events)

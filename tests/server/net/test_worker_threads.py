@@ -2,12 +2,12 @@
 
 import socket
 
-from server.net.worker_threads import Visitors
+from server.net.worker_threads import WorkerThreads
 
 
 def test_an_unexpected_error_is_logged_and_closes_the_connection(caplog) -> None:
     ours, theirs = socket.socketpair()
-    visitors = Visitors("backup", lambda _stream, _asked: 1 / 0)
+    visitors = WorkerThreads("backup", lambda _stream, _asked: 1 / 0)
     visitors._attend(ours, None)
     with theirs:
         assert theirs.recv(1) == b""

@@ -10,13 +10,23 @@ import msgspec
 import pytest
 
 from messages.members import Configuration, Member
-from server.net.hello import MEMBERS, Greeting, Joiner, Link, Refusal, Reply, Sender, Welcome, exchange
+from server.net.hello import (
+    MEMBERS,
+    Hello,
+    HelloReply,
+    JoinRequest,
+    LinkRequest,
+    PeerInfo,
+    Refusal,
+    Welcome,
+    exchange_hello,
+)
 from server.peers import inbound, listener, outbound
-from server.peers.identity import Identity, Papers
+from server.peers.identity import Identity, IdentityFile
 from tests.server.stage import Node, Stage, address_of, identity, listening, names
 
 A, B, C = names(3)
-OTHER = Sender(cluster="c1", node=B, disk="disk of 0002", process="p", address="db2:7001")
+OTHER = PeerInfo(cluster="c1", node=B, disk="disk of 0002", process="p", address="db2:7001")
 
 
 @pytest.fixture
@@ -31,17 +41,17 @@ def node(stage: Stage) -> Node:
     return stage.add(Node(identity(A, {A: address_of(bound), B: address_of(bound)}), bound))
 
 
-def greet(stage: Stage, node: Node, greeting: Greeting) -> Reply:
+def greet(stage: Stage, node: Node, greeting: Hello) -> HelloReply:
     """Dial it, and let it answer meanwhile; the connection stays open until the test ends."""
     stream = stage.enter_context(socket.create_connection(node.bound.getsockname()))
     with ThreadPoolExecutor(1) as thread:
-        reply = thread.submit(exchange, stream, greeting)
+        reply = thread.submit(exchange_hello, stream, greeting)
         stage.until(reply.done)
     return reply.result()
 
 
 def test_who_belongs_here_is_welcome(stage: Stage, node: Node) -> None:
-    reply = greet(stage, node, Link(sender=OTHER, to=A, lane="urgent"))
+    reply = greet(stage, node, LinkRequest(sender=OTHER, to=A, lane="urgent"))
     assert isinstance(reply, Welcome)
     assert (reply.sender.node, reply.sender.cluster, reply.sender.address) == (A, "c1", str(address_of(node.bound)))
     assert node.said == []
@@ -65,7 +75,7 @@ def test_who_belongs_here_is_welcome(stage: Stage, node: Node) -> None:
 def test_who_does_not_is_refused_and_both_sides_know_why(
     stage: Stage, node: Node, change: dict[str, object], sentence: str
 ) -> None:
-    reply = greet(stage, node, Link(sender=msgspec.structs.replace(OTHER, **change), to=A, lane="urgent"))
+    reply = greet(stage, node, LinkRequest(sender=msgspec.structs.replace(OTHER, **change), to=A, lane="urgent"))
     sentence = sentence.replace("PORT", str(address_of(node.bound).port))
     assert isinstance(reply, Refusal)
     assert reply.reason.startswith(sentence)
@@ -76,14 +86,14 @@ def test_a_directory_that_was_removed_cannot_join_again_also_after_a_restart(
     stage: Stage, node: Node, tmp_path: Path
 ) -> None:
     """Its process may not have heard yet that it had been admitted, and still ask for that."""
-    joiner = Joiner(disk="disk of 0002", address="db2:7001")
+    joiner = JoinRequest(disk="disk of 0002", address="db2:7001")
     assert greet(stage, node, joiner) == Refusal(reason="db2:7001 cannot join here"), "nobody can, in this test"
     alone = Configuration(members=(Member(node=A, disk="disk of 0001", address=str(address_of(node.bound))),), next=3)
-    node.network.configured(alone)
+    node.network.configure(alone)
     refusal = Refusal(reason="node 0002 was removed; to join again, start with a new directory")
     assert greet(stage, node, joiner) == refusal
-    papers = Papers(tmp_path)
-    papers.keep(replace(node.network.register.identity, disks={A: papers.disk}))
+    papers = IdentityFile(tmp_path)
+    papers.save(replace(node.network.registry.identity, disks={A: papers.disk}))
     known = papers.identity()
     assert known is not None
     assert known.removed == {"disk of 0002": B}
@@ -103,7 +113,7 @@ def test_nobody_joins_whom_the_log_could_not_name(
     stage: Stage, node: Node, change: dict[str, str], sentence: str
 ) -> None:
     """All members would stop at that entry, now and whenever they were started again."""
-    joiner = msgspec.structs.replace(Joiner(disk="new", address="db9:7001"), **change)
+    joiner = msgspec.structs.replace(JoinRequest(disk="new", address="db9:7001"), **change)
     reply = greet(stage, node, joiner)
     assert isinstance(reply, Refusal)
     assert sentence in reply.reason
@@ -112,7 +122,7 @@ def test_nobody_joins_whom_the_log_could_not_name(
 def test_a_link_on_which_too_much_is_announced_is_closed(stage: Stage, node: Node) -> None:
     stream = stage.enter_context(socket.create_connection(node.bound.getsockname()))
     with ThreadPoolExecutor(1) as thread:
-        stage.until(thread.submit(exchange, stream, Link(sender=OTHER, to=A, lane="urgent")).done)
+        stage.until(thread.submit(exchange_hello, stream, LinkRequest(sender=OTHER, to=A, lane="urgent")).done)
         stream.sendall(b"\xff\xff\xff\xff")
         closed = thread.submit(lambda: [stream.recv(10_000), stream.recv(10_000)])
         stage.until(closed.done)
@@ -123,18 +133,18 @@ def test_a_link_on_which_too_much_is_announced_is_closed(stage: Stage, node: Nod
 
 
 def test_a_refusal_is_told_once_however_often_somebody_comes(stage: Stage, node: Node) -> None:
-    stranger = Link(sender=msgspec.structs.replace(OTHER, cluster="c2"), to=A, lane="urgent")
+    stranger = LinkRequest(sender=msgspec.structs.replace(OTHER, cluster="c2"), to=A, lane="urgent")
     assert greet(stage, node, stranger) == greet(stage, node, stranger)
     assert len(node.said) == len(node.audit.events("link.refused")) == 1
 
 
 def test_two_processes_with_the_same_directory_are_not_let_in_together(stage: Stage, node: Node) -> None:
-    assert isinstance(greet(stage, node, Link(sender=OTHER, to=A, lane="urgent")), Welcome)
+    assert isinstance(greet(stage, node, LinkRequest(sender=OTHER, to=A, lane="urgent")), Welcome)
     copy = msgspec.structs.replace(OTHER, process="q", address="db9:7001")
-    reply = greet(stage, node, Link(sender=copy, to=A, lane="urgent"))
+    reply = greet(stage, node, LinkRequest(sender=copy, to=A, lane="urgent"))
     assert isinstance(reply, Refusal)
     assert reply.reason.startswith("db9:7001 and db2:7001 both run as node 0002, so one has a copy of the other's")
-    assert isinstance(greet(stage, node, Link(sender=OTHER, to=A, lane="bulk")), Welcome)
+    assert isinstance(greet(stage, node, LinkRequest(sender=OTHER, to=A, lane="bulk")), Welcome)
 
 
 def test_a_node_whose_machine_was_switched_off_is_soon_let_in_again(
@@ -143,16 +153,16 @@ def test_a_node_whose_machine_was_switched_off_is_soon_let_in_again(
     """Its old connections are still open, and nobody speaks there any more."""
     at = [100.0]
     monkeypatch.setattr(listener, "now", lambda: at[0])
-    greet(stage, node, Link(sender=OTHER, to=A, lane="urgent"))
-    again = Link(sender=msgspec.structs.replace(OTHER, process="q"), to=A, lane="urgent")
-    at[0] += inbound.GONE_S * 0.9
+    greet(stage, node, LinkRequest(sender=OTHER, to=A, lane="urgent"))
+    again = LinkRequest(sender=msgspec.structs.replace(OTHER, process="q"), to=A, lane="urgent")
+    at[0] += inbound.RESTART_TIMEOUT_S * 0.9
     assert greet(stage, node, again) == Refusal(reason="connections of node 0002's earlier process are still open")
-    at[0] += inbound.GONE_S * 0.2
+    at[0] += inbound.RESTART_TIMEOUT_S * 0.2
     assert isinstance(greet(stage, node, again), Welcome)
 
 
 def test_nodes_of_two_clusters_both_say_what_is_wrong(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(outbound, "PATIENCE_S", 0)
+    monkeypatch.setattr(outbound, "OUTAGE_LOG_DELAY_S", 0)
     bounds = listening(), listening()
     members = {A: address_of(bounds[0]), B: address_of(bounds[1])}
     who: list[Identity] = [identity(A, members, cluster="here"), identity(B, members, cluster="there")]
@@ -165,10 +175,10 @@ def test_nodes_of_two_clusters_both_say_what_is_wrong(stage: Stage, monkeypatch:
 
 
 def test_who_does_not_know_the_data_is_refused_even_if_it_was_welcome_before(stage: Stage, node: Node) -> None:
-    older = Link(sender=msgspec.structs.replace(OTHER, features=(MEMBERS,), knows=9), to=A, lane="urgent")
+    older = LinkRequest(sender=msgspec.structs.replace(OTHER, features=(MEMBERS,), knows=9), to=A, lane="urgent")
     assert isinstance(greet(stage, node, older), Welcome)
-    known = node.network.register.identity.last_configuration
-    node.network.configured(msgspec.structs.replace(known, version=10))
+    known = node.network.registry.identity.last_configuration
+    node.network.configure(msgspec.structs.replace(known, version=10))
     assert node.network._linked() == {}
     refusal = greet(stage, node, older)
     assert isinstance(refusal, Refusal)

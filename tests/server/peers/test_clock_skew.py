@@ -4,7 +4,7 @@ import pytest
 
 from messages.members import Configuration, Member
 from server.peers import clock_skew
-from server.peers.clock_skew import TOLD, Clocks, Timekeeper
+from server.peers.clock_skew import SAMPLES, ClockSkewDetector, Timekeeper
 from tests.actors.probes import AuditProbe
 from tests.server.stage import names
 
@@ -17,11 +17,11 @@ class Heard:
     def __init__(self) -> None:
         self.said: list[str] = []
         self.audit = AuditProbe()
-        self.clocks = Clocks(self.audit.log, self.said.append)
+        self.clocks = ClockSkewDetector(self.audit.log, self.said.append)
         self.now = 1_000_000
 
     def hear(self, node, ahead_ms, delays_ms=(1,)) -> None:
-        for number in range(TOLD):
+        for number in range(SAMPLES):
             self.now += 100
             self.clocks.heard(node, self.now + ahead_ms - delays_ms[number % len(delays_ms)], self.now)
 
@@ -47,7 +47,7 @@ def test_a_node_that_was_stopped_for_a_while_has_no_other_clock() -> None:
 
 def test_releases_that_do_not_say_the_time_are_not_judged() -> None:
     heard = Heard()
-    for _ in range(TOLD):
+    for _ in range(SAMPLES):
         heard.clocks.heard(A, 0, heard.now)
     assert heard.said == []
 

@@ -6,15 +6,15 @@ from contextlib import closing
 from unittest.mock import Mock
 
 from messages.gateway import Disconnected
-from server.net.clients import Limits
-from server.peers.listener import Port
+from server.net.clients import ClientLimits
+from server.peers.listener import Listener
 
 
 def test_what_is_there_already_is_not_waited_for():
     unused = {name: Mock() for name in ("host", "heard", "audit", "say")}
     with (
         socket.create_server(("127.0.0.1", 0)) as listener,
-        closing(Port(listener, frame_bytes_max=100, limits=Limits(), tls=None, **unused)) as port,
+        closing(Listener(listener, frame_bytes_max=100, limits=ClientLimits(), tls=None, **unused)) as port,
     ):
         port.clients.events.append(Disconnected(connection=1))
         wake = Mock(side_effect=port.wake)

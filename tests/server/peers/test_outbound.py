@@ -11,9 +11,9 @@ from messages.entry import Entry, Write
 from messages.framing import Framing
 from messages.ids import NOBODY, ClientId, Instant, LogIndex, NodeId, RequestId, Term
 from messages.wire import AppendEntries, LeaderCheck
-from server.net.streams import Frames, frame
+from server.net.streams import FrameReader, frame
 from server.peers import outbound
-from server.peers.outbound import Link
+from server.peers.outbound import OutboundLink
 from tests.actors.probes import AuditProbe
 from tests.server.stage import Node, Stage, address_of, identity, listening, names
 
@@ -65,7 +65,7 @@ def test_what_is_larger_than_a_frame_may_be_is_not_sent(stage: Stage) -> None:
 def test_a_node_that_comes_back_is_linked_again_and_its_absence_is_told_once(
     stage: Stage, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(outbound, "PATIENCE_S", 0.2)
+    monkeypatch.setattr(outbound, "OUTAGE_LOG_DELAY_S", 0.2)
     one, two = stage.cluster(2)
     who = identity(B, {A: address_of(one.bound), B: address_of(two.bound)})
     stage.nodes.remove(two)
@@ -108,8 +108,8 @@ class Wire:
         self.audit = AuditProbe()
         self.said: list[str] = []
         self.ends: list[socket.socket] = []
-        self.link = Link(
-            node=B, lane="urgent", connect=self.connect, bytes_max=1_000_000, audit=self.audit.log, say=self.said.append
+        self.link = OutboundLink(
+            node=B, lane="urgent", connect=self.connect, bytes_max=1_000_000, audit=self.audit.log, log=self.said.append
         )
 
     def connect(self, _node: NodeId, _lane: str) -> socket.socket:
@@ -133,7 +133,7 @@ def test_a_full_queue_loses_the_newest_and_says_so_once(stage: Stage) -> None:
     for _ in range(100):
         wire.link.send(frame(b"lost"))
     (end,) = wire.ends
-    frames = Frames(20_000)
+    frames = FrameReader(20_000)
     read: list[bytes] = []
     while len(read) < count - 1:
         read.extend(filter(None, frames.receive(end.recv(1_000_000))))
@@ -147,8 +147,8 @@ def test_a_full_queue_loses_the_newest_and_says_so_once(stage: Stage) -> None:
 
 
 def test_who_takes_nothing_any_more_is_dialled_anew(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(outbound, "SILENT_S", 0.1)
-    monkeypatch.setattr(outbound, "SIGN_S", 0.05)
+    monkeypatch.setattr(outbound, "IDLE_TIMEOUT_S", 0.1)
+    monkeypatch.setattr(outbound, "KEEPALIVE_INTERVAL_S", 0.05)
     wire = Wire()
     wire.link.start()
     stage.callback(wire.link.close)
@@ -184,7 +184,7 @@ def test_a_connection_that_was_made_since_is_kept(stage: Stage) -> None:
 def test_who_is_linked_hears_a_sign_of_life_though_there_is_nothing_to_say(
     stage: Stage, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(outbound, "SIGN_S", 0.01)
+    monkeypatch.setattr(outbound, "KEEPALIVE_INTERVAL_S", 0.01)
     wire = Wire()
     wire.link.start()
     stage.callback(wire.link.close)

@@ -84,7 +84,7 @@ def test_what_finds_no_room_is_lost(stage: Stage, monkeypatch: pytest.MonkeyPatc
 def test_a_node_that_knows_of_no_attachments_is_sent_json(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
     """It is of an earlier version, and is restarted last."""
     one, two = stage.cluster(2)
-    monkeypatch.setattr(one.network._dialler, "understands", lambda _, feature: feature != ATTACHMENTS)
+    monkeypatch.setattr(one.network._dialer, "understands", lambda _, feature: feature != ATTACHMENTS)
     one.network.send(append(100_000))
     stage.until(two.payloads)
     assert two.payloads()[0].endswith(b"}")

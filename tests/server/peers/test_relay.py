@@ -3,7 +3,7 @@
 from itertools import permutations
 
 from messages.ids import Instant
-from server.peers.relay import HEARD_S, Detours, destination, onward
+from server.peers.relay import REPORT_TIMEOUT_S, RelayRouter, unwrap_relayed, wrap_relayed
 from tests.server.stage import names
 
 A, B, C, D = names(4)
@@ -15,7 +15,9 @@ class Told:
     def __init__(self, *cut) -> None:
         self.cut = set(cut)
         self.at = Instant(100.0)
-        self.nodes = {name: Detours(name, [other for other in (A, B, C, D) if other != name]) for name in (A, B, C, D)}
+        self.nodes = {
+            name: RelayRouter(name, [other for other in (A, B, C, D) if other != name]) for name in (A, B, C, D)
+        }
 
     def go_on(self, seconds: float) -> "Told":
         for _ in range(round(seconds * 10)):
@@ -55,7 +57,7 @@ def test_where_no_two_nodes_hear_each_other_messages_go_in_a_circle() -> None:
 def test_a_detour_is_found_before_anybody_would_campaign() -> None:
     told = Told().go_on(1)
     told.cut |= {(A, B), (B, A)}
-    assert told.go_on(HEARD_S + 0.3).by() == {(A, B): C, (B, A): C}
+    assert told.go_on(REPORT_TIMEOUT_S + 0.3).by() == {(A, B): C, (B, A): C}
 
 
 def test_whoever_is_not_reached_or_does_not_reach_himself_helps_nobody() -> None:
@@ -73,7 +75,7 @@ def test_only_of_who_is_heard_by_nobody_nothing_is_heard() -> None:
     told = Told((A, B), (B, A)).go_on(1)
     assert {name: node.silent for name, node in told.nodes.items()} == dict.fromkeys((A, B, C, D), frozenset())
     del told.nodes[B]
-    assert {node.silent for node in told.go_on(3 * HEARD_S).nodes.values()} == {frozenset({B})}
+    assert {node.silent for node in told.go_on(3 * REPORT_TIMEOUT_S).nodes.values()} == {frozenset({B})}
 
 
 def test_what_nobody_could_have_told_changes_nothing() -> None:
@@ -90,4 +92,4 @@ def test_what_nobody_could_have_told_changes_nothing() -> None:
 
 
 def test_a_message_for_another_one_says_for_whom_it_is() -> None:
-    assert destination(onward(B, b"{}")) == (B, b"{}")
+    assert unwrap_relayed(wrap_relayed(B, b"{}")) == (B, b"{}")

@@ -12,7 +12,7 @@ from messages.store import TimeOfDay
 from messages.wire import PreVote
 from server.net import clients, poller
 from server.peers import listener
-from server.peers.inbound import Arrivals
+from server.peers.inbound import InboundConnections
 from tests.server.stage import Node, Stage, address_of, identity, listening, names
 
 A, B, C = names(3)
@@ -83,7 +83,7 @@ def test_a_node_is_found_where_a_third_one_is_linked_to_it(stage: Stage) -> None
 
 
 def test_what_finds_no_way_to_a_node_goes_by_another_one(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Arrivals, "linked", {})  # nobody says where the others are
+    monkeypatch.setattr(InboundConnections, "linked", {})  # nobody says where the others are
     gone = listening()
     nowhere = address_of(gone)
     gone.close()

@@ -12,7 +12,7 @@ from cryptography.hazmat.primitives import serialization
 from server.net.address import Address
 from server.net.errors import ClusterError
 from server.net.tls import Tls, tls_from
-from server.security.cert_renewal import Renewing
+from server.security.cert_renewal import CertificateReloader
 from tests.server.certificates import Authority
 from tests.server.secured import Secured, credentials, meanwhile
 from tests.server.stage import Stage, names
@@ -41,7 +41,7 @@ def test_who_comes_sees_the_new_certificate_and_who_was_there_stays(stage: Stage
     cluster = Secured(stage, tmp_path, 2)
     made, said = cluster.credentials[A], []
     moved = Address(host="db9", port=7001)
-    renewing = Renewing(made.folder, cluster.tls[A], said.append, lambda: made.renew(moved))
+    renewing = CertificateReloader(made.folder, cluster.tls[A], said.append, lambda: made.renew(moved))
     before = visit(stage, cluster)
     renewing.look()
     renewing.look()
@@ -72,7 +72,7 @@ def files(tmp_path: Path) -> Path:
 def test_files_of_ones_own_authority_are_read_again_when_they_were_replaced(files: Path, tmp_path: Path) -> None:
     said: list[str] = []
     tls = tls_from(files)
-    renewing, accepting = Renewing(files, tls, said.append), tls.accepting
+    renewing, accepting = CertificateReloader(files, tls, said.append), tls.accepting
     other = Authority().directory(tmp_path / "other")
     renewing.look()
     assert said == []
@@ -129,7 +129,7 @@ def test_an_encrypted_key_is_named_when_a_certificate_is_signed(name: str, tmp_p
 
 def test_reloading_continues_after_an_encrypted_key(files: Path) -> None:
     said: list[str] = []
-    renewing = Renewing(files, tls_from(files), said.append)
+    renewing = CertificateReloader(files, tls_from(files), said.append)
     plain = encrypt(files / "node.key")
     os.utime(files / "node.key", (1, 1))
     renewing.look()
@@ -143,7 +143,7 @@ def test_reloading_continues_after_an_encrypted_key(files: Path) -> None:
 
 def test_an_unexpected_error_at_renewal_is_logged_and_not_raised(files: Path) -> None:
     said: list[str] = []
-    renewing = Renewing(files, tls_from(files), said.append, lambda: 1 / 0)
+    renewing = CertificateReloader(files, tls_from(files), said.append, lambda: 1 / 0)
     renewing.look()
     renewing.look()
     assert ["ZeroDivisionError" in message for message in said] == [True]

@@ -11,7 +11,7 @@ from server.net.address import Address
 from server.net.errors import ClusterError
 from server.net.tls import CERTIFICATE, tls_from
 from server.security import ca
-from server.security.ca import disk_of, new_authority, new_key, owner_of, proof_of, proven
+from server.security.ca import disk_of, new_authority, new_key, owner_of, proof_of, verify_proof
 from server.security.credentials import Credentials
 from tests.server.secured import LASTS, credentials
 
@@ -42,7 +42,7 @@ def shown(made: Credentials) -> bytes:
 def test_a_directory_is_named_after_its_key_and_its_certificate_says_so(tmp_path: Path) -> None:
     made = credentials(tmp_path / "tls")
     assert owner_of(shown(made)) == made.disk == disk_of((made.folder / "node.key").read_bytes())
-    assert proven(made.proof) == made.disk
+    assert verify_proof(made.proof) == made.disk
 
 
 @pytest.mark.parametrize("certificate", [b"", b"0\x80", b"0\x03\x02\x01\x01", b"no certificate"])
@@ -55,14 +55,14 @@ def test_nobody_can_show_a_key_that_he_does_not_have() -> None:
     mine, other = proof_of(new_key()).splitlines(), proof_of(new_key()).splitlines()
     for forged in ("", "no request", "\n".join([*mine[:-2], *other[-2:]])):
         with pytest.raises(ClusterError, match=r"^it does not show that it has a key$"):
-            proven(forged)
+            verify_proof(forged)
 
 
 @pytest.mark.parametrize("host", ["db1", "localhost", "127.0.0.1", "::1", "db1.example", "10.0.0.1"])
 def test_clients_trust_a_node_under_each_of_its_names_as_strictly_as_python_can(tmp_path: Path, host: str) -> None:
     made = Credentials(tmp_path / "tls", LASTS, ("db1.example", "10.0.0.1"))
-    made.begin()
-    made.found(None)
+    made.ensure_key()
+    made.create_secrets(None)
     made.renew(HERE)
     context = ssl.create_default_context(cafile=made.folder / "authority.pem")
     context.verify_flags |= ssl.VERIFY_X509_STRICT
@@ -119,10 +119,10 @@ def test_secrets_can_be_read_by_their_owner_alone(tmp_path: Path) -> None:
 
 def test_who_was_removed_keeps_nothing_that_others_have_and_can_still_be_started(tmp_path: Path) -> None:
     made = credentials(tmp_path / "tls")
-    made.forget()
+    made.discard_secrets()
     assert made.password != b"open sesame"
     with pytest.raises(ClusterError, match=r"authority\.key cannot be read"):
-        _ = made.shared
+        _ = made.cluster_secrets
     assert not made.renew(Address(host="db9", port=7001))
     tls_from(made.folder, owner_of)
 

@@ -6,7 +6,7 @@ import pytest
 
 from server.net.address import Address
 from server.net.errors import ClusterError
-from server.security.invitation import GOOD_S, REMEMBERED_MAX, Invitation, Invitations
+from server.security.invitation import REMEMBERED_MAX, VALID_S, Invitation, IssuedInvitations
 from typed_raft.cli.invite import main
 
 INVITATION = Invitation(address=Address(host="db1", port=7001), authority="0a" * 32, host="1b" * 16, secret="2c" * 16)
@@ -25,8 +25,8 @@ def clock() -> Clock:
 
 
 @pytest.fixture
-def made(clock: Clock) -> Invitations:
-    return Invitations(clock)
+def made(clock: Clock) -> IssuedInvitations:
+    return IssuedInvitations(clock)
 
 
 @pytest.mark.parametrize("text", ["{}", "typed-raft start data --invitation {}\n", "Run this:\n... {} \r\n"])
@@ -46,17 +46,17 @@ def test_what_is_not_whole_is_no_invitation(text: str) -> None:
         Invitation.parse(text)
 
 
-def test_an_invitation_is_good_for_one_directory_which_may_ask_again(made: Invitations, clock: Clock) -> None:
+def test_an_invitation_is_good_for_one_directory_which_may_ask_again(made: IssuedInvitations, clock: Clock) -> None:
     secret = made.make()
     made.use(secret, "one")
     made.use(secret, "one")
     with pytest.raises(ClusterError, match="was used already, by another node"):
         made.use(secret, "two")
-    clock.at += 2 * GOOD_S
+    clock.at += 2 * VALID_S
     made.use(secret, "one")
 
 
-def test_an_invitation_expires_after_an_hour(made: Invitations, clock: Clock) -> None:
+def test_an_invitation_expires_after_an_hour(made: IssuedInvitations, clock: Clock) -> None:
     early, late = made.make(), made.make()
     clock.at += 3599
     made.use(early, "one")
@@ -65,9 +65,9 @@ def test_an_invitation_expires_after_an_hour(made: Invitations, clock: Clock) ->
         made.use(late, "two")
 
 
-def test_no_invitation_outlives_the_process_that_has_made_it(made: Invitations) -> None:
+def test_no_invitation_outlives_the_process_that_has_made_it(made: IssuedInvitations) -> None:
     with pytest.raises(ClusterError, match="is not known here: this node was started again since, or never made it"):
-        Invitations().use(made.make(), "one")
+        IssuedInvitations().use(made.make(), "one")
 
 
 @pytest.mark.parametrize(("host", "lines"), [("db1", 1), ("127.0.0.1", 2)])
@@ -81,7 +81,7 @@ def test_who_invites_to_where_no_other_machine_comes_is_told_so(host, lines, mon
     assert ("Only this machine reaches 127.0.0.1:7001: for others to join, start that" in said.err) == (lines == 2)
 
 
-def test_when_too_many_are_made_the_oldest_is_forgotten(made: Invitations) -> None:
+def test_when_too_many_are_made_the_oldest_is_forgotten(made: IssuedInvitations) -> None:
     oldest, *others = (made.make() for _ in range(REMEMBERED_MAX + 1))
     with pytest.raises(ClusterError, match="is not known here"):
         made.use(oldest, "one")

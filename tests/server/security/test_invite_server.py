@@ -12,19 +12,28 @@ from types import SimpleNamespace
 import msgspec
 import pytest
 
-from server.bootstrap.join import Entrant
+from server.bootstrap.join import JoiningNode
 from server.net.address import Address
 from server.net.errors import ClusterError
-from server.net.hello import Founded, Joiner, Later, Member, Newcomer, Refusal, Reply, greeting_from
+from server.net.hello import (
+    ClusterInfo,
+    HelloReply,
+    InvitedJoinRequest,
+    JoinRequest,
+    MemberInfo,
+    Refusal,
+    RetryLater,
+    decode_hello,
+)
 from server.net.tls import tls_from
-from server.peers.identity import Identity, members
+from server.peers.identity import Identity, member_infos
 from server.security import credentials, invitation, invite_server
 from server.security.ca import owner_of
 from server.security.credentials import Credentials
 from server.security.invitation import Invitation
-from server.security.invite_client import Invited
-from server.security.invite_port import NoGuests, welcoming
-from server.security.invite_server import Hosting
+from server.security.invite_client import JoinByInvitation
+from server.security.invite_server import InviteServer
+from server.security.invite_service import NoInviteService, invite_handler
 from tests.server.secured import LASTS, Secured, meanwhile
 from tests.server.stage import Stage, names
 
@@ -38,12 +47,12 @@ def stage() -> Iterator[Stage]:
         yield stage
 
 
-class Seen(Hosting):
+class Seen(InviteServer):
     """Keeps what newcomers have said."""
 
-    heard: list[Newcomer]
+    heard: list[InvitedJoinRequest]
 
-    def attend(self, stream: socket.socket, newcomer: Newcomer) -> None:
+    def attend(self, stream: socket.socket, newcomer: InvitedJoinRequest) -> None:
         self.heard.append(newcomer)
         super().attend(stream, newcomer)
 
@@ -55,40 +64,42 @@ class Host:
         self.stage = stage
         self.path = path
         self.cluster = Secured(stage, path, 2)
-        self.answers: list[Callable[[Joiner], Reply]] = [self.takes_in]
-        self.asked: list[Joiner] = []
-        self.heard: list[Newcomer] = []
+        self.answers: list[Callable[[JoinRequest], HelloReply]] = [self.takes_in]
+        self.asked: list[JoinRequest] = []
+        self.heard: list[InvitedJoinRequest] = []
         self.hosting = {name: self._hosting(name) for name in self.cluster.nodes}
 
-    def _hosting(self, name: str) -> Hosting:
+    def _hosting(self, name: str) -> InviteServer:
         node, tls = self.cluster.nodes[name], self.cluster.tls[name]
         address, made = self.cluster.members[name], self.cluster.credentials[name]
-        found = Seen(address, made, tls, self.join, lambda: node.network.register.identity)
+        found = Seen(address, made, tls, self.join, lambda: node.network.registry.identity)
         found.heard = self.heard
-        node.network.visited_by(lambda *_: None, welcoming(found, node.network.refused))
+        node.network.set_request_handlers(lambda *_: None, invite_handler(found, node.network.refused))
         return found
 
-    def join(self, joiner: Joiner) -> Reply:
+    def join(self, joiner: JoinRequest) -> HelloReply:
         self.asked.append(joiner)
         return (self.answers.pop(0) if len(self.answers) > 1 else self.answers[0])(joiner)
 
-    def takes_in(self, joiner: Joiner) -> Founded:
-        new = Member(node=C, disk=joiner.disk, address=joiner.address)
-        return Founded(cluster="c1", members=(*members(self.cluster.identity(A)), new))
+    def takes_in(self, joiner: JoinRequest) -> ClusterInfo:
+        new = MemberInfo(node=C, disk=joiner.disk, address=joiner.address)
+        return ClusterInfo(cluster="c1", members=(*member_infos(self.cluster.identity(A)), new))
 
     def invites(self, name: str = A) -> Invitation:
         return self.hosting[name].invite()
 
     def newcomer(self, name: str = "new") -> Credentials:
         made = Credentials(self.path / name, LASTS)
-        made.begin()
+        made.ensure_key()
         return made
 
     def enters(self, invitation: Invitation, made: Credentials | None = None) -> tuple[Identity, list[str]]:
         """Who it is then, and what it has told people meanwhile."""
         made, said = made or self.newcomer(), []
-        entrant = Entrant(disk=made.disk, address=NEW, listener=self.cluster.bounds[A], tls=None, say=said.append)
-        return meanwhile(self.stage, lambda: Invited(invitation=invitation, credentials=made).enter(entrant)), said
+        entrant = JoiningNode(disk=made.disk, address=NEW, listener=self.cluster.bounds[A], tls=None, log=said.append)
+        return meanwhile(
+            self.stage, lambda: JoinByInvitation(invitation=invitation, credentials=made).enter(entrant)
+        ), said
 
     def refuses(self, invitation: Invitation, name: str = A) -> str:
         """Why; both sides say the same."""
@@ -107,12 +118,12 @@ def host(stage: Stage, tmp_path: Path) -> Host:
 
 
 def test_who_was_invited_becomes_a_member_with_all_that_members_have(host: Host) -> None:
-    host.answers.insert(0, lambda _: Later(reason="a majority is to store it"))
+    host.answers.insert(0, lambda _: RetryLater(reason="a majority is to store it"))
     made = host.newcomer()
     who, said = host.enters(host.invites(), made)
     assert (who.node, who.disks[C], len(who.members)) == (C, made.disk, 3)
     assert said == [f"Waiting for {host.cluster.members[A]}: a majority is to store it."]
-    assert made.shared == host.cluster.credentials[A].shared
+    assert made.cluster_secrets == host.cluster.credentials[A].shared
     made.renew(NEW)
     tls_from(made.folder, owner_of)
     assert [each.disk for each in host.asked] == [made.disk] * 2
@@ -121,7 +132,7 @@ def test_who_was_invited_becomes_a_member_with_all_that_members_have(host: Host)
 def test_a_member_that_does_not_lead_asks_the_leader_for_whom_it_has_invited(host: Host, stage: Stage) -> None:
     """The leader takes a member's word, and nobody else's."""
     leader = host.cluster.members[B]
-    host.answers = [lambda _: Later(reason="elsewhere", leader=str(leader))]
+    host.answers = [lambda _: RetryLater(reason="elsewhere", leader=str(leader))]
     host.cluster.nodes[B].network.admission._join = host.takes_in
     who, _ = host.enters(host.invites())
     assert who.node == C
@@ -137,7 +148,7 @@ def test_who_asks_again_after_a_crash_gets_all_again_and_nobody_else_does(host: 
 
 
 def test_an_invitation_that_has_expired_is_refused(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(invitation, "GOOD_S", -1.0)
+    monkeypatch.setattr(invitation, "VALID_S", -1.0)
     assert host.refuses(host.invites()).startswith("the invitation has expired; each is good for")
 
 
@@ -167,9 +178,9 @@ def test_a_machine_whose_clock_is_wrong_is_refused(
 def test_what_strangers_say_steers_no_terminal(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(invite_server, "time", SimpleNamespace(time=lambda: 0))
     made, node = host.newcomer(), host.cluster.nodes[A]
-    invited = Invited(invitation=host.invites(), credentials=made)
-    entrant = Entrant(
-        disk=made.disk, address=replace(NEW, host="\x1b[2J"), listener=host.cluster.bounds[A], tls=None, say=print
+    invited = JoinByInvitation(invitation=host.invites(), credentials=made)
+    entrant = JoiningNode(
+        disk=made.disk, address=replace(NEW, host="\x1b[2J"), listener=host.cluster.bounds[A], tls=None, log=print
     )
     with pytest.raises(ClusterError):
         meanwhile(host.stage, lambda: invited.enter(entrant))
@@ -179,10 +190,10 @@ def test_what_strangers_say_steers_no_terminal(host: Host, monkeypatch: pytest.M
 
 @pytest.mark.parametrize("change", [{"unix_s": 10**400}, {"unix_s": -1}, {"address": "a" * 301}, {"proof": 1}])
 def test_what_no_newcomer_would_say_is_refused(host: Host, change: dict[str, object]) -> None:
-    right = Newcomer(host="", secret="", proof="", unix_s=0, address=str(NEW))
+    right = InvitedJoinRequest(host="", secret="", proof="", unix_s=0, address=str(NEW))
     wrong = json.dumps({"type": "newcomer", **msgspec.to_builtins(right), **change}).encode()
     with pytest.raises(ClusterError, match="its first frame cannot be read"):
-        greeting_from(wrong)
+        decode_hello(wrong)
 
 
 def test_who_was_removed_ends_also_where_the_disk_is_full(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -201,7 +212,7 @@ def test_an_authority_that_is_not_the_one_of_the_invitation_is_not_taken(host: H
 
 def test_a_cluster_with_files_of_another_authority_invites_nobody(host: Host) -> None:
     node = host.cluster.nodes[A]
-    node.network.visited_by(lambda *_: None, welcoming(NoGuests(), node.network.refused))
+    node.network.set_request_handlers(lambda *_: None, invite_handler(NoInviteService(), node.network.refused))
     assert host.refuses(host.invites()) == f"{NEW} was invited by another cluster; this one invites nobody."
     with pytest.raises(ClusterError, match="only a cluster that was begun with --secure makes certificates"):
-        NoGuests().invite()
+        NoInviteService().invite()

@@ -7,10 +7,10 @@ import pytest
 
 from messages.ids import NodeId
 from messages.members import Configuration, Member
-from server.net.hello import Founder, Joiner, Link, Sender
+from server.net.hello import BootstrapRequest, JoinRequest, LinkRequest, PeerInfo
 from server.net.tls import Tls, tls_from
 from server.peers import outbound
-from server.peers.dialer import RefusedError, ask
+from server.peers.dialer import RefusedError, dial
 from server.security.ca import owner_of
 from tests.server.secured import Secured, credentials, meanwhile
 from tests.server.stage import Stage, names
@@ -26,11 +26,11 @@ def stage() -> Iterator[Stage]:
 
 @pytest.fixture(autouse=True)
 def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(outbound, "PATIENCE_S", 0)
+    monkeypatch.setattr(outbound, "OUTAGE_LOG_DELAY_S", 0)
 
 
-def sender(node: NodeId, disk: str) -> Sender:
-    return Sender(cluster="c1", node=node, disk=disk, process="p", address="db9:7001", features=("members",))
+def sender(node: NodeId, disk: str) -> PeerInfo:
+    return PeerInfo(cluster="c1", node=node, disk=disk, process="p", address="db9:7001", features=("members",))
 
 
 class Stranger:
@@ -43,19 +43,19 @@ class Stranger:
         self.tls: Tls = tls_from(made.folder, owner_of)
         self.disk = made.disk
 
-    def says(self, greeting: Link | Founder | Joiner) -> object:
+    def says(self, greeting: LinkRequest | BootstrapRequest | JoinRequest) -> object:
         """The answer; whoever answers at first that he asks others is asked again."""
         while True:
             reply = self._asked(greeting)
             if "asks the others whether" not in str(reply):
                 return reply
 
-    def _asked(self, greeting: Link | Founder | Joiner) -> object:
+    def _asked(self, greeting: LinkRequest | BootstrapRequest | JoinRequest) -> object:
         return meanwhile(self._stage, lambda: self._said(greeting))
 
-    def _said(self, greeting: Link | Founder | Joiner) -> object:
+    def _said(self, greeting: LinkRequest | BootstrapRequest | JoinRequest) -> object:
         try:
-            stream, reply = ask(self._at, greeting, self.tls)
+            stream, reply = dial(self._at, greeting, self.tls)
         except RefusedError as error:
             return str(error)
         stream.close()
@@ -75,16 +75,18 @@ def test_who_has_the_authoritys_key_is_no_member_by_that(stage: Stage, tmp_path:
     cluster = Secured(stage, tmp_path, 2)
     stranger = Stranger(stage, cluster, tmp_path)
     disks = {stranger.disk, cluster.credentials[B].disk}
-    said = [stranger.says(Link(sender=sender(node, disk), to=A, lane="urgent")) for disk in disks]
+    said = [stranger.says(LinkRequest(sender=sender(node, disk), to=A, lane="urgent")) for disk in disks]
     assert all(isinstance(each, str) and " refuses: " in each for each in said)
     assert any("shows the key of another directory than that of node" in str(each) for each in said)
     assert len(cluster.nodes[A].said) == 2
 
 
 @pytest.mark.parametrize(
-    "greeting", [Founder(disk="d", address="db9:7001", cluster=()), Joiner(disk="d", address="db9:7001")]
+    "greeting", [BootstrapRequest(disk="d", address="db9:7001", cluster=()), JoinRequest(disk="d", address="db9:7001")]
 )
-def test_he_learns_nothing_and_cannot_join(stage: Stage, tmp_path: Path, greeting: Founder | Joiner) -> None:
+def test_he_learns_nothing_and_cannot_join(
+    stage: Stage, tmp_path: Path, greeting: BootstrapRequest | JoinRequest
+) -> None:
     cluster = Secured(stage, tmp_path, 2)
     wrong = f"db9:7001 shows the key of no member; `typed-raft invite {cluster.members[A]}` says how to join"
     assert str(Stranger(stage, cluster, tmp_path).says(greeting)).endswith(wrong)
@@ -94,7 +96,7 @@ def test_he_learns_nothing_and_cannot_join(stage: Stage, tmp_path: Path, greetin
 
 def test_a_node_that_is_alone_knows_that_nobody_else_is_a_member(stage: Stage, tmp_path: Path) -> None:
     cluster = Secured(stage, tmp_path, 1)
-    joiner = Joiner(disk="d", address="db9:7001")
+    joiner = JoinRequest(disk="d", address="db9:7001")
     assert "shows the key of no member" in str(Stranger(stage, cluster, tmp_path).says(joiner))
 
 
@@ -119,7 +121,7 @@ def test_who_was_removed_is_refused_at_once(stage: Stage, tmp_path: Path) -> Non
     two.network.start()
     stage.until(lambda: len(one.audit.events("link.up") + two.audit.events("link.up")) == 4)
     me = Member(node=A, disk=cluster.credentials[A].disk, address=str(cluster.members[A]))
-    one.network.configured(Configuration(members=(me,), next=3))
+    one.network.configure(Configuration(members=(me,), next=3))
     stage.until(
         lambda: (
             two.said[-1:]

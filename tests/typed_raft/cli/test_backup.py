@@ -11,7 +11,7 @@ import redis
 
 from benchmarks.support.nodes import ROOT, Endpoint, Node, Nodes, free_ports
 from server.bootstrap.initial_cluster import _objection
-from server.net.hello import Founder
+from server.net.hello import BootstrapRequest
 from tests.server.backup.reading import ask, records_in
 from tests.server.certificates import Authority
 
@@ -122,8 +122,8 @@ def test_a_node_without_tls_gives_one_that_is_whole(tmp_path) -> None:
 
 def test_nodes_that_begin_with_different_things_found_no_cluster() -> None:
     """Else those that begin with nothing could elect one of them, and what was restored would be gone."""
-    me = Founder(disk="1", address="a:1", cluster=("a:1", "b:1"), restored="5.1")
-    other = Founder(disk="2", address="b:1", cluster=("a:1", "b:1"))
+    me = BootstrapRequest(disk="1", address="a:1", cluster=("a:1", "b:1"), restored="5.1")
+    other = BootstrapRequest(disk="2", address="b:1", cluster=("a:1", "b:1"))
     assert "do not begin with the same; restore one and the same backup" in str(_objection(me, "b:1", other, {}))
 
 

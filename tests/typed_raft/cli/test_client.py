@@ -11,7 +11,7 @@ import pytest
 from server.bootstrap.responder import LOADING
 from server.net.address import Address
 from server.net.errors import ClusterError
-from server.net.tls import trouble
+from server.net.tls import describe_tls_error
 from tests.server.certificates import Authority
 from tests.server.stage import address_of
 from typed_raft.cli.client import Access, NodeClient, tls_context
@@ -95,7 +95,7 @@ def test_a_certificate_of_another_machine_is_told_in_a_sentence(dialled, tmp_pat
 
     with pytest.raises(ssl.SSLCertVerificationError) as refused:
         shake_hands()
-    assert trouble(refused.value) == "its certificate is not for the name or address that was dialled"
+    assert describe_tls_error(refused.value) == "its certificate is not for the name or address that was dialled"
 
 
 @pytest.mark.parametrize(("name", "sentence"), [("no", "no cannot be read: no such file"), ("x", "x holds no certif")])

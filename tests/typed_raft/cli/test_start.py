@@ -10,9 +10,9 @@ import pytest
 from messages.ids import NodeId
 from server.net.address import Address
 from server.net.errors import ClusterError
-from server.net.tls import CREDENTIALS
-from server.peers.identity import Identity, Papers
-from server.security.provider import password_in
+from server.net.tls import CREDENTIALS_DIR
+from server.peers.identity import Identity, IdentityFile
+from server.security.provider import read_password
 from storage.lock import Lock
 from storage.schema import DATABASE
 from tests.server.secured import credentials
@@ -70,7 +70,7 @@ def test_a_start_that_cannot_be_is_refused_with_the_reason(arguments, sentence, 
 
 
 def test_the_folder_of_a_nodes_database_becomes_no_cluster_of_its_own(tmp_path) -> None:
-    inner = Papers(tmp_path / "data").directory / "0001"
+    inner = IdentityFile(tmp_path / "data").directory / "0001"
     inner.mkdir()
     (inner / DATABASE).touch()
     with pytest.raises(ClusterError, match=r"only a part of a node's directory; name .*/data to start that node"):
@@ -79,8 +79,8 @@ def test_the_folder_of_a_nodes_database_becomes_no_cluster_of_its_own(tmp_path) 
 
 def test_a_cluster_that_was_begun_without_certificates_of_its_own_stays_so(tmp_path, capfd) -> None:
     here = Address(host="127.0.0.1", port=7001)
-    papers = Papers(tmp_path / "data")
-    papers.keep(
+    papers = IdentityFile(tmp_path / "data")
+    papers.save(
         Identity(cluster="c", node="0001", members={"0001": here}, disks={"0001": papers.disk}), has_begun=False
     )
     for way in (["--secure"], ["--invitation", INVITATION]):
@@ -97,18 +97,18 @@ def test_a_cluster_that_was_begun_without_certificates_of_its_own_stays_so(tmp_p
 )
 def test_keys_that_belong_to_no_cluster_found_none_by_themselves(way, sentence, tmp_path, capfd) -> None:
     """Who was invited, and ended before he was a member, must not begin another cluster."""
-    credentials(tmp_path / "data" / CREDENTIALS)
+    credentials(tmp_path / "data" / CREDENTIALS_DIR)
     assert main([str(tmp_path / "data"), *way]) == 2
     assert capfd.readouterr().err.endswith(f"{sentence}\n")
 
 
 @pytest.mark.parametrize("way", ["--join", "--invitation"])
 def test_whoever_has_lost_a_log_hears_how_its_cluster_takes_another_node_in(way, tmp_path, capfd) -> None:
-    papers = Papers(tmp_path / "data")
+    papers = IdentityFile(tmp_path / "data")
     here = Address(host="127.0.0.1", port=7001)
-    papers.keep(Identity(cluster="c", node="0001", members={"0001": here}, disks={"0001": papers.disk}))
+    papers.save(Identity(cluster="c", node="0001", members={"0001": here}, disks={"0001": papers.disk}))
     if way == "--invitation":
-        credentials(papers.directory / CREDENTIALS)
+        credentials(papers.directory / CREDENTIALS_DIR)
     assert main([str(papers.directory)]) == 2
     assert capfd.readouterr().err.endswith(f"start it with {way} and --replace 0001.\n")
 
@@ -125,7 +125,7 @@ def test_a_password_is_read_as_editors_save_it(tmp_path) -> None:
     for encoding in ("utf-8", "utf-8-sig", "utf-16"):
         file.write_bytes("schlüssel\r\n".encode(encoding))
         access = access_from(Namespace(user="default", password_file=file, tls=None))
-        assert (password_in(file), access.password) == ("schlüssel".encode(), "schlüssel")
+        assert (read_password(file), access.password) == ("schlüssel".encode(), "schlüssel")
 
 
 @pytest.mark.parametrize(("arguments", "lease_reads"), [((), 0), (("--reads=majority",), 0), (("--reads=lease",), 1)])
@@ -147,9 +147,9 @@ def test_what_was_meant_otherwise_is_told(tmp_path, monkeypatch) -> None:
 
     here, there = Address(host="127.0.0.1", port=7001), Address(host="127.0.0.1", port=7002)
     assert told("--cluster", f"{here},{there}", "--address", str(here)) == []
-    papers = Papers(tmp_path)
+    papers = IdentityFile(tmp_path)
     alone = Identity(cluster="c", node="0001", members={"0001": here}, disks={"0001": papers.disk})
-    papers.keep(alone, has_begun=False)
+    papers.save(alone, has_begun=False)
     assert told("--cluster", str(here)) == []
     grows, moves = told("--cluster", f"{here},{there}", "--address", str(there))
     assert "belongs to a cluster of one already" in grows
@@ -158,7 +158,7 @@ def test_what_was_meant_otherwise_is_told(tmp_path, monkeypatch) -> None:
         f"{tmp_path} is a cluster of its own, and joins no other: for that, name a new directory."
     ]
     two = replace(alone, members={"0001": here, "0002": there}, disks={**alone.disks, "0002": "e"})
-    papers.keep(two, has_begun=False)
+    papers.save(two, has_begun=False)
     assert told("--join", str(there)) == []
     assert told("--join", "127.0.0.1:7009") == [
         f"{tmp_path} belongs to a cluster of 2 already, and stays there: --join only says where to look for its nodes."

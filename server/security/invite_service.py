@@ -5,34 +5,34 @@ from collections.abc import Callable
 from typing import Protocol, TypeAlias
 
 from server.net.errors import ClusterError
-from server.net.hello import Joiner, Newcomer, Reply
-from server.net.streams import peer
-from server.net.worker_threads import Visitors
+from server.net.hello import HelloReply, InvitedJoinRequest, JoinRequest
+from server.net.streams import remote_address
+from server.net.worker_threads import WorkerThreads
 from server.peers.identity import Identity
 from util.terminal import as_text
 
 
-class Guests(Protocol):
+class InviteService(Protocol):
     """Where the cluster makes certificates itself, this is `server.security.invite_server`."""
 
     def invite(self) -> object:
         """A new invitation, as text; on the core's thread. Raises ClusterError."""
 
-    def attend(self, stream: socket.socket, newcomer: Newcomer) -> None:
+    def handle(self, stream: socket.socket, newcomer: InvitedJoinRequest) -> None:
         """Answer somebody who says that he was invited; on another thread. Raises ClusterError for a refusal."""
 
     def leave(self) -> None:
         """This node belongs to its cluster no more."""
 
 
-class NoGuests:
+class NoInviteService:
     """Where nodes have the files of somebody else's authority, or none."""
 
     def invite(self) -> object:
         """Nobody can be."""
         raise ClusterError("only a cluster that was begun with --secure makes certificates for new machines")
 
-    def attend(self, stream: socket.socket, newcomer: Newcomer) -> None:
+    def handle(self, stream: socket.socket, newcomer: InvitedJoinRequest) -> None:
         """Likewise."""
         del stream
         raise ClusterError(f"{newcomer.address} was invited by another cluster; this one invites nobody")
@@ -41,21 +41,23 @@ class NoGuests:
         """There is nothing to forget."""
 
 
-Join: TypeAlias = Callable[[Joiner], Reply]
+JoinHandler: TypeAlias = Callable[[JoinRequest], HelloReply]
 """Has this node ask for a newcomer (`MembershipAdmin.join`); may take a while, and raises TimeoutError."""
 
-Hosts: TypeAlias = Callable[[Join, Callable[[], Identity]], Guests]
+InviteServiceFactory: TypeAlias = Callable[[JoinHandler, Callable[[], Identity]], InviteService]
 """Makes the port from what a running node has; the second one says who belongs to the cluster."""
 
 
-def welcoming(guests: Guests, refused: Callable[[str, str], None]) -> Callable[[socket.socket, Newcomer], None]:
+def invite_handler(
+    service: InviteService, refused: Callable[[str, str], None]
+) -> Callable[[socket.socket, InvitedJoinRequest], None]:
     """Takes connections of newcomers over, each for a thread of its own; `refused` is told who is refused, and why."""
 
-    def attend(stream: socket.socket, newcomer: Newcomer) -> None:
+    def handle(stream: socket.socket, newcomer: InvitedJoinRequest) -> None:
         try:
-            guests.attend(stream, newcomer)
+            service.handle(stream, newcomer)
         except ClusterError as error:
-            refused(peer(stream), as_text(str(error)))  # anybody may come, and say anything
+            refused(remote_address(stream), as_text(str(error)))  # anybody may come, and say anything
             raise
 
-    return Visitors("newcomer", attend).take
+    return WorkerThreads("newcomer", handle).take
