@@ -33,14 +33,15 @@ _SEEDS: Final = 2**31
 _REPEAT_MAX: Final = 10_000
 _JOBS_MAX: Final = 64
 _EPILOG: Final = f"""\
-Exit code: 0 when everything held in every run, 1 when something did not, 2 for bad input, 3 when nothing wrong was
-found, but the machine was too busy to judge every run, 129 after SIGHUP (the terminal was closed), 130 after Ctrl-C,
-141 when whoever reads the output leaves, 143 after SIGTERM.
-{document("simulator.md")} is the reference: configuration files, events, what is checked, the JSON report.
+Exit code: 0 if all checks passed in every run, 1 if a check failed, 2 for bad input, 3 if no fault was found but the
+machine was too overloaded to evaluate every run, 129 after SIGHUP (terminal closed), 130 after Ctrl-C, 141 if the
+output pipe was closed, 143 after SIGTERM.
 
-Two commands look for failures themselves, in virtual time; each has a --help of its own ({document("exploring.md")}):
-  typed-raft explore     random scenarios, seed after seed: which of them break a rule
-  typed-raft shrink      what broke, made small"""
+{document("simulator.md")} documents configuration files, events, checks and the JSON report.
+
+Two commands search for failures in virtual time; each has its own --help ({document("exploring.md")}):
+  typed-raft explore     run random scenarios over many seeds and report invariant violations
+  typed-raft shrink      minimize a failing scenario"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -66,15 +67,15 @@ def parse_arguments(arguments: Sequence[str]) -> Options:
         raise ConfigError(_unknown(asked.show, tuple(SCENARIOS)))
     nothing_to_run = asked.list or asked.show is not None
     if not names and not nothing_to_run:
-        parser.error("name a configuration file, a built-in scenario, or 'all'; --list names the built-in ones")
+        parser.error("name a configuration file, a built-in scenario, or 'all' (see --list)")
     if not nothing_to_run:
         _check_outputs(asked.json, asked.trails, asked.page)
     if asked.virtual and asked.replica is not None:
-        raise ConfigError(f"{asked.replica}: no other program can be run in virtual time; leave out --virtual.")
+        raise ConfigError(f"{asked.replica}: --replica cannot be combined with --virtual.")
     found = [] if nothing_to_run else _resolve(names, virtual=asked.virtual)
     jobs = () if nothing_to_run else _jobs(found, asked)
     if asked.page is not None and len(jobs) != 1:
-        raise ConfigError(f"{asked.page}: a page shows one run; {len(jobs)} are asked for.")
+        raise ConfigError(f"{asked.page}: --page requires exactly one run, not {len(jobs)}.")
     if (asked.verify or asked.page is not None) and not asked.virtual and TRAIL_VARIABLE in os.environ:
         raise ConfigError(f"{TRAIL_VARIABLE} is set, but --verify and --page need a directory for each run: unset it.")
     return Options(
@@ -94,13 +95,15 @@ def _warnings(found: Sequence[_NamedConfig], asked: argparse.Namespace) -> Itera
         yield from (f"{each.place}: ignored: {field}" for field in each.loaded.ignored)
     named = sorted(name for name in os.environ if name.startswith("RAFT_"))
     if asked.virtual and named:
-        yield f"{', '.join(named)}: ignored: in virtual time, settings are said in a file's `environment`."
+        yield (
+            f"{', '.join(named)}: ignored: with --virtual, settings come from the configuration file's `environment`."
+        )
     if asked.trails is not None and not asked.virtual and TRAIL_VARIABLE in os.environ:
-        yield f"--trails {asked.trails}: ignored: {TRAIL_VARIABLE} is set, and says where replicas leave their trails."
+        yield f"--trails {asked.trails}: ignored: {TRAIL_VARIABLE} is set and takes precedence."
     if not asked.virtual and DATA_VARIABLE in os.environ:
         yield (
-            f"{DATA_VARIABLE}: ignored: a run starts from nothing, in a directory of its own when it is `durable`; "
-            f"{document('storage.md')} says how to keep what its replicas write."
+            f"{DATA_VARIABLE}: ignored: every run starts without data, in a temporary directory if it is `durable`; "
+            f"to keep the replicas' data, see {document('storage.md')}."
         )
 
 
@@ -117,7 +120,7 @@ def _check_outputs(json: Path | None, trails: Path | None, page: Path | None) ->
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog=f"{command()} simulate",
-        description="Run replicas of a key-value store as real processes, through faults, and judge what they do.",
+        description="Run replicas of a key-value store under injected faults, and check their behaviour.",
         epilog=_EPILOG,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
@@ -131,36 +134,34 @@ def _parser() -> argparse.ArgumentParser:
     add(
         "--replica",
         metavar="PROGRAM",
-        help="the replica: any executable, and its arguments, as in 'java -cp build Raft' (default: node.py)",
+        help="replica command, with arguments, such as 'java -cp build Raft' (default: node.py)",
     )
     add(
         "--virtual",
         action="store_true",
-        help="in virtual time: our own replica's actors on one thread, by the seed alone",
+        help="run the built-in replica deterministically in virtual time",
     )
     add(
         "--seed",
         type=_bounded_int(0, 2**63 - 1),
         metavar="N",
-        help="decides all that is random (default: random, shown)",
+        help="seed for all random choices (default: random, printed)",
     )
     add(
         "--repeat",
         type=_bounded_int(1, _REPEAT_MAX),
         default=1,
         metavar="N",
-        help="run each N times, with the seeds from --seed on",
+        help="run each scenario N times, with consecutive seeds",
     )
     add("--json", type=Path, metavar="OUT", help="write the full reports to this file")
-    add(
-        "--jobs", type=_bounded_int(1, _JOBS_MAX), default=1, metavar="N", help="so many runs side by side (default: 1)"
-    )
+    add("--jobs", type=_bounded_int(1, _JOBS_MAX), default=1, metavar="N", help="number of parallel runs (default: 1)")
     add("--trails", type=Path, metavar="DIR", help="keep every run's trails here (default: only of runs that fail)")
-    add("--verify", action="store_true", help="run every actor again from the trails, and check all rules in them")
-    add("--page", type=Path, metavar="OUT.html", help="write a page that shows the run, one run only")
-    add("--list", action="store_true", help="name the built-in scenarios and end")
-    add("--show", metavar="NAME", help="print a built-in scenario as a configuration file and end")
-    add("--plain", action="store_true", help="plain lines instead of the live display")
+    add("--verify", action="store_true", help="replay every actor from the trails and check all invariants")
+    add("--page", type=Path, metavar="OUT.html", help="write an HTML page that visualizes the run (one run only)")
+    add("--list", action="store_true", help="list the built-in scenarios and exit")
+    add("--show", metavar="NAME", help="print a built-in scenario as a configuration file and exit")
+    add("--plain", action="store_true", help="print plain lines instead of the live display")
     return parser
 
 
@@ -173,7 +174,7 @@ class _bounded_int:  # noqa: N801 (used as a function: argparse shows its name i
 
     def __call__(self, text: str) -> int:
         if not text.isascii() or not text.isdigit() or not self._low <= int(text) <= self._high:
-            raise argparse.ArgumentTypeError(f"{text!r} must be a whole number from {self._low} to {self._high}")
+            raise argparse.ArgumentTypeError(f"{text!r} must be an integer from {self._low} to {self._high}")
         return int(text)
 
 
@@ -250,7 +251,7 @@ def _files(path: Path) -> list[Path]:
         return [path]
     files = sorted(path.glob("*.json"))
     if not files:
-        raise ConfigError(f"{path}: there is no configuration in this directory: no file like simple-1.json.")
+        raise ConfigError(f"{path}: no configuration files (*.json) in this directory.")
     return files
 
 
@@ -258,7 +259,7 @@ def _check_real(found: Sequence[_NamedConfig]) -> None:
     """Reject configurations with faults that only virtual time can inject, such as slow machines."""
     for each in found:
         if (place := virtual_only(each.loaded.config)) is not None:
-            raise ConfigError(f"{each.place}: {place}, which only virtual time can make happen: run it with --virtual.")
+            raise ConfigError(f"{each.place}: {place}, which requires virtual time: run it with --virtual.")
 
 
 def _check_virtual(found: Sequence[_NamedConfig]) -> None:
@@ -272,7 +273,7 @@ def _check_virtual(found: Sequence[_NamedConfig]) -> None:
 def _random(name: str, *, virtual: bool) -> _NamedConfig:
     """Build the entry for a scenario that is generated anew from each seed."""
     if not virtual:
-        raise ConfigError(f"{name}: a random scenario is for virtual time: run it with --virtual.")
+        raise ConfigError(f"{name}: a random scenario requires virtual time: run it with --virtual.")
     from simulator.explore.drawing.drawing import drawn  # noqa: PLC0415 (rarely needed)
 
     return _NamedConfig(
@@ -289,7 +290,7 @@ def _built_in(name: str) -> _NamedConfig:
 
 def _unknown(name: str, known: Sequence[str]) -> str:
     if name in _COMMANDS:
-        return f"{name}: this is a command and no scenario: see '{command()} {name} --help'."
+        return f"{name}: this is a subcommand, not a scenario: see '{command()} {name} --help'."
     near = difflib.get_close_matches(name, known, n=1)
-    hint = f"did you mean {near[0]}?" if near else "--list names the built-in ones."
-    return f"{name}: there is no such file and no built-in scenario of that name; {hint}"
+    hint = f"did you mean {near[0]}?" if near else "see --list."
+    return f"{name}: no such file or built-in scenario; {hint}"

@@ -73,8 +73,8 @@ class _Worker:
         except EOFError:
             self.process.join()
             raise WorkerError(
-                f"{self.job.scenario}, seed {self.job.seed}: the process that played it ended without a report "
-                f"(exit code {self.process.exitcode})."
+                f"{self.job.scenario}, seed {self.job.seed}: the worker process exited without a report (exit code "
+                f"{self.process.exitcode})."
             ) from None
         finally:
             self.results.close()

@@ -158,8 +158,8 @@ def _with_trail(report: Report, job: Job, trail: Path | None) -> Report:
                 reader.submit(trails.show, trail, job.page, f"{report.scenario}, seed {report.seed}").result()
         except BrokenProcessPool:
             raise WorkerError(
-                f"{job.scenario}, seed {job.seed}: the process that read its trails ended by itself: "
-                "perhaps the machine ran out of memory."
+                f"{job.scenario}, seed {job.seed}: the process reading the trails exited unexpectedly; the machine may "
+                "have run out of memory."
             ) from None
     return report
 
@@ -172,7 +172,7 @@ def _trail_directory(job: Job) -> Path:
         job.trails.mkdir(exist_ok=True)
         return _new_directory(job.trails.resolve(), f"{job.scenario}-{job.seed}")
     except OSError as error:
-        raise ConfigError(f"{job.trails}: trails cannot be kept there: {reason_of(error)}.") from None
+        raise ConfigError(f"{job.trails}: cannot write trails: {reason_of(error)}.") from None
 
 
 def _new_directory(parent: Path, name: str) -> Path:
@@ -182,7 +182,7 @@ def _new_directory(parent: Path, name: str) -> Path:
         with contextlib.suppress(FileExistsError):
             directory.mkdir()
             return directory
-    raise AssertionError("there are more numbers than directories")
+    raise AssertionError("itertools.count() never ends")
 
 
 def _discard(job: Job, trail: Path | None) -> None:

@@ -73,7 +73,7 @@ def _with_truncation_note(diagnosis: Diagnosis, trace: Trace) -> Diagnosis:
     if trace.read_until is None:
         return diagnosis
     return Diagnosis(
-        [*diagnosis.steps, Step(trace.read_until, "what came later is not looked at: the trail is too long")],
+        [*diagnosis.steps, Step(trace.read_until, "later events were not analysed: the trail is too long")],
         diagnosis.guess,
     )
 

@@ -31,7 +31,7 @@ def duplicates(trace: Trace) -> Diagnosis | None:
     by_replica = Counter(answer.replica for _, answer in found)
     whose = listed(f"{count:,} by {name}" for name, count in sorted(by_replica.items()))
     return Diagnosis(
-        [*diagnosis.steps, Step(None, f"{counted(len(found), 'answer')} too many in all: {whose}")], diagnosis.guess
+        [*diagnosis.steps, Step(None, f"{counted(len(found), 'duplicate answer')} in all: {whose}")], diagnosis.guess
     )
 
 
@@ -51,7 +51,7 @@ def answered_again(trace: Trace, attempt: Attempt, again: Answer) -> Diagnosis:
             f"client {attempt.client} asks {asked.replica} to {what} key {quoted(attempt.key)} (MID {attempt.mid})",
         ),
         Step(last.at, _said(attempt, last)),
-        *shortened([Step(each.at, each.words) for each in received], _BETWEEN_SHOWN, "messages that it heard"),
+        *shortened([Step(each.at, each.words) for each in received], _BETWEEN_SHOWN, "more received messages"),
         *shortened([Step(each.at, each.text) for each in trace.notes(last.at, again.at)], _NOTES_SHOWN),
         Step(again.at, f"{_said(attempt, again)}, again"),
     ]
@@ -66,25 +66,25 @@ def _said(attempt: Attempt, answer: Answer) -> str:
 def _guess(last: Answer, again: Answer, received: Sequence[Received]) -> str:
     if again.replica != last.replica:
         return (
-            f"{last.replica} and {again.replica} both answer: perhaps every replica answers the client when it "
-            "applies the entry. Only the one that the client asked, as the leader, does."
+            f"{last.replica} and {again.replica} both answer: perhaps every replica replies to the client when it "
+            "applies the entry. Only the leader that received the request should reply."
         )
     if last.type != "ok":
         if not any(last.at <= each.at for each in received):
             return (
-                f"after its {last.type} {again.replica} goes on and answers once more: perhaps a `return` or an "
-                "`else` is missing behind the first answer."
+                f"after its {last.type}, {again.replica} continues and replies again: perhaps a `return` or an `else` "
+                "is missing after the first reply."
             )
         return (
-            f"{again.replica} kept the request after its {last.type}, and answers it later: what was turned away must "
-            "be forgotten, for the client has asked somebody else since."
+            f"{again.replica} kept the request after its {last.type}, and replies to it later. Discard a rejected "
+            "request: the client has already retried it elsewhere."
         )
     if received:
         return (
-            f"{again.replica} answers whenever an acknowledgement comes and a majority is there, so also for each that "
-            f"comes after that ({received[-1].type} of {received[-1].src}). Track the commit index."
+            f"{again.replica} replies on every acknowledgement once it has a majority, including late ones "
+            f"({received[-1].type} from {received[-1].src}). It must remember that the entry is already committed."
         )
     return (
-        f"{again.replica} does not remember that it has answered: perhaps the request stays in a list that it works "
-        "through again, or a `return` is missing."
+        f"{again.replica} does not record that it has replied: perhaps the request stays in a list that it "
+        "processes again, or a `return` is missing."
     )

@@ -15,19 +15,19 @@ from trail.network import events
 from trail.network.events import Fate
 
 _OLD_VOTES: Final = (
-    "Perhaps it counts votes without looking at their term, so that those of earlier elections count, too, or counts a "
-    "voter twice. Keep a set of voters, and empty it for each new term."
+    "Perhaps it counts votes without checking their term, so that votes from earlier elections count too, "
+    "or it counts a voter twice. Keep a set of voters and clear it in each new term."
 )
 _SMALL_MAJORITY: Final = (
-    "Perhaps the majority is computed wrongly: it is more than half of all replicas, whoever counts included. The same "
-    "number decides when a write may be answered."
+    "Perhaps the quorum size is wrong: a majority is more than half of all replicas, including the one "
+    "that counts. The same number decides when a write is committed."
 )
 _ELECTIONS_SHOWN: Final = 5
 _VOTES_SHOWN: Final = 4
 _ENDS: Final = {
     "killed": "were killed",
-    "died": "ended by themselves",
-    "lost": "were ended, for others spoke to them too early",
+    "died": "exited on their own",
+    "lost": "were stopped because they were sent a message before their hello",
 }
 
 
@@ -91,7 +91,10 @@ def no_leader(trace: Trace, leaders: LeaderHistory, at: float) -> Diagnosis:
     leader_term = leaders.leader_term_at(at)
     since = trace.began if leader_term is None else leader_term.at
     first = Step(
-        since, "no replica leads yet" if leader_term is None else f"{leader_term.leader} leads, the last before that"
+        since,
+        "there is no leader yet"
+        if leader_term is None
+        else f"{leader_term.leader} is the last leader before the request",
     )
     elections = elections_in(votes_in(trace, since)) or elections_in(votes_in(trace, since, is_pre_vote=True))
     gone = sorted((end for end in trace.ends.values() if end.how in _ENDS), key=lambda end: end.at)
@@ -104,14 +107,15 @@ def late_leader(trace: Trace, leaders: LeaderHistory, first: LeaderTerm) -> Diag
     elections = elections_in(votes_in(trace, until=first.at))
     late_s = first.at - trace.zero
     steps = shortened([_election_step(each) for each in elections], _ELECTIONS_SHOWN, "more elections")
-    steps.append(Step(first.at, f"{first.leader} leads, the first that does, {late_s:.1f} s after the first request"))
+    steps.append(Step(first.at, f"{first.leader} becomes the first leader, {late_s:.1f} s after the first request"))
     in_vain = _failed(leaders, elections)
     if in_vain:
         return Diagnosis(steps, _guess(trace, in_vain, 0))
     return Diagnosis(
         steps,
-        "clients begin 5 s after the processes, and no write can be acknowledged before there is a leader. The first "
-        "election may begin as soon as the others had time to start, some 2 or 3 s after a replica's own hello.",
+        "clients start 5 s after the replicas, and no write can be acknowledged before there is a leader. "
+        "Start the first election as soon as the other replicas have had time to start, 2 or 3 s after your "
+        "own hello.",
     )
 
 
@@ -132,8 +136,8 @@ def _of_gone(ends: Sequence[events.ReplicaEnded]) -> Iterator[Step]:
 def _election_step(election: Election) -> Step:
     asked = listed(dict.fromkeys(each.dst for each in election.asked))
     received = dict.fromkeys((each.src, each.says, each.fate in LOST) for each in election.answers)
-    said = ", ".join(f"{src} {says}{' (lost on the way)' if lost else ''}" for src, says, lost in received)
-    answers = f"{said or 'nobody answers'}{_unreached(election)}"
+    said = ", ".join(f"{src} {says}{' (lost in transit)' if lost else ''}" for src, says, lost in received)
+    answers = f"{said or 'no reply'}{_unreached(election)}"
     return Step(election.at, f"{election.candidate} asks {asked} for votes{_in_term(election.term)}: {answers}")
 
 
@@ -146,20 +150,21 @@ def _guess(trace: Trace, elections: Sequence[Election], gone: int) -> str:
     left = len(trace.replicas) - gone
     if left < trace.majority:
         return (
-            f"{left} of {len(trace.replicas)} replicas are no majority, so nobody can win: look for why the others "
-            "ended."
+            f"{left} of {len(trace.replicas)} replicas are not a majority, so no election can succeed. Find out why "
+            "the others exited."
         )
     if not elections:
         return (
-            "nobody asks for votes. A follower that has not heard a leader for its election timeout must begin an "
-            "election; perhaps it looks at its clock only when a message comes, or goes on believing in a leader that "
-            "is gone."
+            "no replica requests votes. A follower that receives nothing from a leader for its election timeout "
+            "must start an election. Perhaps it checks its timer only when a message arrives, or never forgets a "
+            "dead leader."
         )
     won = next((each for each in elections if len(each.voters) + 1 >= trace.majority), None)
     if won is not None:
         return (
             f"{won.candidate} has {counted(len(won.voters), 'vote')} and its own, which is a majority of "
-            f"{len(trace.replicas)}, and does not lead: perhaps it forgets its own vote, or its majority is too large."
+            f"{len(trace.replicas)}, but does not become leader. Perhaps it does not count its own vote, or its "
+            "quorum size is too large."
         )
     return _guess_of_votes(elections)
 
@@ -167,20 +172,20 @@ def _guess(trace: Trace, elections: Sequence[Election], gone: int) -> str:
 def _guess_of_votes(elections: Sequence[Election]) -> str:
     """Return the likely cause when no candidate received a majority."""
     if not any(vote.fate not in LOST for each in elections for vote in each.asked):
-        return "no request for votes arrives: who is cut off from a majority cannot win, and need not."
+        return "no vote request arrives. A replica that is partitioned from the majority cannot win, which is expected."
     if sum(bool(each.voters) for each in elections) * 2 < len(elections):
         return (
-            "those who are asked do not vote. A vote is for one term: perhaps they remember that they have voted, and "
-            "do not forget it when they hear of a newer term."
+            "the other replicas do not grant votes. A vote is for one term: perhaps they do not reset their vote "
+            "when they see a newer term."
         )
     if _are_late(elections):
         return (
-            "votes come when their candidate has begun another election already: perhaps the election timeout is too "
-            "short for what a message takes."
+            "votes arrive after the candidate has started its next election. Perhaps the election timeout is too "
+            "short for the network's round-trip time."
         )
     return (
-        "votes are split, again and again: perhaps the replicas' election timeouts are too alike. Each draws a new "
-        "random one before every election, from a range that is many times what a message takes."
+        "votes are split repeatedly. Perhaps the election timeouts are too similar: pick a new random one "
+        "before every election, from a range that is many times the round-trip time."
     )
 
 
@@ -255,11 +260,13 @@ def _two_in_a_term(pair: tuple[LeaderTerm, LeaderTerm], elections: Sequence[Elec
     twice = set.intersection(*(each.voters for each in known)) if len(known) == len(pair) else set()
     votes = (vote for election in known for vote in election.answers if vote.says == "votes" and vote.src in twice)
     steps += shortened([_of_vote(each) for each in votes], _VOTES_SHOWN, "more votes")
-    both = f"{pair[0].leader} and {pair[1].leader} both led{_in_term(pair[0].term)}, which must never be"
+    both = f"{pair[0].leader} and {pair[1].leader} both led{_in_term(pair[0].term)}, which violates election safety"
     if twice:
         return Diagnosis(
             in_order(steps),
-            f"{both}: {listed(sorted(twice))} voted for both. A replica has one vote in each term, and must remember "
-            "whom it gave it to until it hears of a newer term.",
+            f"{both}: {listed(sorted(twice))} voted for both. A replica has one vote per term, and must remember it "
+            "until it sees a newer term.",
         )
-    return Diagnosis(in_order(steps), f"{both}. Perhaps a candidate does not raise its term before it asks for votes.")
+    return Diagnosis(
+        in_order(steps), f"{both}. Perhaps a candidate does not increment its term before it requests votes."
+    )

@@ -82,7 +82,7 @@ def listed(names: Iterable[str]) -> str:
     """Join names as in `0001, 0002 and 0003`; an empty list gives `no replica`."""
     several = list(names)
     if len(several) < 2:
-        return "".join(several) or "nobody"
+        return "".join(several) or "no replica"
     return f"{', '.join(several[:-1])} and {several[-1]}"
 
 

@@ -38,53 +38,56 @@ class _Kind(NamedTuple):
 _VALUES: Final = "wrong values"
 _KINDS: Final = (
     _Kind(WRONG_VALUE, _VALUES, ""),
-    _Kind(" again, after a ", "answers after another answer", ""),
+    _Kind(" again, after a ", "second replies to one request", ""),
     _Kind(
         "which client",
-        "answers to unknown MIDs",
-        "an answer repeats the request's `MID` as it is, and its `dst` is the request's `src`. Perhaps the two come "
-        "from different requests, or from a variable that a later request has overwritten.",
+        "replies with an unknown MID",
+        "a reply must copy the request's `MID` unchanged, and its `dst` is the request's `src`. Perhaps the "
+        "two come from different requests, or from a variable that a later request has overwritten.",
     ),
     _Kind(
         "with ok and no value",
-        "answers without a value",
-        "the answer to a get needs a text in `value`: the empty one for a key that nobody has written, not null.",
+        "replies without a value",
+        "the reply to a get needs a string in `value`. For a key that was never written, send an empty string, "
+        "not null.",
     ),
     _Kind(
         "is not JSON",
-        "datagrams that are no JSON",
-        "a message must be written by a JSON encoder, in one datagram. Python's `str(message)` writes single quotes, "
-        "and texts that are put together by hand break at the first quote, or end too early.",
+        "datagrams that are not JSON",
+        "a message must be written by a JSON encoder and sent as one datagram. Python's `str(message)` writes "
+        "single quotes, and JSON built by hand breaks on values that contain quotes, or gets truncated.",
     ),
     _Kind(
-        "is not UTF-8", "datagrams that are no text", "a message is JSON in UTF-8, not pickled, packed or compressed."
+        "is not UTF-8", "datagrams that are not UTF-8", "a message is JSON in UTF-8, not pickled, packed or compressed."
     ),
     _Kind(
         "says that it comes from",
         "wrong senders",
-        "`src` is always the replica's own ID. Perhaps the answer is a copy of the request, whose `src` and `dst` "
-        "were not exchanged, or another replica's message is passed on as it is.",
+        "`src` is always the replica's own ID. Perhaps the reply is a copy of the request with `src` and `dst` "
+        "not swapped, or another replica's message is forwarded unchanged.",
     ),
     _Kind(
         "as leader, which is no replica",
         "wrong leaders",
-        "`leader` is the ID of a replica, or 'FFFF' as long as none is known: not an empty text, null or a client.",
+        "`leader` must be a replica's ID, or 'FFFF' while no leader is known. It cannot be empty, null or a "
+        "client's ID.",
     ),
     _Kind(
         "which is neither a replica nor a client",
         "wrong receivers",
-        "`dst` is a replica, a client or 'FFFF' for all other replicas, written as the simulator writes it.",
+        "`dst` must be the ID of a replica or client, exactly as the simulator writes it, or 'FFFF' to broadcast.",
     ),
     _Kind("came before its hello", "messages before hello", "the first message of a replica is its hello."),
     _Kind(
         "is no answer",
-        "answers that are none",
-        "what is sent to a client has the type `ok`, `redirect` or `fail`, and `MID` and `leader`, all of them texts.",
+        "malformed replies",
+        "a message to a client must have the type `ok`, `redirect` or `fail`, and the string fields `MID` and "
+        "`leader`.",
     ),
     _Kind(
         "breaks the contract",
-        "messages that lack something",
-        "every message has `src`, `dst`, `leader` and `type`, and all four are texts; while no leader is known, "
+        "messages with missing or invalid fields",
+        "every message needs the string fields `src`, `dst`, `leader` and `type`. While no leader is known, "
         "`leader` is 'FFFF'.",
     ),
 )
@@ -135,12 +138,12 @@ def _diagnose(trace: Trace, leaders: LeaderHistory, wrong: IncorrectResponse) ->
     found = _answer_of(trace, wrong)
     if found is not None and kind.name == _VALUES:
         return wrong_value(trace, leaders, *found)
-    if found is not None and kind.name == "answers after another answer":
+    if found is not None and kind.name == "second replies to one request":
         return answered_again(trace, *found)
     received = _last_received(trace, wrong)
     steps = [Step(received.at, received.words)] if received else []
     shown = truncated(bytes(wrong.event.message).decode(errors="replace"), _MESSAGE_SHOWN)
-    steps += [Step(wrong.at, f"{wrong.replica}{_owner(wrong)} {wrong.why}"), Step(None, f"it is: {shown}")]
+    steps += [Step(wrong.at, f"{wrong.replica}{_owner(wrong)} {wrong.why}"), Step(None, f"message: {shown}")]
     return Diagnosis(steps, kind.guess)
 
 

@@ -15,26 +15,26 @@ _KILLED: Final = -9
 _COMMON_ERRORS: Final = (
     (
         "KeyError",
-        "it looks for something that a dictionary does not have{word}: a field that this message lacks, a type "
-        "that it does not know, or an entry that it never made. Look with `.get()`, or ask with `in` first.",
+        "it reads a missing dictionary key{word}: a field that this message lacks, an unknown message type, or "
+        "an entry that was never created. Use `.get()`, or test with `in` first.",
     ),
     (
         "JSONDecodeError",
-        "what came is no JSON. A datagram is one whole message, so take it by one `recv(65535)`. Drop what is "
-        "malformed.",
+        "the received data is not valid JSON. A datagram is one whole message, so read it with a single "
+        "`recv(65535)`, and drop malformed ones.",
     ),
-    ("UnicodeDecodeError", "what came is no text in UTF-8: drop what is malformed."),
-    ("IndexError", "it looks behind the end of a list: perhaps a log that is shorter than the leader believes."),
-    ("RecursionError", "a function calls itself without end: perhaps each message is handled by handling it again."),
-    ("TypeError", "a value is of another type than it expects: perhaps None, where nothing is known yet."),
-    ("AttributeError", "a value is of another type than it expects: perhaps None, where nothing is known yet."),
-    ("TimeoutError", "where a socket has a timeout, `recv` raises this when nothing comes: catch it, and go on."),
+    ("UnicodeDecodeError", "the received data is not valid UTF-8. Drop malformed datagrams."),
+    ("IndexError", "it indexes past the end of a list. Perhaps a log is shorter than the leader assumes."),
+    ("RecursionError", "infinite recursion. Perhaps a message handler calls itself with the same message."),
+    ("TypeError", "a value has an unexpected type, perhaps None for something that is not known yet."),
+    ("AttributeError", "a value has an unexpected type, perhaps None for something that is not known yet."),
+    ("TimeoutError", "`recv` raises this when a socket's timeout expires. Catch it and continue."),
     (
         "ConnectionRefusedError",
-        "nobody listens at the port that it sends to: that is its first argument, on localhost.",
+        "it sends to a port that is not open. The right port is its first argument, on localhost.",
     ),
-    ("OSError: [Errno 90]", "a datagram holds 65,507 bytes at most: perhaps it sends its whole log each time."),
-    ("MemoryError", "something in it grows without end."),
+    ("OSError: [Errno 90]", "a datagram holds at most 65,507 bytes. Perhaps it sends its whole log each time."),
+    ("MemoryError", "a data structure grows without bound."),
 )
 
 
@@ -51,10 +51,10 @@ def deaths(trace: Trace) -> Diagnosis | None:
         steps.append(
             Step(received.at, f"{received.words}: {truncated(bytes(received.message).decode(errors='replace'))}")
         )
-    steps.append(Step(first.at, f"{first.replica} ends by itself, with exit code {first.code}"))
+    steps.append(Step(first.at, f"{first.replica} exits on its own with exit code {first.code}"))
     steps += [Step(None, f"| {truncated(line)}") for line in summarize_error(error_lines)]
     if len(died) > 1:
-        steps.append(Step(died[-1].at, f"{counted(len(died), 'replica')} have ended by themselves by now"))
+        steps.append(Step(died[-1].at, f"{counted(len(died), 'replica')} have exited on their own by now"))
     return Diagnosis(steps, _guess(error_lines, first, received))
 
 
@@ -79,10 +79,13 @@ def _guess(error_lines: Sequence[str], death: events.ReplicaEnded, received: Rec
         if last.startswith(error) or f".{error}" in last:
             return usual.format(word=_missing(last, received))
     if death.code == 0:
-        return "its program came to its end: the loop that waits for messages must go on until the process is ended."
+        return "the program returned normally. The receive loop must run until the process is terminated."
     if death.code < 0:
-        return f"signal {-death.code} ended it: 9 is what the system sends when memory runs out, 11 a wrong pointer."
-    return "an error that nobody caught ends the process; the last line says which, those above it where."
+        return (
+            f"it was killed by signal {-death.code}. Signal 9 usually means out of memory, and 11 an invalid memory "
+            "access."
+        )
+    return "an uncaught error terminated the process. The last line names it, and the lines above show where."
 
 
 def _missing(last: str, received: Received | None) -> str:
@@ -91,7 +94,7 @@ def _missing(last: str, received: Received | None) -> str:
     if not missing:
         return ""
     is_type = received is not None and missing == received.type
-    return f", '{truncated(missing)}'" + (", which is the type of a message that it had heard" if is_type else "")
+    return f", '{truncated(missing)}'" + (", which is the type of a message that it received" if is_type else "")
 
 
 def forced(trace: Trace, names: str) -> Diagnosis | None:
@@ -108,9 +111,9 @@ def forced(trace: Trace, names: str) -> Diagnosis | None:
     steps = [Step(each.at, f"{each.src} sends its last message, {each.type} to {each.dst}") for each in sent[-1:]]
     printed = last_printed(trace.directory, first.replica)
     steps += [Step(line.at + trace.zero, f"{first.replica} prints: {truncated(line.text)}") for line in printed[-2:]]
-    steps.append(Step(first.at, f"{first.replica} is gone: it did not end on SIGTERM, and was killed"))
+    steps.append(Step(first.at, f"{first.replica} did not exit on SIGTERM and was killed"))
     return Diagnosis(
         steps,
-        "a program ends on SIGTERM by itself. Perhaps it has a handler for that signal which does not exit, or catches "
-        "every exception in its loop (a bare `except:`), or waits for a thread that never ends.",
+        "by default, a process exits on SIGTERM. Perhaps it has a handler for that signal that does not exit, "
+        "catches every exception in its loop (a bare `except:`), or waits for a thread that never ends.",
     )

@@ -16,18 +16,19 @@ from trail.network import events
 from trail.network.events import Fate
 
 LOST: Final[Mapping[Fate, str]] = {
-    "dropped": "lost on the way",
+    "dropped": "dropped",
     "cut off": "cut off",
-    "to nobody": "gone",
-    "before hello": "not there yet",
+    "to nobody": "not running",
+    "before hello": "not started yet",
 }
 """Description of a receiver that a datagram did not reach, for each cause of loss."""
 
 
 _VALUES_TRIED: Final = 20
 VALUES_NOT_VISIBLE: Final = (
-    "no message between replicas has a value in it as its client wrote it. Where yours are not encoded, writes never "
-    "leave the replica that takes them: a leader sends each to the others, and answers when a majority has it."
+    "no message between replicas contains a written value verbatim. Unless your replica encodes values, "
+    "writes are never replicated: a leader must send each write to the followers, and reply when a "
+    "majority has it."
 )
 """Likely cause to report if written values do not appear in any message between replicas."""
 

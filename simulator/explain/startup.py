@@ -14,8 +14,8 @@ _HELLOS_SHOWN: Final = 6
 _SLOWNESS_FACTOR: Final = 3
 """A replica that takes this many times longer to send hello than all others is considered stuck, not slow."""
 _HELLO: Final = (
-    "The first thing that a replica sends is a message of type `hello`, from its own ID to 'FFFF', as one datagram to "
-    "the port on localhost that is its first argument."
+    "A replica's first message must have the type `hello`, from its own ID to 'FFFF', sent as one datagram "
+    "to the localhost port given as its first argument."
 )
 
 
@@ -40,19 +40,22 @@ def too_early(trace: Trace) -> Diagnosis | None:
     lost = [each for each in trace.events if isinstance(each, events.ReplicaEnded) and each.how == "lost"]
     if lost:
         steps.append(
-            Step(lost[-1].at, f"for such messages, the simulator has ended {listed(each.replica for each in lost)}")
+            Step(
+                lost[-1].at,
+                f"because of such messages, the simulator has stopped {listed(each.replica for each in lost)}",
+            )
         )
     if waited_s > _SLOWNESS_FACTOR * slowest_s:
         return Diagnosis(
             in_order(steps),
-            f"{first.dst} had had {waited_s:.1f} s to say hello, and the others took {slowest_s:.1f} s at most: "
+            f"{first.dst} had {waited_s:.1f} s to send hello, and the others took at most {slowest_s:.1f} s: "
             f"perhaps it never would have. {_HELLO}",
         )
     return Diagnosis(
         in_order(steps),
         f"{first.src} sends {first.type} {first.at - said:.2f} s after its own hello, and does not wait for the "
-        "others, which may need seconds to start. Wait with the first election until 2 or 3 s have passed, or until "
-        "the first message comes.",
+        "others, which may need seconds to start. Delay the first election by 2 or 3 s, or until the first "
+        "message arrives.",
     )
 
 
@@ -85,9 +88,10 @@ def missing_hello(trace: Trace) -> Diagnosis | None:
         steps.append(Step(None, f"and {len(silent) - 2} more that never said hello"))
     if any(each.how == "died" for each in ends):
         return Diagnosis(
-            steps, "it ends before it has said hello: what it printed says why, and whether it can start at all."
+            steps,
+            "it exits before sending hello. Check its output for the reason, and whether the program can start at all.",
         )
-    return Diagnosis(steps, f"perhaps it waits for a message before, or sends to another port. {_HELLO}")
+    return Diagnosis(steps, f"perhaps it waits for a message first, or sends to the wrong port. {_HELLO}")
 
 
 def _life(trace: Trace, replica: str) -> Iterator[Step]:
@@ -99,7 +103,7 @@ def _life(trace: Trace, replica: str) -> Iterator[Step]:
                 yield Step(event.at, f"{replica}'s datagram {event.why}: {shown}")
                 return
             case events.ReplicaEnded() if event.replica == replica:
-                how = "ends by itself" if event.how == "died" else "is ended, and has said no hello"
+                how = "exits on its own" if event.how == "died" else "is stopped without having sent hello"
                 yield Step(event.at, f"{replica} {how} (exit code {event.code})")
                 printed = last_error(event.last_words.splitlines())
                 yield from (Step(None, f"| {truncated(line)}") for line in summarize_error(printed))

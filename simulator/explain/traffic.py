@@ -93,7 +93,7 @@ def _of(stream: Stream, total: int) -> str:
     )
     cause = stream.cause
     if cause is None:
-        return f"{what}, most of them by itself"
+        return f"{what}, mostly without a triggering message"
     times = stream.followers[cause] / max(stream.causes[cause], 1)
     return f"{what}: {times:,.0f} each time that it gets '{cause.type}' from {'others' if cause.src else 'clients'}"
 
@@ -109,24 +109,25 @@ def _guess(trace: Trace, streams: Mapping[Kind, Stream], largest: Stream) -> str
     cause, name = largest.cause, largest.kind.src
     if cause is None:
         return (
-            f"{name} sends {largest.kind.type} by itself, again and again: perhaps on each turn of its loop. A leader "
-            "sends heartbeats by a clock, a few in each election timeout of its followers."
+            f"{name} sends {largest.kind.type} repeatedly without a trigger, perhaps in every iteration of its "
+            "loop. A leader should send heartbeats on a timer, a few per election timeout."
         )
     back = next((each.cause for kind, each in streams.items() if kind.type == cause.type and kind.src != name), None)
     if cause.src and back is not None and back.type == largest.kind.type:
         return (
-            f"each {cause.type} is answered with {largest.kind.type}, and that with {cause.type} again, so the two "
-            "never stop. An answer needs no answer while there is nothing new to send."
+            f"each {cause.type} is answered with {largest.kind.type}, and that with {cause.type} again, in an "
+            "endless loop. Do not reply to a reply unless there is something new to send."
         )
     each_time = largest.followers[cause] / max(largest.causes[cause], 1)
     if each_time > 2 * len(trace.replicas):
         return (
-            f"{name} sends {each_time:,.0f} {largest.kind.type} for one {cause.type}: perhaps the whole log, an entry "
-            "a message, or in a loop that does not wait. Send what a follower lacks, several entries in one message."
+            f"{name} sends {each_time:,.0f} {largest.kind.type} for one {cause.type}: perhaps the whole log with "
+            "one entry per message, or from a busy loop. Send only the entries that a follower lacks, several per "
+            "message."
         )
     return (
-        f"each {cause.type} makes {name} send {largest.kind.type} to everybody. Several new entries can go in one "
-        "message, and what was sent already need not be sent again before it is late."
+        f"each {cause.type} makes {name} send {largest.kind.type} to all replicas. Batch new entries in one "
+        "message, and retransmit only after a timeout."
     )
 
 
@@ -143,12 +144,12 @@ def too_little(trace: Trace) -> Diagnosis | None:
         Step(done[0].at, f"{done[0].replica} answers the first put: ok"),
         Step(
             trace.end,
-            f"{listed(f'{count:,} by {name}' for name, count in whose.items())}: so many puts are answered ok",
+            f"puts answered ok: {listed(f'{count:,} by {name}' for name, count in whose.items())}",
         ),
         Step(None, f"{counted(total, 'message')} between replicas" + (f": {_by_type(streams)}" if total else "")),
     ]
     return Diagnosis(
         steps,
-        "whoever takes a write must tell it to the others before it answers, or it is lost with this replica. With "
-        "fewer messages than writes, most of them are on one replica only.",
+        "a write must be replicated before it is acknowledged, or it is lost with the replica that took it. "
+        "With fewer messages than writes, most writes exist on only one replica.",
     )

@@ -61,10 +61,10 @@ def unanswered(trace: Trace, leaders: LeaderHistory, kinds: Sequence[str]) -> Di
     chain = some[0]
     steps, guess = _explained(trace, leaders, cause, chain)
     most = _PATH_SHOWN if len(steps) < _PATH_SHOWN else _PATH_SHOWN // 2
-    way = shortened(list(_request_path(chain)), most, "more times that it asks somebody")
+    way = shortened(list(_request_path(chain)), most, "more attempts")
     last = [Step(trace.end, f"the run is over, and MID {chain.attempts[-1].mid} has no answer")]
     if len(chains) > 1:
-        last.append(Step(None, f"{len(some):,} of {len(chains):,} requests without an answer went the same way"))
+        last.append(Step(None, f"{len(some):,} of {len(chains):,} unanswered requests have the same cause"))
     return Diagnosis([*in_order([*way, *steps]), *last], guess)
 
 
@@ -90,7 +90,7 @@ def _of_answer(answer: Answer, asked_at: float) -> str:
     waited_s = answer.at - asked_at
     late = f" after {waited_s:.1f} s" if waited_s >= _LATE_S else ""
     if answer.type != "redirect":
-        return f"{answer.type}{late}{' (which counts no more)' if answer.type == 'ok' else ''}"
+        return f"{answer.type}{late}{' (not accepted)' if answer.type == 'ok' else ''}"
     return f"redirect{late}{', but it knows no leader' if answer.leader == NOBODY else f' to {answer.leader}'}"
 
 
@@ -161,22 +161,23 @@ def _of_redirects(trace: Trace, chain: Chain) -> tuple[list[Step], str]:
     if end is not None:
         steps.insert(0, Step(end.at, f"{named} {'is killed' if end.how == 'killed' else 'ends'}"))
         return steps, (
-            f"replicas send clients to {named}, which is gone. Who has not heard its leader for an election timeout "
-            "must forget it, and begin an election; until there is a new leader, hold requests instead of answering."
+            f"replicas redirect clients to {named}, which is not running. A follower that receives nothing from its "
+            "leader for an election timeout must forget it and start an election. Queue requests until there is a "
+            "new leader."
         )
     if named == NOBODY:
         return steps, (
-            "replicas that know no leader send the client away at once, and it asks the next. Hold a request until "
-            "there is a leader, and answer it then."
+            "replicas without a leader reject the request immediately, and the client tries the next one. Queue "
+            "the request until there is a leader."
         )
     return steps, (
-        f"replicas send the client to {named}, and {named} sends it away, too: perhaps it does not know that it "
-        "leads, or the others have not heard who does."
+        f"replicas redirect the client to {named}, which rejects it too. Perhaps {named} does not know that it "
+        "is the leader, or the others have not learned of the new leader."
     )
 
 
 def _leader(name: str) -> str:
-    return "nobody as leader" if name == NOBODY else f"{name} as leader"
+    return "no leader" if name == NOBODY else f"{name} as leader"
 
 
 def _of_gone(trace: Trace, chain: Chain) -> tuple[list[Step], str]:
@@ -184,12 +185,12 @@ def _of_gone(trace: Trace, chain: Chain) -> tuple[list[Step], str]:
     if end is None or end.how == "killed":
         steps = [] if end is None else [Step(end.at, f"{end.replica} is killed")]
         return steps, (
-            f"clients that wait for {chain.last.replica} when it is killed, or stopped, wait for ever; that is "
-            "nobody's fault. Where they are many, replicas answer too late."
+            f"requests pending at {chain.last.replica} when it is killed or paused are never answered, which is "
+            "expected. If there are many, the replicas reply too slowly."
         )
     return [
-        Step(end.at, f"{end.replica} ends by itself")
-    ], f"{end.replica} ended before it could answer: see 'no replica died by itself'."
+        Step(end.at, f"{end.replica} exits on its own")
+    ], f"{end.replica} exited before it could reply: see 'no replica died by itself'."
 
 
 def _of_hanging(trace: Trace, leaders: LeaderHistory, chain: Chain) -> tuple[list[Step], str]:
@@ -203,8 +204,8 @@ def _of_hanging(trace: Trace, leaders: LeaderHistory, chain: Chain) -> tuple[lis
         often = f"{counted(count, 'time')} among the last {len(lines):,} lines"
         steps.append(Step(lines[-1].at + trace.zero, f"{asked.replica} still prints: {truncated(text)} ({often})"))
     return steps, (
-        f"{asked.replica} hangs: perhaps in a loop that waits for something to become true, which only a message could "
-        "change, and reads no message meanwhile. Remember what is waited for, and go back to the loop that receives."
+        f"{asked.replica} hangs: perhaps in a loop that waits for a condition that only a message can change, "
+        "without reading messages. Record what is pending and return to the receive loop."
     )
 
 
@@ -219,14 +220,14 @@ def _of_follower(trace: Trace, leaders: LeaderHistory, chain: Chain) -> tuple[li
     if known == NOBODY and later is not None:
         steps.append(Step(later.at, f"{asked.replica} names {_leader(later.leader)} now, and still does not answer"))
         return steps, (
-            f"{asked.replica} drops requests that come while it knows no leader. A client waits for its answer and "
-            "asks nobody else: keep such requests, and redirect them when there is a leader."
+            f"{asked.replica} drops requests that arrive while it knows no leader. The client waits for a reply and "
+            "does not retry: queue such requests, and redirect them once there is a leader."
         )
     leader_term = leaders.leader_term_at(trace.end)
-    leader = "another" if leader_term is None else leader_term.leader
+    leader = "another replica" if leader_term is None else leader_term.leader
     return steps, (
-        f"{leader} leads, and {asked.replica}, which was asked, neither answers nor redirects. Each request needs an "
-        "answer of whoever was asked: a redirect, where that is not the leader."
+        f"{leader} leads, and {asked.replica}, which received the request, neither answers nor redirects. Every "
+        "request needs a reply; a follower replies with a redirect."
     )
 
 
@@ -244,11 +245,10 @@ def _of_leader(trace: Trace, leaders: LeaderHistory, chain: Chain) -> tuple[list
     replication = trace_replication(trace, leaders, attempt.value, asked.replica, asked.at) if is_followed else None
     if (replication is None or not replication.sent_to) and _answers_later_ones(trace, asked):
         received = sum(each.replica == asked.replica and 0 <= asked.at - each.at < _LATE_S for each in trace.received())
-        steps.append(Step(asked.at, f"{asked.replica} has got {counted(received, 'datagram')} within {_LATE_S} s"))
+        steps.append(Step(asked.at, f"{asked.replica} received {counted(received, 'datagram')} within {_LATE_S} s"))
         return steps, (
-            f"{asked.replica} answers requests that came later, so it has forgotten this one, or never read it: what "
-            "comes while its socket is full is lost, and that holds some 200 datagrams. Read what waits before you "
-            "send more."
+            f"{asked.replica} answers later requests, so it has lost this one or never read it. Datagrams are "
+            "dropped while its socket buffer is full, at about 200. Read pending datagrams before sending more."
         )
     if replication is None and attempt.type == "put":
         return steps, VALUES_NOT_VISIBLE
@@ -279,20 +279,22 @@ def _of_old_leader(
     newer = next((each for each in received if (term_in(fields_of(each.message)) or 0) > (mine or 0)), None)
     if newer is None and mine is not None:
         return [*steps, last], (
-            f"{old} does not hear that {leader} leads, and keeps its clients waiting. A leader that has heard of no "
-            "majority for an election timeout steps down, and lets its clients ask others: it answers `fail`."
+            f"{old} receives no message showing that {leader} leads, and keeps its clients waiting. A leader that "
+            "has no contact with a majority for an election timeout should step down and reply `fail`, so that "
+            "clients retry elsewhere."
         )
     diagnosis = [] if newer is None else [Step(newer.at, f"{newer.words}, in term {term_in(fields_of(newer.message))}")]
     return [*steps, *diagnosis, last], (
-        f"{old} goes on leading although {leader} was elected since, and nobody follows it any more. Whoever sees a "
-        "newer term in any message, the leader too, takes that term and follows."
+        f"{old} still acts as leader although {leader} has been elected, and it has no followers left. Any "
+        "replica that sees a newer term in any message, even a leader, must adopt that term and become a "
+        "follower."
     )
 
 
 def _of_spread(replication: Replication, attempt: Attempt) -> Iterator[Step]:
     asked_at, value = attempt.transmissions[-1].at, quoted(attempt.value)
     if not replication.sent_to:
-        yield Step(asked_at, f"{replication.origin} tells no other replica of {value}")
+        yield Step(asked_at, f"{replication.origin} sends {value} to no other replica")
         return
     got = sorted(replication.got.items(), key=lambda each: each[1])
     if got:
@@ -308,23 +310,26 @@ def _guess_of_spread(trace: Trace, replication: Replication) -> str:
     have, name = len(replication.got) + 1, replication.origin
     left = [each for each in trace.replicas if each not in trace.ends]
     if len(left) < trace.majority:
-        return f"{len(left)} of {len(trace.replicas)} replicas are left, no majority: look for why the others ended."
-    if not replication.sent_to:
         return (
-            f"{name} leads, and does nothing with the request: a leader sends each write to the others, and then "
-            "answers."
+            f"{len(left)} of {len(trace.replicas)} replicas are left, which is not a majority. Find out why the "
+            "others exited."
         )
+    if not replication.sent_to:
+        return f"{name} leads, and does nothing with the request. A leader must replicate each write and then reply."
     if len(replication.confirmed) + 1 >= trace.majority:
         return (
-            f"{have} of {len(trace.replicas)} replicas have the write, {name} included, and that is a majority; "
-            f"{name} does not count them so. Perhaps it forgets to count itself, or counts only those that still "
-            "live: a majority is more than half of all."
+            f"{have} of {len(trace.replicas)} replicas have the write, including {name}, which is a majority, but "
+            f"{name} does not commit it. Perhaps it forgets to count itself, or counts only live replicas: a "
+            "majority is more than half of all."
         )
     if have >= trace.majority:
-        return f"the others have got the write, and do not say so, or {name} does not understand what they say."
+        return (
+            f"the followers have the write but do not acknowledge it, or {name} does not recognize their "
+            "acknowledgements."
+        )
     if max(replication.sent_to.values()) == 1:
         return (
-            f"{name} sends the write to each other replica once only. Messages get lost: send it again to who has not "
-            "acknowledged it, best with the next heartbeat."
+            f"{name} sends the write to each follower only once. Messages can be lost: retransmit it to followers "
+            "that have not acknowledged it, ideally with the next heartbeat."
         )
-    return f"{name} reaches no majority: a leader that is cut off can answer nothing, and should step down."
+    return f"{name} cannot reach a majority. A partitioned leader cannot serve requests, and should step down."

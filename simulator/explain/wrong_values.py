@@ -101,10 +101,10 @@ def _describe_holders(trace: Trace, miss: MissedWrite) -> str:
     holders = sorted(miss.replication.holders(miss.done.at))
     ways = f"; it did not reach {unreached(sorted(miss.replication.lost.items()))}" if miss.replication.lost else ""
     confirmers = sorted(miss.replication.confirmers(miss.done.at) - {miss.done.replica})
-    said = f", and {listed(confirmers)} had said so" if _acknowledged_early(trace, miss) and len(holders) > 1 else ""
+    said = f", acknowledged by {listed(confirmers)}" if _acknowledged_early(trace, miss) and len(holders) > 1 else ""
     return (
-        f"by then {listed(holders)} had got {quoted(miss.write.value)}, {len(holders)} of {len(trace.replicas)}"
-        f"{said}{ways}"
+        f"by then {listed(holders)} had received {quoted(miss.write.value)}, {len(holders)} of "
+        f"{len(trace.replicas)}{said}{ways}"
     )
 
 
@@ -126,22 +126,22 @@ def _of_writer(trace: Trace, miss: MissedWrite) -> Iterator[str]:
     reader, writer, value = miss.answer.replica, miss.done.replica, quoted(miss.write.value)
     if not miss.replication.got and reader != writer and _never_replicated(trace, miss):
         yield (
-            f"{writer} told no other replica of {value}, so nobody else can know it. A leader sends each write to the "
-            "others, and answers `ok` when a majority, itself included, has said that it has it."
+            f"{writer} sent {value} to no other replica. A leader must send each write to the followers, and reply "
+            "`ok` only when a majority, including itself, has acknowledged it."
         )
     if _acknowledged_early(trace, miss) and reader != writer:
         yield (
-            f"{writer} answered `ok` before a majority had said that it has the write, so the next leader may lack it. "
-            "A leader answers when more than half of all replicas, itself included, have it."
+            f"{writer} answered `ok` before a majority had acknowledged the write, so the next leader may lack it. "
+            "Reply only when more than half of all replicas, including the leader, have it."
         )
 
 
 def _of_majority(trace: Trace, miss: MissedWrite) -> str:
     """Return the likely cause when both an election and a commit lacked a majority: a wrong quorum size."""
     return (
-        f"both a leader was elected and {miss.done.replica} answered `ok` with less than a majority, which is "
-        f"{trace.majority} of {len(trace.replicas)}. Perhaps it is computed wrongly: it is more than half of all "
-        "replicas, whoever counts included."
+        f"a leader was elected, and {miss.done.replica} answered `ok`, each with less than a majority, which is "
+        f"{trace.majority} of {len(trace.replicas)}. Perhaps the quorum size is wrong: a majority is more than "
+        "half of all replicas, including the one that counts."
     )
 
 
@@ -150,14 +150,14 @@ def _of_reader(leaders: LeaderHistory, miss: MissedWrite) -> Iterator[str]:
     reader = miss.answer.replica
     if miss.answer.leader != reader:
         yield (
-            f"{reader} does not lead, and answers from its own copy, which may be behind. Only the leader answers "
-            "gets; all others redirect to it."
+            f"{reader} does not lead, and answers from its own copy, which may be stale. Only the leader may answer "
+            "gets; followers must redirect."
         )
     leader_term = leaders.leader_term_at(miss.answer.at)
     if leader_term is not None and leader_term.leader != reader:
         yield (
-            f"{reader} still takes itself for the leader, although {leader_term.leader} leads. A leader must make "
-            "sure, before it answers a get, that a majority still follows it, and must step down when it hears of a "
+            f"{reader} still acts as leader, although {leader_term.leader} has replaced it. Before it answers a "
+            "get, a leader must confirm that a majority still follows it, and it must step down when it sees a "
             "newer term."
         )
 
@@ -167,12 +167,13 @@ def _of_log(leaders: LeaderHistory, miss: MissedWrite) -> Iterator[str]:
     reader, value = miss.answer.replica, quoted(miss.write.value)
     if reader not in miss.replication.holders(leaders.began_to_lead(reader, miss.answer.at)):
         yield (
-            f"{reader} was elected without {value} in its log. A replica may only vote for a candidate whose log is at "
-            "least as new as its own: a higher last term, or the same one and a log that is as long."
+            f"{reader} was elected without {value} in its log. A replica may only vote for a candidate whose log is "
+            "at least as up to date as its own: a higher last term, or the same last term and at least the same "
+            "length."
         )
     yield (
-        f"{reader} had got {value}, and answers what was there before. Perhaps it has not applied it yet, or has "
-        "applied writes in another order than that of the log."
+        f"{reader} had received {value}, but returns the previous value. Perhaps it has not applied the write "
+        "yet, or applies writes out of log order."
     )
 
 
@@ -186,16 +187,16 @@ def _of_no_write(trace: Trace, read: Attempt, answer: Answer) -> Diagnosis:
     other = max((each for each in seen if each[1].value != answer.value), key=lambda each: each[1].at, default=None)
     puts = [each for each in trace.attempts.values() if each.type == "put" and each.value == answer.value]
     if answer.value and all(each.key != read.key for each in puts):
-        whose = f"it was written to key {quoted(puts[0].key)}" if puts else "nobody ever wrote it"
+        whose = f"it was written to key {quoted(puts[0].key)}" if puts else "it was never written"
         return Diagnosis(
             _of_read(read, answer),
-            f"{value} never was the value of this key, {whose}: perhaps answers or entries are mixed up.",
+            f"{value} was never the value of this key, {whose}: perhaps replies or log entries are mixed up.",
         )
     if other is None:
         return Diagnosis(_of_read(read, answer))
     return Diagnosis(
         in_order([*_of_read(*other), *_of_read(read, answer)]),
-        f"{other[1].replica} has answered {quoted(other[1].value)} before, and {answer.replica} answers what is "
-        "older. What has been read once must stay: perhaps gets are answered from entries that are not committed yet, "
-        "or by two replicas that both take themselves for the leader.",
+        f"{other[1].replica} has answered {quoted(other[1].value)} before, and {answer.replica} now returns an "
+        "older value. Reads must not go back in time: perhaps gets are served from uncommitted entries, or by "
+        "two replicas that both act as leader.",
     )

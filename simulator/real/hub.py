@@ -288,7 +288,7 @@ class Hub:
                 case Wipe():
                     shutil.rmtree(Path(self._environment[DATA_VARIABLE]) / action.replica, ignore_errors=True)
                 case Disturb() | FailDisk() | HandOver() | ChangeMembers():
-                    raise AssertionError("a configuration that asks for it is refused")
+                    raise AssertionError("virtual-time actions are rejected before a real run starts")
                 case _:
                     assert_never(action)
 

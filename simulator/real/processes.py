@@ -86,7 +86,7 @@ class Process:
             )
         except OSError as error:
             reason = (error.strerror or "unknown reason").lower()
-            raise ProgramError(f"{command[0]}: the program cannot be started: {reason}.") from None
+            raise ProgramError(f"{command[0]}: cannot start the program: {reason}.") from None
         assert self._popen.stdout is not None
         assert self._popen.stderr is not None
         self.stdout = Output(self._popen.stdout)

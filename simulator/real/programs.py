@@ -29,10 +29,10 @@ def command_of(program: Path | str) -> tuple[str, ...]:
     try:
         first, *arguments = shlex.split(text) or [text]
     except ValueError:
-        raise ProgramError(f"{text}: a quotation mark in it has no end.") from None
+        raise ProgramError(f"{text}: unterminated quotation mark.") from None
     path = first if "/" in first or Path(first).is_file() else shutil.which(first)
     if path is None or not Path(path).is_file():
-        raise ProgramError(f"{first}: there is no such program to run as a replica.")
+        raise ProgramError(f"{first}: replica program not found.")
     return (*_command(Path(path), first), *arguments)
 
 
@@ -46,7 +46,7 @@ def _command(path: Path, named: str) -> tuple[str, ...]:
         return (absolute,)
     if path.suffix == ".py":
         return (sys.executable, absolute)
-    raise ProgramError(f"{named}: the program is not executable; give it its run bit with chmod +x.")
+    raise ProgramError(f"{named}: the program is not executable; run chmod +x on it.")
 
 
 def _check_beginning(path: Path, named: str) -> None:
@@ -59,28 +59,24 @@ def _check_beginning(path: Path, named: str) -> None:
     except OSError:
         return  # an executable need not be readable
     if head.startswith(codecs.BOM_UTF8 + _MARK):
-        raise ProgramError(
-            f"{named}: it begins with a byte-order mark, so the system does not see its first line: save it without."
-        )
+        raise ProgramError(f"{named}: a byte-order mark precedes the #! line; save the file without it.")
     if head.startswith(_MARK):
         _check_interpreter(head.split(b"\n")[0].removeprefix(_MARK).decode(errors="replace"), named)
     elif b"\0" not in head:
-        raise ProgramError(
-            f"{named}: its first line does not say what runs it; begin it with a line such as #!/usr/bin/env python3."
-        )
+        raise ProgramError(f"{named}: the script has no #! line; add one such as #!/usr/bin/env python3.")
 
 
 def _check_interpreter(line: str, named: str) -> None:
     if line.endswith("\r"):
         raise ProgramError(
-            f"{named}: its lines end as on Windows, so the system looks for {line.strip()!r} with one character more: "
-            "save it with Unix line ends."
+            f"{named}: Windows line endings add a carriage return to the interpreter {line.strip()!r}; save the "
+            "file with Unix line endings."
         )
     words = line.split()
     if not words:
-        raise ProgramError(f"{named}: its first line begins with #!, and names no interpreter.")
+        raise ProgramError(f"{named}: the #! line names no interpreter.")
     if not Path(words[0]).is_file():
-        raise ProgramError(f"{named}: its first line asks for {words[0]}, which this machine does not have.")
+        raise ProgramError(f"{named}: the interpreter {words[0]} in its #! line does not exist.")
     wanted = next((word for word in words[1:] if not word.startswith("-") and "=" not in word), None)
     if Path(words[0]).name == "env" and wanted is not None and shutil.which(wanted) is None:
-        raise ProgramError(f"{named}: its first line asks for {wanted}, which is not on PATH.")
+        raise ProgramError(f"{named}: the interpreter {wanted} in its #! line is not on PATH.")

@@ -46,4 +46,6 @@ class RunFile:
         with contextlib.suppress(OSError):
             if self._file is not None:
                 self._file.close()
-        self._complaints.write(f"{self.path} ends here: {(error.strerror or str(error)).lower()}.\n")
+        self._complaints.write(
+            f"Cannot write {self.path}: {(error.strerror or str(error)).lower()}; the file is incomplete.\n"
+        )

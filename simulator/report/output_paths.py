@@ -12,7 +12,7 @@ def check_file(path: Path, what: str) -> None:
     """Raise `ConfigError` unless `path` is writable; `what` names the content in the message, such as 'the report'."""
     try:
         if path.is_dir() or not path.parent.is_dir():
-            raise ConfigError(f"{path}: {what} cannot be written there; name a file in a directory that exists.")
+            raise ConfigError(f"{path}: cannot write {what}; name a file in an existing directory.")
         _try_file(path)
     except OSError as error:
         raise _refused(path, what, error) from None
@@ -23,12 +23,12 @@ def check_directory(path: Path) -> None:
     try:
         if not path.is_dir() and (path.exists() or not path.parent.is_dir()):
             raise ConfigError(
-                f"{path}: trails cannot be kept there; name a directory, or a new one in one that exists."
+                f"{path}: cannot write trails; name a directory, or a new one inside an existing directory."
             )
         with tempfile.TemporaryDirectory(dir=path if path.is_dir() else path.parent):
             pass
     except OSError as error:
-        raise ConfigError(f"{path}: trails cannot be kept there: {reason_of(error)}.") from None
+        raise ConfigError(f"{path}: cannot write trails: {reason_of(error)}.") from None
 
 
 def write_file(path: Path, content: bytes, what: str) -> None:
@@ -59,4 +59,4 @@ def _try_file(path: Path) -> None:
 
 
 def _refused(path: Path, what: str, error: OSError) -> ConfigError:
-    return ConfigError(f"{path}: {what} cannot be written: {reason_of(error)}.")
+    return ConfigError(f"{path}: cannot write {what}: {reason_of(error)}.")

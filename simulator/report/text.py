@@ -131,7 +131,7 @@ def _trail(report: Report) -> Iterator[str]:
     """Yield the trail directory and, if a check failed, the command that summarizes it."""
     yield report.trail
     if not all(check.held for check in report.checks):
-        yield f"{command()} audit summary {report.trail}    # sums it up; timeline and page show more"
+        yield f"{command()} audit summary {report.trail}    # overview; see also audit timeline and audit page"
 
 
 def _section(title: str, lines: Iterable[str]) -> Iterator[str]:
@@ -188,7 +188,7 @@ def _requests(report: Report) -> Iterator[str]:
     )
     twice = f"; {requests.repeats} were sent twice" if requests.repeats else ""
     yield f"answers: {requests.ok} ok, {requests.redirects} redirect, {requests.fails} fail{twice}"
-    unasked = f", {requests.unasked} never sent, for no replica lived to be asked" if requests.unasked else ""
+    unasked = f", {requests.unasked} never sent because no replica was alive" if requests.unasked else ""
     yield (
         f"failures {report.failures}: {requests.fails} fail answers, {requests.unanswered_killed} unanswered at a "
         f"replica that was killed or restarted, {requests.unanswered_other} unanswered otherwise{unasked}"
@@ -217,7 +217,7 @@ def _messages(report: Report) -> Iterator[str]:
     fates = {
         "dropped": network.dropped,
         "lost to a partition": network.partitioned,
-        "to replicas that were gone": traffic.to_gone,
+        "to replicas that were not running": traffic.to_gone,
         "duplicated": network.duplicated,
         "delayed": network.delayed,
         "reordered": network.reordered,

@@ -37,6 +37,6 @@ def show(directory: Path, out: Path, title: str) -> None:
     try:
         page_of(read(directory), out, title=title)
     except ReadError as error:
-        raise ConfigError(f"There is no page to be made: {error}") from error
+        raise ConfigError(f"Cannot create the page: {error}") from error
     except OSError as error:
-        raise ConfigError(f"{out}: the page cannot be written: {(error.strerror or str(error)).lower()}.") from error
+        raise ConfigError(f"{out}: cannot write the page: {(error.strerror or str(error)).lower()}.") from error

@@ -58,7 +58,7 @@ def _replicas(run: Run) -> Iterator[Check]:
     yield Check(
         name="every replica said hello",
         held=not silent,
-        detail=f"not heard of: {_with_reasons(run, silent)}" if silent else f"{len(replicas)} of {len(replicas)}",
+        detail=f"no hello from: {_with_reasons(run, silent)}" if silent else f"{len(replicas)} of {len(replicas)}",
     )
     early = run.breaches.early
     yield Check(
@@ -114,12 +114,12 @@ def _state(run: Run, figures: RequestStats) -> Iterator[Check]:
 
 def _unasked(figures: RequestStats) -> str:
     """Describe requests that no replica was alive to receive; other checks count them as unanswered."""
-    return f"; for {figures.unasked} more no replica lived to be asked" if figures.unasked else ""
+    return f"; {figures.unasked} more found no live replica" if figures.unasked else ""
 
 
 def _fraction(name: str, failed: int, total: int, allowed: float) -> Check:
     share = failed / total if total else 0.0
-    detail = f"{total - failed} of {total}; at most {allowed:.0%} may not"
+    detail = f"{total - failed} of {total}; at most {allowed:.0%} may fail"
     return Check(name=name, held=share <= allowed, detail=detail)
 
 
@@ -128,15 +128,15 @@ def _why_puts(run: Run) -> str:
 
     The load itself is checked because clients that only read unwritten keys would hardly test the replicas.
     """
-    what = "; the others became puts, for no client had a key of an acknowledged put yet"
+    what = "; the others were sent as puts, because no client had an acknowledged put yet"
     if not run.cluster.leader_terms:
         return what
     late_s = run.cluster.leader_terms[0].at - run.config.start_wait
     if late_s >= _LATE_S:
         return f"{what}; first leader {late_s:.2f} s after the first request; start_wait was {run.config.start_wait:g}"
     return (
-        f"{what}; where requests are few, that is the load's doing, not the replicas': "
-        "more requests, a smaller `mix` or a larger `maximum_get_generation_fail_fraction` mend it"
+        f"{what}; with so few requests, this is caused by the load, not by the replicas: use more requests, a "
+        "smaller `mix` or a larger `maximum_get_generation_fail_fraction`"
     )
 
 

@@ -67,22 +67,22 @@ def test_show_prints_a_file_that_the_simulator_reads_again(tmp_path: Path) -> No
 @pytest.mark.parametrize(
     ("arguments", "sentence"),
     [
-        (["stedy-reads"], "stedy-reads: there is no such file and no built-in scenario of that name; did you mean"),
-        (["exploer"], "exploer: there is no such file and no built-in scenario of that name; did you mean explore?"),
-        (["shrnik", "7"], "shrnik: there is no such file and no built-in scenario of that name; did you mean shrink?"),
-        (["--plain", "explore"], "explore: this is a command and no scenario: see '"),
-        (["--show", "xyz"], "xyz: there is no such file and no built-in scenario of that name; --list names"),
-        (["all", "--replica", "/nowhere/node.py"], "/nowhere/node.py: there is no such program to run as a replica."),
+        (["stedy-reads"], "stedy-reads: no such file or built-in scenario; did you mean"),
+        (["exploer"], "exploer: no such file or built-in scenario; did you mean explore?"),
+        (["shrnik", "7"], "shrnik: no such file or built-in scenario; did you mean shrink?"),
+        (["--plain", "explore"], "explore: this is a subcommand, not a scenario: see '"),
+        (["--show", "xyz"], "xyz: no such file or built-in scenario; see --list"),
+        (["all", "--replica", "/nowhere/node.py"], "/nowhere/node.py: replica program not found."),
         (
             ["all", "--replica", FLOOR, "--json", "/nowhere/x.json"],
-            "/nowhere/x.json: the report cannot be written",
+            "/nowhere/x.json: cannot write the report",
         ),
-        (["all", "--replica", FLOOR, "--trails", "/nowhere/x/y"], "/nowhere/x/y: trails cannot be kept there"),
+        (["all", "--replica", FLOOR, "--trails", "/nowhere/x/y"], "/nowhere/x/y: cannot write trails"),
         (
             ["story", "--replica", FLOOR, "--page", "/nowhere/x.html"],
-            "/nowhere/x.html: the page cannot be written",
+            "/nowhere/x.html: cannot write the page",
         ),
-        (["all", "--replica", FLOOR, "--page", "x.html"], "x.html: a page shows one run; "),
+        (["all", "--replica", FLOOR, "--page", "x.html"], "x.html: --page requires exactly one run, not "),
     ],
 )
 def test_bad_input_gets_one_sentence_and_exit_code_2(
@@ -108,7 +108,7 @@ def test_that_a_data_directory_is_not_heeded_is_said(monkeypatch: pytest.MonkeyP
     assert parse_arguments(["story", "--replica", FLOOR]).remarks == ()
     monkeypatch.setenv("RAFT_DATA", "data")
     (remark,) = parse_arguments(["story", "--replica", FLOOR]).remarks
-    assert remark.startswith("RAFT_DATA: ignored: a run starts from nothing")
+    assert remark.startswith("RAFT_DATA: ignored: every run starts without data")
     assert "docs/storage.md" in remark
 
 
@@ -118,7 +118,7 @@ def test_that_a_directory_for_trails_is_not_heeded_is_said(tmp_path: Path, monke
     assert parse_arguments(arguments).remarks == ()
     monkeypatch.setenv("RAFT_TRAIL", "common")
     (remark,) = parse_arguments(arguments).remarks
-    assert remark == f"--trails {tmp_path}: ignored: RAFT_TRAIL is set, and says where replicas leave their trails."
+    assert remark == f"--trails {tmp_path}: ignored: RAFT_TRAIL is set and takes precedence."
     assert not any(each.startswith("--trails") for each in parse_arguments(["--virtual", *arguments]).remarks)
 
 

@@ -41,14 +41,14 @@ def test_a_trial_leaves_what_is_there_as_it_is(tmp_path: Path) -> None:
 @pytest.mark.parametrize("path", ["none/x.json", "", "file/x.json"])
 def test_a_file_that_can_be_nowhere_is_refused(path: str, tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
-    with pytest.raises(ConfigError, match=r": the report cannot be written there; name a file in a directory that"):
+    with pytest.raises(ConfigError, match=r": cannot write the report; name a file in an existing directory"):
         check_report(tmp_path / path)
 
 
 @pytest.mark.parametrize("path", ["none/x", "file"])
 def test_a_directory_that_can_be_nowhere_is_refused(path: str, tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
-    with pytest.raises(ConfigError, match=r": trails cannot be kept there; name a directory, or a new one in one that"):
+    with pytest.raises(ConfigError, match=r": cannot write trails; name a directory, or a new one inside an existing"):
         check_directory(tmp_path / path)
 
 
@@ -56,10 +56,10 @@ def test_a_directory_that_can_be_nowhere_is_refused(path: str, tmp_path: Path) -
 @pytest.mark.parametrize(
     ("try_it", "sentence"),
     [
-        (lambda: check_report(Path("/proc/x")), r"^/proc/x: the report cannot be written: [a-z ]+\.$"),
-        (lambda: write_file(Path("/proc/x"), b"", "the page"), r"^/proc/x: the page cannot be written: [a-z ]+\.$"),
-        (lambda: check_directory(Path("/proc")), r"^/proc: trails cannot be kept there: [a-z ]+\.$"),
-        (lambda: check_directory(Path("/proc/x")), r"^/proc/x: trails cannot be kept there: [a-z ]+\.$"),
+        (lambda: check_report(Path("/proc/x")), r"^/proc/x: cannot write the report: [a-z ]+\.$"),
+        (lambda: write_file(Path("/proc/x"), b"", "the page"), r"^/proc/x: cannot write the page: [a-z ]+\.$"),
+        (lambda: check_directory(Path("/proc")), r"^/proc: cannot write trails: [a-z ]+\.$"),
+        (lambda: check_directory(Path("/proc/x")), r"^/proc/x: cannot write trails: [a-z ]+\.$"),
     ],
 )
 def test_what_the_system_refuses_is_named_with_its_reason(try_it: Callable[[], None], sentence: str) -> None:
@@ -83,7 +83,7 @@ def test_every_command_refuses_at_once(command: str, what: str, capsys: pytest.C
     assert main([*command.split(), "/proc/x"]) == 2
     out, error = capsys.readouterr()
     assert out == ""
-    assert error.startswith(f"/proc/x: {what} cannot be ")
+    assert error.startswith(f"/proc/x: cannot write {what}: ")
     assert error.count("\n") == 1
 
 

@@ -136,5 +136,5 @@ def test_an_executable_of_an_unknown_format_is_named_in_one_sentence(tmp_path: P
     program = tmp_path / "broken"
     program.write_bytes(b"nothing that can run\0")
     program.chmod(0o755)
-    with pytest.raises(ProgramError, match="the program cannot be started: exec format error"):
+    with pytest.raises(ProgramError, match="cannot start the program: exec format error"):
         Process(NodeId("0000"), command_of(program), os.environ)

@@ -49,13 +49,13 @@ def test_a_link_is_called_by_its_own_name(tmp_path):
 @pytest.mark.parametrize(
     ("content", "mode", "sentence"),
     [
-        (b"", 0o644, "the program is not executable; give it its run bit with chmod +x."),
-        (b"", 0o755, "begin it with a line such as #!/usr/bin/env python3."),
-        (b"import socket\n", 0o755, "its first line does not say what runs it"),
-        (b"\xef\xbb\xbf#!/bin/sh\n", 0o755, "it begins with a byte-order mark"),
-        (b"#!/usr/bin/env python3\r\nimport socket\r\n", 0o755, "its lines end as on Windows"),
-        (b"#!/usr/bin/python2.5\n", 0o755, "its first line asks for /usr/bin/python2.5, which this machine does not"),
-        (b"#!/usr/bin/env -S nosuchlanguage -u\n", 0o755, "asks for nosuchlanguage, which is not on PATH."),
+        (b"", 0o644, "the program is not executable; run chmod +x on it."),
+        (b"", 0o755, "add one such as #!/usr/bin/env python3."),
+        (b"import socket\n", 0o755, "the script has no #! line"),
+        (b"\xef\xbb\xbf#!/bin/sh\n", 0o755, "a byte-order mark precedes the #! line"),
+        (b"#!/usr/bin/env python3\r\nimport socket\r\n", 0o755, "Windows line endings add a carriage return"),
+        (b"#!/usr/bin/python2.5\n", 0o755, "the interpreter /usr/bin/python2.5 in its #! line does not exist"),
+        (b"#!/usr/bin/env -S nosuchlanguage -u\n", 0o755, "nosuchlanguage in its #! line is not on PATH."),
         (b"#!\n", 0o755, "names no interpreter."),
     ],
 )
@@ -68,8 +68,8 @@ def test_what_the_system_would_not_run_is_told_before_the_run(tmp_path, content,
 
 
 def test_what_is_no_program_at_all_is_told(tmp_path):
-    assert refusal(tmp_path / "missing") == f"{tmp_path / 'missing'}: there is no such program to run as a replica."
-    assert refusal("nosuchprogram --fast") == "nosuchprogram: there is no such program to run as a replica."
-    assert refusal(tmp_path).endswith("there is no such program to run as a replica.")
-    assert refusal("'sh -e").endswith("a quotation mark in it has no end.")
-    assert refusal("").endswith("there is no such program to run as a replica.")
+    assert refusal(tmp_path / "missing") == f"{tmp_path / 'missing'}: replica program not found."
+    assert refusal("nosuchprogram --fast") == "nosuchprogram: replica program not found."
+    assert refusal(tmp_path).endswith("replica program not found.")
+    assert refusal("'sh -e").endswith("unterminated quotation mark.")
+    assert refusal("").endswith("replica program not found.")

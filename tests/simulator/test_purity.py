@@ -144,7 +144,7 @@ def test_the_rooms_that_know_the_replica_are_entered_by_three_doors_and_only_whe
     assert {name: known for name, known in found.items() if known} == {
         "console/arguments": {"simulator.explore", "simulator.virtual"},
         "console/program": {"simulator.explore"},
-        "console/session": {"simulator.virtual"},
+        "console/job": {"simulator.virtual"},
     }
     assert {name for name, path in OUTER.items() if rooms(imported_at_once(path))} == set()
 

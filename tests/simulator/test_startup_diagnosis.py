@@ -57,4 +57,4 @@ def test_the_report_says_why_nothing_was_heard_of_whom():
     run.end(1.0)
     check = next(each for each in run_checks(run, count_requests(run), None) if each.name == "every replica said hello")
     assert not check.held
-    assert check.detail == "not heard of: 0000, 0002 (it has opened no UDP socket); 0001"
+    assert check.detail == "no hello from: 0000, 0002 (it has opened no UDP socket); 0001"

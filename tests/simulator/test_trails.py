@@ -68,7 +68,7 @@ def test_a_run_that_is_not_verified_has_no_such_check() -> None:
 
 
 def test_a_page_without_a_trail_is_one_sentence(tmp_path: Path) -> None:
-    with pytest.raises(ConfigError, match=r"^There is no page to be made: .*no trail found"):
+    with pytest.raises(ConfigError, match=r"^Cannot create the page: .*no trail found"):
         show(tmp_path, tmp_path / "x.html", "nothing")
 
 
@@ -79,7 +79,7 @@ def test_a_directory_that_is_gone_does_not_verify(tmp_path: Path) -> None:
 @pytest.mark.skipif(sys.platform != "linux", reason="there is no /proc, where nobody may write")
 @pytest.mark.parametrize("virtual", [False, True])
 def test_a_directory_that_takes_no_trails_is_one_sentence(virtual: bool) -> None:
-    with pytest.raises(ConfigError, match=r"^/proc: trails cannot be kept there: [a-z ]+\.$"):
+    with pytest.raises(ConfigError, match=r"^/proc: cannot write trails: [a-z ]+\.$"):
         run_job(job_of(FLOOR, trails=Path("/proc"), virtual=virtual), NullDisplay())
 
 
@@ -94,5 +94,5 @@ def test_a_reader_that_is_lost_is_one_sentence(
 ) -> None:
     monkeypatch.setattr(trails, read, end_at_once)
     job = job_of(FLOOR, virtual=True, trails=tmp_path, **{option: tmp_path / "run.html"})
-    with pytest.raises(WorkerError, match=r"^test, seed 1: the process that read its trails ended by itself: .*\.$"):
+    with pytest.raises(WorkerError, match=r"^test, seed 1: the process reading the trails exited unexpectedly; .*\.$"):
         run_job(job, NullDisplay())

@@ -153,7 +153,7 @@ def test_requests_for_which_no_replica_lived_are_not_called_sent_and_are_failure
     assert "puts answered" in broken(report)
     assert report.failures == figures.unanswered_killed + figures.unasked
     text = full_text(report)
-    assert f"{figures.sent} sent, 0 not; for {figures.unasked} more no replica lived to be asked" in text
+    assert f"{figures.sent} sent, 0 not; {figures.unasked} more found no live replica" in text
     assert f"{figures.sent} of 50 sent: " in text
 
 
@@ -173,8 +173,10 @@ def test_of_few_requests_the_load_is_named_where_gets_come_before_any_key() -> N
     )
     (check,) = [check for check in report.checks if not check.held]
     assert check.name == "clients had keys to read"
-    assert check.detail.startswith("7 of 8; at most 10% may not; the others became puts, for no client had a key")
-    assert "; where requests are few, that is the load's doing, not the replicas': more requests, " in check.detail
+    assert check.detail.startswith("7 of 8; at most 10% may fail; the others were sent as puts, because no client had")
+    assert (
+        "; with so few requests, this is caused by the load, not by the replicas: use more requests, " in check.detail
+    )
 
 
 def test_the_clock_of_a_violation_is_that_of_the_journal() -> None:

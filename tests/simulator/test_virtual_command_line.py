@@ -205,23 +205,23 @@ def test_such_an_event_is_refused_without_virtual_time(
     tmp_path: Path, kind: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     file = written(tmp_path, with_event(kind))
-    sentence = f"`extra_events[1]` is {kind}, which only virtual time can make happen: run it with --virtual."
+    sentence = f"`extra_events[1]` is {kind}, which requires virtual time: run it with --virtual."
     assert refused(capsys, file, "--replica", FLOOR) == f"{file}: {sentence}"
 
 
 @pytest.mark.parametrize("name", ["random", "random-amnesia"])
 def test_a_random_scenario_is_refused_without_virtual_time(name: str, capsys: pytest.CaptureFixture[str]) -> None:
-    sentence = f"{name}: a random scenario is for virtual time: run it with --virtual."
+    sentence = f"{name}: a random scenario requires virtual time: run it with --virtual."
     assert refused(capsys, "steady-writes", name) == sentence
 
 
 def test_another_program_is_refused_in_virtual_time(capsys: pytest.CaptureFixture[str]) -> None:
-    sentence = f"{FLOOR}: no other program can be run in virtual time; leave out --virtual."
+    sentence = f"{FLOOR}: --replica cannot be combined with --virtual."
     assert refused(capsys, "--virtual", "kill-leader", "--replica", FLOOR) == sentence
 
 
 def test_a_random_scenario_cannot_be_shown(capsys: pytest.CaptureFixture[str]) -> None:
-    sentence = "random: there is no such file and no built-in scenario of that name; --list names the built-in ones."
+    sentence = "random: no such file or built-in scenario; see --list."
     assert refused(capsys, "--show", "random") == sentence
 
 
@@ -252,4 +252,4 @@ def test_a_directory_stands_for_its_configurations(tmp_path: Path, capsys: pytes
 
 def test_a_directory_without_configurations_is_refused(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main([str(tmp_path / "temporary"), "--virtual"]) == 2
-    assert "there is no configuration in this directory: no file like simple-1.json." in capsys.readouterr().err
+    assert "no configuration files (*.json) in this directory." in capsys.readouterr().err

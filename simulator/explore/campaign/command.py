@@ -140,5 +140,5 @@ def _new_directory(parent: Path, name: str) -> Path:
                 directory.mkdir()
                 return directory
     except OSError as error:
-        raise ConfigError(f"{parent}: trails cannot be kept there: {reason_of(error)}.") from None
+        raise ConfigError(f"{parent}: cannot write trails: {reason_of(error)}.") from None
     raise AssertionError("there are more numbers than directories")

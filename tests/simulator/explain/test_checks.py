@@ -74,7 +74,7 @@ def wrong_value_of(scene: Scene) -> Diagnosis:
 def test_a_follower_that_answers_from_its_own_copy_is_named() -> None:
     told = wrong_value_of(read(write(write(Scene().begin(), 0, "old"), 1, "new"), 2, leader="0000"))
     assert "0001 does not lead, and answers from its own copy" in told.guess
-    assert "by then 0000 and 0002 had got 'new', 2 of 3" in texts_of(told)
+    assert "by then 0000 and 0002 had received 'new', 2 of 3" in texts_of(told)
     assert "0001 answers 'old', and says that 0000 leads" in texts_of(told)
 
 
@@ -96,7 +96,7 @@ def test_a_leader_that_has_the_write_and_answers_another_has_not_applied_it() ->
     scene = write(write(Scene().begin(), 0, "old"), 1, "new")
     scene.sends(1.2, "0000", "0001", "append", "0000", term=1, entry="new")
     scene.sends(1.5, "0001", "0002", "append", "0001", term=2)
-    assert "0001 had got 'new'" in wrong_value_of(read(scene, 2, leader="0001")).guess
+    assert "0001 had received 'new'" in wrong_value_of(read(scene, 2, leader="0001")).guess
 
 
 def test_where_values_cannot_be_found_in_messages_nothing_is_said_of_who_had_them() -> None:
@@ -104,14 +104,14 @@ def test_where_values_cannot_be_found_in_messages_nothing_is_said_of_who_had_the
     for number, value in enumerate(("old", "new")):
         scene.asks(number, "0000", value, "k", value).answers(number + 0.1, "0000", value)
     told = wrong_value_of(read(scene, 2, leader="0001"))
-    assert not [text for text in texts_of(told) if "had got" in text]
-    assert "Where yours are not encoded, writes never leave the replica" in told.guess
+    assert not [text for text in texts_of(told) if "had received" in text]
+    assert "Unless your replica encodes values, writes are never replicated" in told.guess
 
 
 def test_the_value_of_another_key_is_said_to_be_that() -> None:
     scene = Scene().begin().asks(0, "0001", "p1", "other", "old").answers(0.1, "0001", "p1")
     told = wrong_value_of(read(scene, 2, leader="0001"))
-    assert "'old' never was the value of this key, it was written to key 'other'" in told.guess
+    assert "'old' was never the value of this key, it was written to key 'other'" in told.guess
 
 
 def test_a_value_that_is_older_than_one_that_was_read_before_is_said_to_be_that() -> None:
@@ -130,7 +130,7 @@ def test_two_replicas_that_answer_one_request_are_both_named() -> None:
     scene.answers(0.2, "0002", "p1", verdict="duplicate").answers(0.3, "0001", "p1", verdict="duplicate")
     told = duplicates(scene.trace)
     assert "0000 and 0002 both answer" in guess_of(told)
-    assert texts_of(told)[-1] == "2 answers too many in all: 1 by 0001 and 1 by 0002"
+    assert texts_of(told)[-1] == "2 duplicate answers in all: 1 by 0001 and 1 by 0002"
 
 
 def test_a_request_that_was_kept_after_its_redirect_is_told_by_what_came_meanwhile() -> None:
@@ -148,9 +148,9 @@ def test_the_first_incorrect_answer_is_shown_and_the_others_are_counted() -> Non
         verdict = f"answers MID 'x{number}', which client 0013 never sent"
         scene.answers(1 + number, "0000", f"x{number}", verdict=verdict)
     told = incorrect(scene.trace, build_leader_history(scene.trace))
-    assert "an answer repeats the request's `MID`" in guess_of(told)
+    assert "a reply must copy the request's `MID`" in guess_of(told)
     assert texts_of(told)[:2] == ["0000 gets 'put' from 0013", "0000 answers MID 'x0', which client 0013 never sent"]
-    assert texts_of(told)[-1] == "3 incorrect responses in all: 3 answers to unknown MIDs"
+    assert texts_of(told)[-1] == "3 incorrect responses in all: 3 replies with an unknown MID"
 
 
 # --- requests without an answer ----------------------------------------------------------------------------------
@@ -171,7 +171,7 @@ def test_a_write_that_is_sent_once_and_lost_is_to_be_sent_again() -> None:
     scene = Scene().begin().sends(0, "0000", "0001", "append", "0000", term=1).asks(0.1, "0000", "p1", "k", "value")
     for name in ("0001", "0002"):
         scene.sends(0.2, "0000", name, "append", "0000", fate="dropped", term=1, entry="value")
-    assert "Messages get lost: send it again" in why_unanswered(
+    assert "Messages can be lost: retransmit it" in why_unanswered(
         scene.sends(8.9, "0000", "0001", "append", "0000", term=1)
     )
 
@@ -181,7 +181,7 @@ def test_a_write_that_a_majority_has_confirmed_is_counted_wrongly() -> None:
     scene.sends(0.2, "0000", "0001", "append", "0000", term=1, entry="value")
     scene.sends(0.3, "0001", "0000", "appended", "0000", term=1)
     scene.sends(8.9, "0000", "0001", "append", "0000", term=1)
-    assert "0000 does not count them so. Perhaps it forgets to count itself" in why_unanswered(scene)
+    assert "0000 does not commit it. Perhaps it forgets to count itself" in why_unanswered(scene)
 
 
 def test_a_leader_that_does_nothing_with_a_write_is_told_so() -> None:
@@ -192,26 +192,26 @@ def test_a_leader_that_does_nothing_with_a_write_is_told_so() -> None:
 def test_a_request_that_was_overlooked_is_told_by_later_ones_that_were_answered() -> None:
     scene = Scene().begin().sends(0, "0000", "0001", "append", "0000", term=1).asks(0.1, "0000", "g1", "k")
     scene.asks(1, "0000", "g2", "k").answers(1.1, "0000", "g2").sends(8.9, "0000", "0001", "append", "0000", term=1)
-    assert "0000 answers requests that came later, so it has forgotten this one" in why_unanswered(scene)
+    assert "0000 answers later requests, so it has lost this one" in why_unanswered(scene)
 
 
 def test_a_follower_that_neither_answers_nor_redirects_is_told_so() -> None:
     scene = Scene().begin().sends(-1, "0001", "0000", "appended", "0000").asks(0, "0001", "p1", "k", "value")
-    assert "0001, which was asked, neither answers nor redirects" in why_unanswered(leading(scene))
+    assert "0001, which received the request, neither answers nor redirects" in why_unanswered(leading(scene))
 
 
 def test_a_leader_that_cannot_hear_of_the_next_one_is_told_to_step_down_by_itself() -> None:
     scene = Scene().begin().sends(-1, "0000", "0001", "append", "0000", term=1).asks(0, "0000", "p1", "k", "value")
     scene.sends(1, "0001", "0002", "append", "0001", term=2)
     scene.sends(8.9, "0000", "0001", "append", "0000", fate="cut off", term=1)
-    assert "0000 does not hear that 0001 leads" in why_unanswered(scene)
+    assert "0000 receives no message showing that 0001 leads" in why_unanswered(scene)
 
 
 def test_who_was_killed_or_stopped_could_not_answer() -> None:
     killed = Scene().begin().asks(0, "0002", "p1", "k", "value").ends(0.1, "0002", "killed")
-    assert "that is nobody's fault" in why_unanswered(killed)
+    assert "never answered, which is expected" in why_unanswered(killed)
     paused = leading(Scene().begin().asks(0, "0000", "p1", "k", "value"), until=1).notes(1, "paused 0000, the leader")
-    assert "that is nobody's fault" in why_unanswered(paused)
+    assert "never answered, which is expected" in why_unanswered(paused)
 
 
 def test_what_was_lost_with_a_killed_replica_is_passed_over_where_another_could_have_answered() -> None:
@@ -219,7 +219,7 @@ def test_what_was_lost_with_a_killed_replica_is_passed_over_where_another_could_
     scene.ends(0.1, "0002", "killed").sends(-1, "0001", "0000", "appended", "0000").asks(
         0.2, "0001", "p3", "k", "value"
     )
-    assert "0001, which was asked, neither answers nor redirects" in why_unanswered(leading(scene))
+    assert "0001, which received the request, neither answers nor redirects" in why_unanswered(leading(scene))
 
 
 # --- no leader ---------------------------------------------------------------------------------------------------
@@ -230,14 +230,14 @@ def why_no_leader(scene: Scene) -> Diagnosis:
 
 
 def test_where_nobody_asks_for_votes_that_is_said() -> None:
-    assert "nobody asks for votes" in why_no_leader(Scene().begin()).guess
+    assert "no replica requests votes" in why_no_leader(Scene().begin()).guess
 
 
 def test_who_asks_first_whether_it_could_win_is_no_replica_that_asks_nobody() -> None:
     scene = Scene().begin().sends(1, "0000", "0001", "pre_vote", fate="cut off", term=0, last_log_index=0)
     told = why_no_leader(scene)
-    assert "0000 asks 0001 for votes in term 0: nobody answers; it does not reach 0001 (cut off)" in texts_of(told)
-    assert "who is cut off from a majority cannot win" in told.guess
+    assert "0000 asks 0001 for votes in term 0: no reply; it does not reach 0001 (cut off)" in texts_of(told)
+    assert "partitioned from the majority cannot win" in told.guess
 
 
 def test_voters_that_do_not_vote_are_told_that_a_vote_is_for_one_term() -> None:
@@ -277,7 +277,7 @@ def test_a_first_leader_that_comes_late_is_told_by_when_its_election_began(tmp_p
     scene.sends(2.1, "0001", "0000", "vote", term=1).sends(2.2, "0000", "0001", "append", "0000", term=1)
     scene.answers(2.3, "0000", "p1")
     (told,) = explain(written(scene, tmp_path), broken("clients had keys to read"))
-    assert told.events[-1] == "   2.200  0000 leads, the first that does, 2.2 s after the first request"
+    assert told.events[-1] == "   2.200  0000 becomes the first leader, 2.2 s after the first request"
     assert "no write can be acknowledged before there is a leader" in told.guess
 
 
@@ -297,16 +297,20 @@ def test_a_replica_that_ends_before_its_hello_is_told_by_its_last_words() -> Non
     scene = Scene().starts(-5, "0000").hello(-4, "0000").starts(-5, "0001").starts(-5, "0002").hello(-4, "0002")
     told = missing_hello(scene.ends(-4, "0001", "died", "usage: replica PORT").trace)
     assert "| usage: replica PORT" in texts_of(told)
-    assert "it ends before it has said hello" in guess_of(told)
+    assert "it exits before sending hello" in guess_of(told)
 
 
 @pytest.mark.parametrize(
     ("last_words", "code", "guess"),
     [
-        ("Traceback (most recent call last):\n  File ...\nKeyError: 'term'", 1, "does not have, 'term': a field"),
-        ("panic: runtime error: index out of range\n\ngoroutine 1", 2, "an error that nobody caught"),
-        ("", 0, "its program came to its end"),
-        ("", -11, "signal 11 ended it"),
+        (
+            "Traceback (most recent call last):\n  File ...\nKeyError: 'term'",
+            1,
+            "missing dictionary key, 'term': a field",
+        ),
+        ("panic: runtime error: index out of range\n\ngoroutine 1", 2, "an uncaught error"),
+        ("", 0, "the program returned normally"),
+        ("", -11, "killed by signal 11"),
     ],
 )
 def test_a_death_is_told_by_what_was_printed_or_how_it_ended(last_words: str, code: int, guess: str) -> None:
@@ -329,7 +333,7 @@ def test_of_a_long_traceback_the_replicas_own_line_is_shown() -> None:
         "|   …",
         "| json.decoder.JSONDecodeError: Extra data",
     ]
-    assert "what came is no JSON" in guess_of(told)
+    assert "the received data is not valid JSON" in guess_of(told)
 
 
 def test_a_flood_by_itself_is_told_from_one_that_answers_clients() -> None:
@@ -340,13 +344,13 @@ def test_a_flood_by_itself_is_told_from_one_that_answers_clients() -> None:
         asked.asks(number, "0000", f"p{number}", "k", "v")
         for _ in range(50):
             asked.sends(number + 0.01, "0000", "0001", "entry")
-    assert "0000 sends heartbeat by itself" in guess_of(too_much(alone.trace))
+    assert "0000 sends heartbeat repeatedly without a trigger" in guess_of(too_much(alone.trace))
     assert "0000 sends 50 entry for one put" in guess_of(too_much(asked.trace))
 
 
 def test_writes_that_nobody_else_hears_of_are_counted_by_who_took_them() -> None:
     scene = Scene().begin().asks(0, "0001", "p1", "k", "v").answers(0.1, "0001", "p1")
-    assert "1 by 0001: so many puts are answered ok" in texts_of(too_little(scene.trace))
+    assert "puts answered ok: 1 by 0001" in texts_of(too_little(scene.trace))
 
 
 # --- the whole ---------------------------------------------------------------------------------------------------
@@ -376,7 +380,7 @@ def test_of_a_trail_that_is_too_long_the_rest_is_not_read_and_that_is_said(
     monkeypatch.setattr(trace, "EVENTS_MAX", 20)
     scene = leading(Scene().begin().asks(0, "0000", "p1", "k", "value"))
     (told,) = explain(written(scene, tmp_path), broken("puts answered"))
-    assert "what came later is not looked at: the trail is too long" in told.events[-1]
+    assert "later events were not analysed: the trail is too long" in told.events[-1]
 
 
 def test_what_strangers_write_stays_a_text_in_one_line() -> None:

@@ -62,11 +62,11 @@ def test_a_replica_in_another_language_that_keeps_all_to_itself_is_explained(tmp
     told = explanation_of(report, "no incorrect response")
     killed = next(each.name for each in report.replicas if each.state == "killed")
     assert re.search(rf"{killed} answers client \w+: ok, '\w+…' is written", "\n".join(told.events))
-    assert f"{killed} told no other replica" in told.guess
+    assert re.search(rf"{killed} sent '\w+…' to no other replica", told.guess)
     assert "0 messages between replicas" in explanation_of(report, "enough traffic").events[-1]
 
 
 def test_a_replica_that_ignores_sigterm_is_named_with_the_last_that_it_did() -> None:
     told = explanation_of(misbehave("ignores_sigterm", unhurried(lifetime=0.6), grace_s=0.1), "replicas end on SIGTERM")
-    assert re.search(r"000\d is gone: it did not end on SIGTERM", told.events[-1])
+    assert re.search(r"000\d did not exit on SIGTERM and was killed", told.events[-1])
     assert "a handler for that signal" in told.guess

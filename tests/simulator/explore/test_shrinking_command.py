@@ -110,7 +110,7 @@ def test_when_nothing_fails_it_says_so_and_writes_nothing(directory: Path, capsy
         (["7", "--seed", "8"], "7: this is the seed of a random scenario already; --seed is for a file or a name."),
         (["9" * 30], "a seed is a whole number from 0 to 9223372036854775807."),
         (["mine.json", "--amnesia"], "mine.json: --amnesia is for the random scenario of a seed"),
-        (["7", "--out", "no/where.json"], "no/where.json: the scenario cannot be written there"),
+        (["7", "--out", "no/where.json"], "no/where.json: cannot write the scenario; name a file"),
         (["7", "--trails", "full"], "full: the trail cannot be written there; name a directory that is empty or new."),
         (["7", "--trails", "no/where"], "no/where: the trail cannot be written there; name a directory in one"),
     ],

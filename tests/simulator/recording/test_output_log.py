@@ -71,4 +71,6 @@ def test_a_disk_that_refuses_ends_the_file_and_is_told_of_once(tmp_path):
     file.write(b"one\n")
     file.write(b"two\n")
     file.close()
-    assert complaints.getvalue() == f"{tmp_path / 'missing' / 'file'} ends here: no such file or directory.\n"
+    assert complaints.getvalue() == (
+        f"Cannot write {tmp_path / 'missing' / 'file'}: no such file or directory; the file is incomplete.\n"
+    )
