@@ -16,7 +16,7 @@ from benchmarks.support.nodes import ROOT, free_ports
 from tests.server.test_log import PATIENCE_S, fill
 
 START = "import sys; from cluster.start import main; sys.exit(main(sys.argv[1:]))"
-FAILING_THREAD = f"from server.monitoring.disk_usage import Space; Space._go_on = lambda _: 1 / 0; {START}"
+FAILING_THREAD = f"from server.monitoring.disk_usage import DiskUsage; DiskUsage._run = lambda _: 1 / 0; {START}"
 FAILING_REPLICA = (
     "import sys, threading, node; wire = node.wire;"
     "node.wire = lambda *a, **k: (wire(*a, **k), threading.Thread(target=lambda: 1 / 0).start());"
