@@ -15,14 +15,14 @@ from messages.socket_reader import Datagrams
 
 __all__ = ["DATAGRAMS_AT_ONCE", "CoreInbox"]
 
-_LOOKS_EVERY: Final = 4
+_POLL_EVERY: Final = 4
 """After so many told messages room is made for what comes: a system's buffer may hold only a few hundred datagrams.
 
 Not sooner: each look lets another thread have the interpreter, and this one may have to wait for it.
 """
 
 
-class _PutOff(Envelope[object]):
+class _Deferred(Envelope[object]):
     """An election timeout that has let others speak first."""
 
     __slots__ = ()
@@ -42,8 +42,8 @@ class CoreInbox(ActorInbox):
         self._intake: Final = UdpIntake(bound, clock) if intake is None else intake
         self._told: Final[deque[Envelope[object] | Callable[[], object]]] = deque()
         self._is_waiting = False
-        self._told_since_look = 0
-        self._loses_what_waits: Final = intake is None
+        self._handled_since_poll = 0
+        self._drops_on_overflow: Final = intake is None
         """Whether what is not taken in time is lost, as by a UDP socket; other transports keep it, or let it wait."""
 
     @property
@@ -72,21 +72,21 @@ class CoreInbox(ActorInbox):
             if not self._told:
                 self._read()
                 continue
-            if self._loses_what_waits:
-                self._make_room()
+            if self._drops_on_overflow:
+                self._drain_socket()
             told = self._told.popleft()
             if not isinstance(told, Envelope):
                 told()
-            elif type(told.message) is not ElectionTimeout or isinstance(told, _PutOff) or not self._intake.look():
+            elif type(told.message) is not ElectionTimeout or isinstance(told, _Deferred) or not self._intake.look():
                 return told
             else:
                 self._intake.deliver()
-                self._told.append(_PutOff(told.message))
+                self._told.append(_Deferred(told.message))
 
-    def _make_room(self) -> None:
-        self._told_since_look += 1
-        if self._told_since_look >= _LOOKS_EVERY:
-            self._told_since_look = 0
+    def _drain_socket(self) -> None:
+        self._handled_since_poll += 1
+        if self._handled_since_poll >= _POLL_EVERY:
+            self._handled_since_poll = 0
             self._intake.look()
 
     def empty(self) -> bool:
@@ -98,8 +98,8 @@ class CoreInbox(ActorInbox):
 
         A UDP socket that is waited for gives one datagram, so it is looked at first; other transports give all.
         """
-        self._told_since_look = 0
-        if (self._loses_what_waits and self._intake.look()) or self._wait():
+        self._handled_since_poll = 0
+        if (self._drops_on_overflow and self._intake.look()) or self._wait():
             self._intake.deliver()
 
     def _wait(self) -> bool:

@@ -40,7 +40,7 @@ class ElectionTimer(Actor):
             case ResetShort():
                 self._reset_short(message)
             case Rang():
-                self._rang(message)
+                self._timer_fired(message)
             case _:
                 assert_never(message)
 
@@ -59,7 +59,7 @@ class ElectionTimer(Actor):
         self._deadline = deadline
         self._alarm.ring_by(deadline)
 
-    def _rang(self, message: Rang) -> None:
+    def _timer_fired(self, message: Rang) -> None:
         """Pass a deadline on, once; or wait for the rest of it."""
         if not self._alarm.has_rung(message) or self._deadline is None:
             return

@@ -134,7 +134,7 @@ class LogStore(Actor):
                 self._snapshots.drop_parts()
                 self._myself.tell(Flush(moves_on=False))
             case ReadChunk():
-                self._give(message.peer, message.term, self._snapshots.part(message))
+                self._send_chunk(message.peer, message.term, self._snapshots.part(message))
             case _:
                 assert_never(message)
         self._move_on()
@@ -192,14 +192,14 @@ class LogStore(Actor):
             try:
                 self._storage.sync()
             except DiskFullError as error:
-                self._wait_for_room(str(error))
+                self._note_disk_full(str(error))
                 return
             if self._is_full:
                 self._is_full = False
                 self._audit.info("storage.has_room")
             self._report_all()
 
-    def _wait_for_room(self, error: str) -> None:
+    def _note_disk_full(self, error: str) -> None:
         """Nothing is promised that is not durable; the leader, if it is this node, will step down for it."""
         if not self._is_full:
             self._is_full = True
@@ -242,7 +242,7 @@ class LogStore(Actor):
         if message.first > self._storage.last_index() + 1:
             return
         if message.first < self._storage.first_index():
-            self._give(message.peer, message.term, self._snapshots.first_part(message.peer, message.bytes_max))
+            self._send_chunk(message.peer, message.term, self._snapshots.first_part(message.peer, message.bytes_max))
             self._move_on()
             return
         self._snapshots.reads_on(message.peer, message.needed)
@@ -254,5 +254,5 @@ class LogStore(Actor):
         )
         self._replicators[message.peer].tell(read)
 
-    def _give(self, peer: NodeId, term: Term, chunk: Chunk) -> None:
+    def _send_chunk(self, peer: NodeId, term: Term, chunk: Chunk) -> None:
         self._replicators[peer].tell(ChunkRead(term=term, chunk=chunk))

@@ -17,7 +17,7 @@ CREDIBLE: Final = 2**52
 JUMP_MAX: Final = 2**20
 """Beyond `CREDIBLE`, nothing can have moved a clock by more at once: such a time is forged, and not believed."""
 
-_BOUNDLESS: Final = 2**63
+_UNBOUNDED: Final = 2**63
 
 
 class LogicalClock:
@@ -35,7 +35,7 @@ class LogicalClock:
 
     def tick(self) -> int:
         """The time of one more sending; the lock is held."""
-        return self._come_to(self.value + 1)
+        return self._advance_to(self.value + 1)
 
     def heard(self, stamps: Iterable[int]) -> None:
         """Something was received that had left at these times; one that is not believed does not hide the others."""
@@ -45,9 +45,9 @@ class LogicalClock:
             for stamp in stamps:
                 if value < stamp <= credible:
                     value = stamp
-            self._come_to(value + 1)
+            self._advance_to(value + 1)
 
-    def _come_to(self, value: int) -> int:
+    def _advance_to(self, value: int) -> int:
         if value > self._bound:
             self._bound = self._reserve(value)
         self.value = value
@@ -56,4 +56,4 @@ class LogicalClock:
 
 def _no_bound(_: int) -> int:
     """Nothing needs to be kept of a clock that ends with its process."""
-    return _BOUNDLESS
+    return _UNBOUNDED

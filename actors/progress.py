@@ -6,7 +6,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from actors.patience import beyond_datagram, more_time_s
+from actors.payload_timeout import excess_characters, extra_timeout_s
 from actors.round_trip import RoundTrip
 from actors.settings import Settings
 from messages.entry import Entry, characters_in
@@ -69,7 +69,7 @@ class Progress:
     def _probe(self, now: Instant) -> None:
         self.is_probing = True
         self._probing_since = now
-        self._under_way: deque[_Sent] = deque()
+        self._in_flight: deque[_Sent] = deque()
         self._more = 0
         self._waits_since: Instant | None = None
 
@@ -81,12 +81,12 @@ class Progress:
     @property
     def is_window_open(self) -> bool:
         """Whether one more AppendEntries may be under way."""
-        return len(self._under_way) < (1 if self.is_probing else self._settings.window)
+        return len(self._in_flight) < (1 if self.is_probing else self._settings.window)
 
     @property
     def is_under_way(self) -> bool:
         """Whether an answer is expected."""
-        return bool(self._under_way)
+        return bool(self._in_flight)
 
     def is_the_rest(self, entries: tuple[Entry, ...]) -> bool:
         """Whether `entries`, behind `prev`, are all that has not been sent; what follows them needs a window."""
@@ -98,17 +98,17 @@ class Progress:
         if entries:
             self.prev = Position(LogIndex(prev.index + len(entries)), entries[-1].term)
         if is_answered:
-            more = beyond_datagram(characters_in(entries))
+            more = excess_characters(characters_in(entries))
             self._expect_answer(_Sent(prev=prev, last=self.prev.index, at=at, more=more))
 
     def sent_part(self, last_included: LogIndex, at: Instant, characters: int = 0) -> None:
         """A part of a snapshot left, which says so much; nothing else is under way meanwhile (Raft §7)."""
         self.last_sent_at = at
         self._probe(at)
-        self._expect_answer(_Sent(prev=self.match, last=last_included, at=at, more=beyond_datagram(characters)))
+        self._expect_answer(_Sent(prev=self.match, last=last_included, at=at, more=excess_characters(characters)))
 
     def _expect_answer(self, sent: _Sent) -> None:
-        self._under_way.append(sent)
+        self._in_flight.append(sent)
         self._more += sent.more
 
     def part_answered(self, now: Instant) -> None:
@@ -129,10 +129,10 @@ class Progress:
         """The logs agree up to `match`; once that is all that was asked, stream from there (Raft §5.3)."""
         if match > self.match:
             self.match, self._waits_since = match, None
-        while self._under_way and self._under_way[0].last <= self.match.index:
-            self._more -= self._under_way.popleft().more
+        while self._in_flight and self._in_flight[0].last <= self.match.index:
+            self._more -= self._in_flight.popleft().more
         self.prev = max(self.prev, self.match)
-        if not self._under_way:
+        if not self._in_flight:
             self.is_probing = False
 
     def is_stale(self, prev_index: LogIndex, sent_at: Instant) -> bool:
@@ -149,10 +149,10 @@ class Progress:
 
         It is not overdue yet, and will not be before what is sent now may be answered.
         """
-        if len(self._under_way) != 1 or self._losses or self._under_way[0].last <= self.match.index:
+        if len(self._in_flight) != 1 or self._losses or self._in_flight[0].last <= self.match.index:
             return False
         expected_s = self._round_trip.expected_s
-        return self._under_way[0].at + self._more_s + expected_s < now < self._overdue_at(now) - expected_s
+        return self._in_flight[0].at + self._more_s + expected_s < now < self._overdue_at(now) - expected_s
 
     def go_along(self, now: Instant) -> None:
         """Send what is under way anew, together with what follows it; patience counts from when it was sent first.
@@ -161,7 +161,7 @@ class Progress:
         """
         self._waits_since = self._waiting_since()
         self.prev = self.resumption()
-        self._under_way.clear()
+        self._in_flight.clear()
         self._more = 0
         if self.match.index > 0:
             self._probing_since = now
@@ -172,33 +172,33 @@ class Progress:
 
     def resumption(self) -> Position:
         """Where to send again from: where the logs agree, or, before that is known, the same question."""
-        return self.match if self.match.index > 0 or not self._under_way else self._under_way[0].prev
+        return self.match if self.match.index > 0 or not self._in_flight else self._in_flight[0].prev
 
     def due(self, now: Instant) -> Instant:
         """When the oldest answer is overdue, or else when the peer should hear of this leader again."""
-        if self._under_way and not self._more:
+        if self._in_flight and not self._more:
             return self._overdue_at(now)
         longest_ms = self._settings.probe_max_ms if self._is_given_up(now) else self._settings.heartbeat_ms
         again_at = Instant(self.last_sent_at + longest_ms / 1000)
-        return min(again_at, self._overdue_at(now)) if self._under_way else again_at
+        return min(again_at, self._overdue_at(now)) if self._in_flight else again_at
 
     def is_overdue(self, now: Instant) -> bool:
         """Whether an answer should have come by now."""
-        return bool(self._under_way) and now >= self._overdue_at(now)
+        return bool(self._in_flight) and now >= self._overdue_at(now)
 
     def _overdue_at(self, now: Instant) -> Instant:
-        return Instant(self._waiting_since() + self._patience_s(now) + self._more_s)
+        return Instant(self._waiting_since() + self._timeout_s(now) + self._more_s)
 
     @property
     def _more_s(self) -> float:
         """What is under way is written by the peer one after the other, so the oldest may wait for the others."""
-        return more_time_s(self._more)
+        return extra_timeout_s(self._more)
 
     def _waiting_since(self) -> Instant:
         """Since when the oldest entry under way is: what goes along with later ones was sent before."""
-        return self._under_way[0].at if self._waits_since is None else self._waits_since
+        return self._in_flight[0].at if self._waits_since is None else self._waits_since
 
-    def _patience_s(self, now: Instant) -> float:
+    def _timeout_s(self, now: Instant) -> float:
         """How long to wait for the oldest answer: doubled at each loss, up to a bound that the silence decides."""
         longest_ms = self._settings.probe_max_ms if self._is_given_up(now) else self._settings.heartbeat_ms
         timeout_s = self._round_trip.timeout_s

@@ -90,7 +90,7 @@ class Replicator(Actor):
             case Replicate():
                 self._replicate(message)
             case Acknowledged() | Rejected() | ChunkTaken() | Heard():
-                self._peer_says(message)
+                self._peer_event(message)
             case Lead():
                 self._lead(message)
             case StepDown():
@@ -102,7 +102,7 @@ class Replicator(Actor):
             case ChunkRead():
                 self._chunk_read(message)
             case Rang():
-                self._rang(message)
+                self._timer_fired(message)
             case _:
                 assert_never(message)
 
@@ -144,12 +144,12 @@ class Replicator(Actor):
             progress.sent(message.entries, self._now)
         elif has_all_before and self._may_send():
             self._send_entries(fitting(message.entries[: self._settings.batch_entries], self._settings.batch_bytes))
-        self._go_on()
+        self._continue()
 
     def _may_send(self) -> bool:
         return not self._reading and not self._snapshot.is_active and self._progress.is_window_open
 
-    def _go_on(self) -> None:
+    def _continue(self) -> None:
         """Ask for the next entries while there are any and the window is open; an alarm watches over the rest."""
         if self._progress.is_behind and self._may_send():
             self._read_next()
@@ -176,7 +176,7 @@ class Replicator(Actor):
         if message.first == self._progress.prev.index + 1:
             self._quiet = self._quiet and self._progress.is_the_rest(message.entries)
             self._send_entries(message.entries)
-        self._go_on()
+        self._continue()
 
     def _chunk_read(self, message: ChunkRead) -> None:
         """What the peer lacks is there no more: send it the snapshot, part by part (Raft §7)."""
@@ -206,16 +206,16 @@ class Replicator(Actor):
         self._commit_index = message.commit_index
         progress.last_log_index = max(progress.last_log_index, message.last_log_index)
         must_be_loud = self._reading and not self._quiet
-        self._quiet = message.quiet and not must_be_loud and self._may_be_quiet()
+        self._quiet = message.quiet and not must_be_loud and self._may_skip_reply()
         is_busy = self._reading or self._snapshot.is_active or progress.is_under_way
         if is_busy and not (progress.is_behind and self._may_send()):
             self._send(progress.match, ())
         elif not progress.is_behind:
             self._send_entries(())
         progress.last_sent_at = self._now
-        self._go_on()
+        self._continue()
 
-    def _may_be_quiet(self) -> bool:
+    def _may_skip_reply(self) -> bool:
         """Now and then an answer is asked for all the same, and always while it is not known where the logs agree."""
         self._quiet_so_far += 1
         if self._progress.is_probing or self._quiet_so_far > QUIET_MAX:
@@ -242,7 +242,7 @@ class Replicator(Actor):
 
     # --- answers -----------------------------------------------------------------------------------------------
 
-    def _peer_says(self, message: Acknowledged | Rejected | ChunkTaken | Heard) -> None:
+    def _peer_event(self, message: Acknowledged | Rejected | ChunkTaken | Heard) -> None:
         """Take note that the peer lives, and of what it says."""
         if self._term is None:
             return
@@ -267,7 +267,7 @@ class Replicator(Actor):
         self._commit_index = message.commit_index
         self._progress.accepted(Position(message.match_index, message.match_term))
         self._snapshot.accepted(message.match_index, self._now)
-        self._go_on()
+        self._continue()
 
     def _rejected(self, message: Rejected) -> None:
         """Go back to where the logs may agree (Raft §5.3), unless this answers what was sent before going back."""
@@ -284,7 +284,7 @@ class Replicator(Actor):
         self._reading = self._quiet = False
         if not self._progress.is_behind:
             self._send_entries(())
-        self._go_on()
+        self._continue()
 
     def _heard(self) -> None:
         """A peer that was given up is back: do not wait for the next probe."""
@@ -304,7 +304,7 @@ class Replicator(Actor):
         due, goes_on_at = self._progress.due(self._now), self._snapshot.goes_on_at
         self._alarm.ring_by(due if goes_on_at is None else min(due, goes_on_at))
 
-    def _rang(self, message: Rang) -> None:
+    def _timer_fired(self, message: Rang) -> None:
         """Send again what is overdue; let Consensus say a heartbeat when there was nothing to send for long."""
         if not self._alarm.has_rung(message) or self._term is None:
             return

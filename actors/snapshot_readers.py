@@ -16,7 +16,7 @@ PATIENCE_ENTRIES: Final = 2000
 
 
 @dataclass(slots=True)
-class _Reading:
+class _IdleTime:
     """How long somebody has not read: snapshots that the state machine told of meanwhile, and since which entry."""
 
     since: LogIndex
@@ -28,12 +28,12 @@ class _Reading:
 
 
 @dataclass(slots=True)
-class _ReadingOn:
+class _CatchingUp:
     """Who has read the snapshot when the state machine had come to `read_at`, and needs entries from `first` on."""
 
     first: LogIndex
     read_at: LogIndex
-    reading: _Reading
+    reading: _IdleTime
 
 
 class SnapshotReaders:
@@ -45,9 +45,9 @@ class SnapshotReaders:
 
     def __init__(self, index: LogIndex) -> None:
         """Nobody reads the snapshot, which includes the log up to `index`."""
-        self._reading: dict[NodeId, _Reading] = {}
-        self._reading_on: dict[NodeId, _ReadingOn] = {}
-        self._total = _Reading(index)
+        self._reading: dict[NodeId, _IdleTime] = {}
+        self._reading_on: dict[NodeId, _CatchingUp] = {}
+        self._total = _IdleTime(index)
         """Since the snapshot was up to date."""
 
     @property
@@ -58,18 +58,18 @@ class SnapshotReaders:
     def reads(self, peer: NodeId, now: LogIndex) -> None:
         """`peer` was given a part of the snapshot, and will ask for the next; the state machine has come to `now`."""
         self._reading_on.pop(peer, None)
-        self._reading[peer] = _Reading(now)
+        self._reading[peer] = _IdleTime(now)
 
     def has_read(self, peer: NodeId, last_included: LogIndex, now: LogIndex) -> None:
         """`peer` was given the last part, and will go on behind it."""
         self._reading.pop(peer, None)
-        self._reading_on[peer] = _ReadingOn(LogIndex(last_included + 1), now, _Reading(now))
+        self._reading_on[peer] = _CatchingUp(LogIndex(last_included + 1), now, _IdleTime(now))
 
     def reads_on(self, peer: NodeId, needed: LogIndex, now: LogIndex) -> None:
         """`peer` asks for entries; those from `needed` on may be asked for again: what is under way can get lost."""
         if peer in self._reading_on:
             one = self._reading_on[peer]
-            one.first, one.reading = max(one.first, needed), _Reading(now)
+            one.first, one.reading = max(one.first, needed), _IdleTime(now)
 
     def kept_from(self, first: LogIndex) -> LogIndex:
         """`first`, or what anybody needs before it."""
@@ -95,7 +95,7 @@ class SnapshotReaders:
 
     def is_up_to_date(self, index: LogIndex) -> None:
         """The snapshot includes all that the state machine has told of, which is the log up to `index`."""
-        self._total = _Reading(index)
+        self._total = _IdleTime(index)
 
     def begin_anew(self, index: LogIndex) -> None:
         """It is another leader's, and nobody reads it."""
@@ -104,5 +104,5 @@ class SnapshotReaders:
         self.is_up_to_date(index)
 
 
-def _is_silent(reading: _Reading, index: LogIndex) -> bool:
+def _is_silent(reading: _IdleTime, index: LogIndex) -> bool:
     return reading.exceeds(index, PATIENCE, PATIENCE_ENTRIES)

@@ -7,7 +7,7 @@ from structlog.typing import FilteringBoundLogger
 from actors.ports import Datagrams
 from actors.progress import Progress
 from actors.settings import Settings
-from actors.transfer import Transfer
+from actors.transfer import SnapshotTransfer
 from messages.address import Address
 from messages.ids import Instant, LogIndex, NodeId, Term
 from messages.log_store import ReadChunk
@@ -40,7 +40,7 @@ class SnapshotSender:
         self._log_store: Final = log_store
         self._progress: Final = progress
         self._term = Term(0)
-        self._transfer: Transfer | None = None
+        self._transfer: SnapshotTransfer | None = None
         self._is_reading = False
         self.goes_on_at: Instant | None = None
         """When the pause after a part is over; None where there is none."""
@@ -62,7 +62,7 @@ class SnapshotSender:
 
     def begin(self, message: ChunkRead, now: Instant) -> None:
         """The log store has the peer's next entry no more, and gives the first part of the snapshot instead."""
-        self._transfer = Transfer()
+        self._transfer = SnapshotTransfer()
         self._audit.info("snapshot.sent", peer=self._peer, last_included=message.chunk.last_included_index)
         self._send_next(self._transfer, message, now)
 
@@ -72,12 +72,12 @@ class SnapshotSender:
         if transfer is not None and self._is_reading and transfer.fits(message.chunk):
             self._send_next(transfer, message, now)
 
-    def _send_next(self, transfer: Transfer, message: ChunkRead, now: Instant) -> None:
+    def _send_next(self, transfer: SnapshotTransfer, message: ChunkRead, now: Instant) -> None:
         self._is_reading = False
         transfer.go_on(message.chunk)
         self._send(transfer, now)
 
-    def _send(self, transfer: Transfer, now: Instant) -> None:
+    def _send(self, transfer: SnapshotTransfer, now: Instant) -> None:
         chunk = transfer.chunk
         part = InstallSnapshot(
             src=self._me,
@@ -119,7 +119,7 @@ class SnapshotSender:
             self.goes_on_at = None
             self._read_next(transfer, transfer.end, transfer.chunk.records[-1][0], now)
 
-    def _read_next(self, transfer: Transfer, offset: int, after: str, now: Instant) -> None:
+    def _read_next(self, transfer: SnapshotTransfer, offset: int, after: str, now: Instant) -> None:
         self._is_reading = True
         self._progress.part_answered(now)
         wanted = ReadChunk(
@@ -155,6 +155,6 @@ class SnapshotSender:
         else:
             self._send_again(transfer, now)
 
-    def _send_again(self, transfer: Transfer, now: Instant) -> None:
+    def _send_again(self, transfer: SnapshotTransfer, now: Instant) -> None:
         self._audit.info("snapshot.resent", peer=self._peer, offset=transfer.chunk.offset)
         self._send(transfer, now)

@@ -39,7 +39,7 @@ class TimerThread:
         self._changed = threading.Condition()
         self._order = count()
         self._alarms: list[tuple[Instant, int, ThreadTimer, int, int]] = []
-        self._tidy_at = _REPLACED_MAX
+        self._purge_at = _REPLACED_MAX
         self._stopped = False
         threading.Thread(target=self._run, name="timers", daemon=True).start()
 
@@ -49,16 +49,16 @@ class TimerThread:
             timer.serial += 1
             is_next = not self._alarms or due < self._alarms[0][0]
             heapq.heappush(self._alarms, (due, next(self._order), timer, timer.serial, epoch))
-            if len(self._alarms) > self._tidy_at:
-                self._tidy()
+            if len(self._alarms) > self._purge_at:
+                self._purge()
             if is_next:
                 self._changed.notify()
 
-    def _tidy(self) -> None:
+    def _purge(self) -> None:
         """Keep only the alarms that count."""
         self._alarms = [alarm for alarm in self._alarms if alarm[3] == alarm[2].serial]
         heapq.heapify(self._alarms)
-        self._tidy_at = 2 * len(self._alarms) + _REPLACED_MAX
+        self._purge_at = 2 * len(self._alarms) + _REPLACED_MAX
 
     def stop(self) -> None:
         """Ring no more."""
@@ -68,8 +68,8 @@ class TimerThread:
 
     def _run(self) -> None:
         try:
-            while (ringing := self._next()) is not None:
-                timer, epoch = ringing
+            while (fired := self._next()) is not None:
+                timer, epoch = fired
                 timer.owner.tell(Rang(epoch=epoch, at=now()))
         except BaseException as error:
             self._fail_stop(error)

@@ -11,7 +11,7 @@ RESENT_AT_ONCE_MAX: Final = 5
 """A part whose answer is overdue is sent again so often; then only when the peer shows that it lives."""
 
 
-class Transfer:
+class SnapshotTransfer:
     """Owns the part that is under way, and how far the peer has come; one part is sent at a time.
 
     `checksum` is over all records up to the last one of the part, so that parts of different snapshots never mix.
@@ -67,11 +67,11 @@ class Transfer:
 
     def has_taken(self, message: ChunkTaken) -> bool:
         """Whether the peer wants what follows the part."""
-        return self._is_of_this(message) and message.offset == self.end
+        return self._is_same_snapshot(message) and message.offset == self.end
 
     def must_begin_anew(self, message: ChunkTaken) -> bool:
         """Whether the peer cannot take the part, which does not follow what it has."""
-        return self._is_of_this(message) and message.offset == 0 and message.sent_at >= self._sent_at
+        return self._is_same_snapshot(message) and message.offset == 0 and message.sent_at >= self._sent_at
 
-    def _is_of_this(self, message: ChunkTaken) -> bool:
+    def _is_same_snapshot(self, message: ChunkTaken) -> bool:
         return message.last_included_index == self.last_included

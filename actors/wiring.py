@@ -13,10 +13,10 @@ from actors.election_timer import ElectionTimer
 from actors.log_store import LogStore
 from actors.ports import Clients, Datagrams, Storage
 from actors.replicator import Replicator
+from actors.replicator_registry import ReplicatorRegistry
 from actors.runtime import Runtime
 from actors.settings import Settings
 from actors.socket_reader import SocketReader
-from actors.staff import Replicators
 from actors.state_machine import StateMachine
 from messages.address import Address, Forward
 from messages.consensus import ConsensusMessage, Restored, RestoredChunk, Start
@@ -80,12 +80,12 @@ def wire(
     """
     to = Addresses()
     is_beside = application is not None
-    replicators = Replicators(lambda peer: _spawn_replicator(runtime, replica, to, peer, is_beside=is_beside))
-    _spawn_hands(runtime, replica, to, replicators)
+    replicators = ReplicatorRegistry(lambda peer: _spawn_replicator(runtime, replica, to, peer, is_beside=is_beside))
+    _spawn_log_store_and_timer(runtime, replica, to, replicators)
     for peer in replica.peers:
-        replicators.hire(peer)
+        replicators.spawn(peer)
     if application is None:
-        _spawn_for_contract(runtime, replica, to, replicators)
+        _spawn_for_simulator(runtime, replica, to, replicators)
     else:
         _spawn_for_application(runtime, replica, to, replicators, application)
     for restored in replica.restored:
@@ -94,7 +94,9 @@ def wire(
     return to.consensus
 
 
-def _spawn_hands(runtime: Runtime, replica: Replica, to: Addresses, replicators: Replicators) -> None:
+def _spawn_log_store_and_timer(
+    runtime: Runtime, replica: Replica, to: Addresses, replicators: ReplicatorRegistry
+) -> None:
     spawn = runtime.spawn if replica.storage_waits else runtime.spawn_beside
     log_store = spawn(
         "log_store",
@@ -157,7 +159,7 @@ def _spawn_reader(runtime: Runtime, replica: Replica, to: Addresses, *, serves: 
     )
 
 
-def _spawn_for_contract(runtime: Runtime, replica: Replica, to: Addresses, replicators: Replicators) -> None:
+def _spawn_for_simulator(runtime: Runtime, replica: Replica, to: Addresses, replicators: ReplicatorRegistry) -> None:
     socket_reader = _spawn_reader(runtime, replica, to, serves=False)
     state_machine = runtime.spawn_beside(
         "state_machine",
@@ -172,7 +174,7 @@ def _spawn_for_contract(runtime: Runtime, replica: Replica, to: Addresses, repli
 
 
 def _spawn_for_application(
-    runtime: Runtime, replica: Replica, to: Addresses, replicators: Replicators, application: Application
+    runtime: Runtime, replica: Replica, to: Addresses, replicators: ReplicatorRegistry, application: Application
 ) -> None:
     socket_reader = _spawn_reader(runtime, replica, to, serves=True)
     application(runtime, replica, to)
@@ -183,7 +185,7 @@ def _spawn_consensus(
     runtime: Runtime,
     replica: Replica,
     to: Addresses,
-    replicators: Replicators,
+    replicators: ReplicatorRegistry,
     socket_reader: Address[ReplaceMembers],
     state_machine: Address[StateMachineMessage],
     store: Address[ToStore] | None,

@@ -7,20 +7,20 @@ from msgspec import UNSET
 from structlog.typing import FilteringBoundLogger
 
 from actors.actor import Actor
-from actors.consensus.acquaintances import Acquaintances
-from actors.consensus.changing import Changing
 from actors.consensus.core import Core, ToLogStore
+from actors.consensus.disk_identity import DiskIdentityCheck
 from actors.consensus.election import Election
 from actors.consensus.following import Following
-from actors.consensus.installing import Installing
+from actors.consensus.installing import SnapshotReceiver
+from actors.consensus.leadership_transfer import LeadershipTransfer
 from actors.consensus.leading import Leading, Reply, ToReplicator
 from actors.consensus.membership import Membership
+from actors.consensus.membership_change import MembershipChange
 from actors.consensus.requests import Requests
 from actors.consensus.role import Role
 from actors.consensus.serving import Serving, ToStore
 from actors.consensus.terms import Terms
 from actors.consensus.timeouts import Timeouts
-from actors.consensus.transferring import Transferring
 from actors.consensus.upgrading import Upgrading
 from actors.ports import Clients, Datagrams
 from actors.settings import Settings
@@ -108,20 +108,20 @@ class Consensus(Actor):
         )
         self._requests: Final = Requests(self._core, state_machine, store)
         self._election: Final = Election(self._core)
-        self._acquaintances: Final = Acquaintances(self._core)
+        self._disk_identity: Final = DiskIdentityCheck(self._core)
         self._following: Final = Following(self._core)
-        self._installing: Final = Installing(self._core, self._following, state_machine)
+        self._installing: Final = SnapshotReceiver(self._core, self._following, state_machine)
         self._leading: Final = Leading(self._core, self._requests, replicators)
         self._terms: Final = Terms(self._core, self._election, self._following, self._installing, self._leading)
         self._membership: Final = Membership(self._core, self._election, self._leading, socket_reader, superior)
         self._upgrading: Final = Upgrading(self._core, self._membership, store)
         self._serving: Final = Serving(self._core, self._leading, self._requests, self._upgrading, store)
-        self._transferring: Final = Transferring(self._core, self._leading, self._serving, superior)
-        self._changing: Final = Changing(
-            self._core, self._leading, self._membership, self._transferring, self._upgrading, superior
+        self._transfer: Final = LeadershipTransfer(self._core, self._leading, self._serving, superior)
+        self._membership_change: Final = MembershipChange(
+            self._core, self._leading, self._membership, self._transfer, self._upgrading, superior
         )
         self._timeouts: Final = Timeouts(
-            self._core, self._acquaintances, self._election, self._leading, self._terms, self._transferring
+            self._core, self._disk_identity, self._election, self._leading, self._terms, self._transfer
         )
 
     def on_receive(self, message: ConsensusMessage) -> None:
@@ -130,7 +130,7 @@ class Consensus(Actor):
             case Inbound():
                 self._inbound(message)
             case Confirm() | Propose():
-                self._store_asks(message)
+                self._store_request(message)
             case Appended() | HardStateSaved():
                 self._stored(message)
             case Founded() | RestoredChunk() | Restored():
@@ -140,12 +140,12 @@ class Consensus(Actor):
             case ElectionTimeout():
                 self._election_timeout(message)
             case HeartbeatDue() | AnswerOverdue():
-                self._replicator_says(message)
+                self._replicator_event(message)
             case ReplaceMembers() | HandOver():
-                self._superior_says(message)
+                self._supervisor_request(message)
             case Join() | Promote() | Remove() | Move() | Upgrade() | Survey() | Known():
                 self._core.note_time(message.at)
-                self._changing.asked(message)
+                self._membership_change.asked(message)
                 self._commit_and_serve()
             case _:
                 assert_never(message)
@@ -157,7 +157,7 @@ class Consensus(Actor):
             self._installing.restore(message.chunk)
         else:
             self._core.restore(message)
-            self._acquaintances.restore(message)
+            self._disk_identity.restore(message)
         self._membership.restore()
 
     def _start(self, message: Start) -> None:
@@ -200,7 +200,7 @@ class Consensus(Actor):
             case PreVoteReply():
                 self._pre_vote_reply(message)
             case Introduce():
-                self._acquaintances.asked(message)
+                self._disk_identity.asked(message)
             case Introduced():
                 self._introduced(message)
             case _ if self._terms.is_current(message):
@@ -240,7 +240,7 @@ class Consensus(Actor):
 
     def _introduced(self, message: Introduced) -> None:
         """Once it may vote, it campaigns when the others have had time to be introduced, too."""
-        if self._acquaintances.answered(message) and self._core.leader is None:
+        if self._disk_identity.answered(message) and self._core.leader is None:
             self._core.restart_election_timer_short()
 
     # --- following ---------------------------------------------------------------------------------------------
@@ -265,7 +265,7 @@ class Consensus(Actor):
             self._installing.led_by(message.src)
         core.leader = message.src
         core.heard_at = core.now
-        self._acquaintances.followed()
+        self._disk_identity.followed()
         return True
 
     def _install_snapshot(self, message: InstallSnapshot) -> None:
@@ -316,14 +316,14 @@ class Consensus(Actor):
         """What follows from all that has been heard: commits, then reads and new requests, or redirections."""
         if self._core.role is Role.LEADER:
             self._commit(self._leading.committable())
-            self._transferring.go_on()
-            self._leading.serve(self._requests.take_held(reads_only=self._transferring.is_under_way))
-            self._changing.tend()
+            self._transfer.go_on()
+            self._leading.serve(self._requests.take_held(reads_only=self._transfer.is_under_way))
+            self._membership_change.tend()
         elif self._core.leader is not None:
             self._redirect()
-            self._transferring.followed()
+            self._transfer.followed()
         elif not self._core.members.is_voter:
-            self._transferring.followed()
+            self._transfer.followed()
         self._serving.tell()
 
     def _redirect(self) -> None:
@@ -333,7 +333,7 @@ class Consensus(Actor):
         elif self._requests.has_held():
             self._following.check_leader()
 
-    def _replicator_says(self, message: HeartbeatDue | AnswerOverdue) -> None:
+    def _replicator_event(self, message: HeartbeatDue | AnswerOverdue) -> None:
         """One whose peer has left the cluster meanwhile says nothing that matters."""
         self._core.note_time(message.at)
         if isinstance(message, HeartbeatDue):
@@ -344,22 +344,22 @@ class Consensus(Actor):
             self._leading.heartbeat_due(message)
         else:
             self._leading.answer_overdue(message)
-        if self._transferring.remind(message):
+        if self._transfer.remind(message):
             self._commit_and_serve()
 
-    def _superior_says(self, message: ReplaceMembers | HandOver) -> None:
+    def _supervisor_request(self, message: ReplaceMembers | HandOver) -> None:
         """A majority of new members may have voted already, or may have what is to be committed."""
         self._core.note_time(message.at)
         if isinstance(message, HandOver):
-            self._transferring.begin(None if message.to is UNSET else message.to)
+            self._transfer.begin(None if message.to is UNSET else message.to)
         else:
             self._membership.replace(message)
             self._lead_if_elected()
         self._commit_and_serve()
 
-    def _store_asks(self, message: Propose | Confirm) -> None:
+    def _store_request(self, message: Propose | Confirm) -> None:
         self._core.note_earlier_time(message.at)
-        if not self._transferring.holds_back(message):
+        if not self._transfer.holds_back(message):
             self._serving.asked(message)
         self._commit_and_serve()
 

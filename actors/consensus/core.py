@@ -8,7 +8,7 @@ from structlog.typing import FilteringBoundLogger
 from actors.consensus.log import Log
 from actors.consensus.members import Members
 from actors.consensus.role import Role
-from actors.patience import beyond_datagram, more_time_s
+from actors.payload_timeout import excess_characters, extra_timeout_s
 from actors.ports import Clients, Datagrams
 from actors.settings import Settings
 from messages.address import Address
@@ -122,8 +122,8 @@ class Core:
     @property
     def has_live_leader(self) -> bool:
         """Whether a leader may hold a lease that counts on this replica's refusing to vote (Raft §6, thesis §6.4.1)."""
-        patient_until = self.heard_at + self.settings.election_timeout_min_ms / 1000
-        return self.role is Role.LEADER or self.now < patient_until
+        deadline = self.heard_at + self.settings.election_timeout_min_ms / 1000
+        return self.role is Role.LEADER or self.now < deadline
 
     @property
     def hard_state_is_durable(self) -> bool:
@@ -169,7 +169,7 @@ class Core:
 
         What is large is written twice, to the log and to the snapshot.
         """
-        if more_s := 2 * more_time_s(beyond_datagram(characters)):
+        if more_s := 2 * extra_timeout_s(excess_characters(characters)):
             self._busy_until = Instant(max(self._busy_until, self.now + more_s))
         self._owed += 1
         if self._owed == 1:

@@ -34,27 +34,27 @@ class Election:
         """Nobody leads: campaign; or go on with a campaign that has not been decided."""
         core = self._core
         if core.role is Role.FOLLOWER:
-            self._ask_beforehand()
+            self._begin_pre_vote()
         elif self._tries < core.settings.campaign_tries:
-            self._ask_again()
+            self._request_missing_votes()
         elif self._tries == core.settings.campaign_tries:
             self._tries += 1
             core.restart_election_timer(core.now)
         else:
             core.become(Role.FOLLOWER, reason="not enough answers")
-            self._ask_beforehand()
+            self._begin_pre_vote()
 
     def give_up(self, reason: str) -> None:
         """Wait for a leader, or for another random timeout, as a follower."""
         self._core.become(Role.FOLLOWER, reason=reason)
         self._core.restart_election_timer(self._core.now)
 
-    def _ask_beforehand(self) -> None:
+    def _begin_pre_vote(self) -> None:
         self._core.become(Role.PRE_CANDIDATE, reason="election timeout")
         self._core.leader = None
         self._begin_ballot()
         self._count(self._core.me, granted=True)
-        self._ask_again()
+        self._request_missing_votes()
 
     def take_over(self, message: TimeoutNow) -> None:
         """Campaign at once, and ask nobody beforehand: the leader lets go (thesis §3.10).
@@ -91,14 +91,14 @@ class Election:
         self._core.begin_term(Term(self._core.term + 1), voted_for=self._core.me)
         self._core.restart_election_timer_short()
 
-    def _ask_again(self) -> None:
+    def _request_missing_votes(self) -> None:
         self._tries += 1
         for peer in self._core.members.voting_peers:
             if not self._ballot.has_answered(peer):
-                self._ask(peer)
+                self._request_vote(peer)
         self._core.restart_election_timer_short()
 
-    def _ask(self, peer: NodeId) -> None:
+    def _request_vote(self, peer: NodeId) -> None:
         core = self._core
         if core.role is Role.PRE_CANDIDATE:
             ask = PreVote(
@@ -172,21 +172,21 @@ class Election:
         reply = PreVoteReply(
             src=core.me,
             dst=message.src,
-            leader=self._leader_heard_lately(),
+            leader=self._recent_leader(),
             term=core.term,
             proposed=proposed,
             granted=refusal is None,
         )
         core.datagrams.send(reply)
         if core.role is Role.PRE_CANDIDATE and message.term == core.term and self._log_refusal(message) is not None:
-            self._ask_anew(message.src)
+            self._retry_refused_pre_vote(message.src)
 
-    def _ask_anew(self, voter: NodeId) -> None:
+    def _retry_refused_pre_vote(self, voter: NodeId) -> None:
         """Who has refused because it heard a leader hears none any more: it campaigns itself, and cannot win."""
         if self._ballot.forget_refusal(voter):
-            self._ask(voter)
+            self._request_vote(voter)
 
-    def _leader_heard_lately(self) -> NodeId:
+    def _recent_leader(self) -> NodeId:
         """Clients are sent to the leader on this word: one that may be dead for long is not named."""
         core = self._core
         longest_s = core.settings.election_timeout_max_ms / 1000
@@ -246,7 +246,7 @@ class Election:
         if core.role is Role.CANDIDATE and core.hard_state_is_durable and not self._ballot.has_answered(core.me):
             self._count(core.me, granted=True)
             self._tries = 0
-            self._ask_again()
+            self._request_missing_votes()
 
     def _reply(self, candidate: NodeId, *, granted: bool) -> VoteReply:
         core = self._core

@@ -50,7 +50,7 @@ class _Snapshot:
         return grow and indexes[:1] == (1,) and terms[0] > 0 and indexes[-1] <= last_index and terms[-1] == last_term
 
 
-class Installing:
+class SnapshotReceiver:
     """Owns how far the leader's snapshot has come; parts go to the log store and the state machine as they come.
 
     Both keep them aside until the last one is there, or will not come any more. What another leader sends is another
@@ -162,7 +162,7 @@ class Installing:
             self._drop_impossible(message, "its records say nothing that could be")
             return None
         self._taken = taken
-        return self._hand_on(message, taken)
+        return self._forward_chunk(message, taken)
 
     def _read(self, taken: _Snapshot, message: InstallSnapshot) -> bool:
         """Take note of a part; whether what it says can be."""
@@ -178,7 +178,7 @@ class Installing:
         taken.checksum, taken.at = message.checksum, message.at
         return not message.done or taken.is_possible()
 
-    def _hand_on(self, message: InstallSnapshot, taken: _Snapshot) -> LogIndex | None:
+    def _forward_chunk(self, message: InstallSnapshot, taken: _Snapshot) -> LogIndex | None:
         """Once it is whole, the log begins behind it; what was not committed is of another leader, or included."""
         core = self._core
         chunk = Chunk(

@@ -8,7 +8,7 @@ from actors.consensus.announcing import append_entries, heartbeat, lead
 from actors.consensus.core import Core
 from actors.consensus.followers import Followers
 from actors.consensus.lease import Lease
-from actors.consensus.reach import Reach
+from actors.consensus.loss_estimator import LossEstimator
 from actors.consensus.requests import Requests
 from actors.consensus.role import Role
 from messages.address import Address
@@ -37,7 +37,7 @@ class Leading:
         """The index of the no-op that opened this term."""
         self._followers = Followers(core.members)
         self._lease = self._new_lease()
-        self._reach: Final = Reach()
+        self._loss: Final = LossEstimator()
         self._confirming_since: Instant | None = None
         self._to_hand_on: dict[NodeId, Instant] = {}
         self._returned: list[NodeId] = []
@@ -121,7 +121,7 @@ class Leading:
         eager, copies = self._receivers()
         ready = self._ready(eager, after) if is_one_batch(entries, core.settings) else ()
         for peer in ready:
-            self._reach.sent(peer, core.now, copies)
+            self._loss.sent(peer, core.now, copies)
             for _ in range(copies):
                 core.datagrams.send(append_entries(core, peer, entries))
         core.log.append(entries)
@@ -132,7 +132,7 @@ class Leading:
                 first=LogIndex(after + 1),
                 entries=entries,
                 sent=peer in ready,
-                is_urgent=self._reach.urgency,
+                is_urgent=self._loss.urgency,
                 commit_index=core.log.commit_index,
                 at=core.now,
             )
@@ -141,9 +141,9 @@ class Leading:
     def _receivers(self) -> tuple[tuple[NodeId, ...], int]:
         """Who gets new entries at once, and in how many copies: where the network loses much, more than are needed."""
         eager = self._eager()
-        if not self._core.settings.thrifty or not self._reach.is_lossy:
+        if not self._core.settings.thrifty or not self._loss.is_lossy:
             return eager, 1
-        effort = self._reach.effort(self._followers.needed, len(self._lease.in_touch(self._core.now)))
+        effort = self._loss.effort(self._followers.needed, len(self._lease.in_touch(self._core.now)))
         return (self._followers.enough(effort.followers) if effort.followers > len(eager) else eager), effort.copies
 
     def _eager(self) -> tuple[NodeId, ...]:
@@ -176,7 +176,7 @@ class Leading:
         core = self._core
         if core.role is not Role.LEADER or message.term != core.term or not core.settings.thrifty:
             return
-        if self._reach.is_lossy and self._is_fresh(self._lease.contact(message.peer)):
+        if self._loss.is_lossy and self._is_fresh(self._lease.contact(message.peer)):
             if core.log.commit_index < core.log.last_index:
                 self.show(message.peer)
             return
@@ -185,7 +185,7 @@ class Leading:
             core.audit.info("follower.demoted", peer=message.peer, term=message.term)
             self._followers.fell_silent(message.peer)
         for peer in self._eager():
-            is_new = peer not in before and not self._may_be_quiet(peer)
+            is_new = peer not in before and not self._may_skip_reply(peer)
             if peer == message.peer or is_new:
                 self.show(peer)
 
@@ -213,7 +213,7 @@ class Leading:
         """A follower lives, and takes entries; whether it is the same as before."""
         if self._followers.is_silent(message.src):
             self._returned.append(message.src)
-        self._reach.answered(message.src, message.at, self._core.now)
+        self._loss.answered(message.src, message.at, self._core.now)
         is_same = self._confirmed(message)
         self._followers.answered(message.src)
         return is_same
@@ -228,10 +228,10 @@ class Leading:
             self._lease.confirm(message.src, message.at)
         if is_other:
             self._core.audit.info("follower.replaced", peer=message.src, term=self._core.term)
-            self._begin_anew(message.src)
+            self._restart_replication(message.src)
         return not is_other
 
-    def _begin_anew(self, peer: NodeId) -> None:
+    def _restart_replication(self, peer: NodeId) -> None:
         """Find out from the beginning where the logs agree, as when the term began (Raft §5.3)."""
         self._to_hand_on.pop(peer, None)
         self._replicators[peer].tell(lead(self._core))
@@ -250,9 +250,9 @@ class Leading:
             )
             self._replicators[peer].tell(acknowledged)
         self._to_hand_on.clear()
-        self._welcome_back()
+        self._resume_returned()
 
-    def _welcome_back(self) -> None:
+    def _resume_returned(self) -> None:
         """Followers that answer again and are needed get at once what they lack; where one is back, others may be."""
         returned, self._returned = self._returned, []
         if not returned or self._core.role is not Role.LEADER:
@@ -291,7 +291,7 @@ class Leading:
         peer, match_index = message.src, self._followers.match_index(message.src)
         self._core.audit.error("follower.lost_entries", peer=peer, term=self._core.term, match_index=match_index)
         self._followers.forget(peer)
-        self._begin_anew(peer)
+        self._restart_replication(peer)
 
     def part_taken(self, message: SnapshotReply) -> None:
         """A follower has so much of the snapshot, or wants it from the beginning (Raft §7).
@@ -354,9 +354,9 @@ class Leading:
     def heartbeat_due(self, message: HeartbeatDue) -> None:
         """Show `peer` that this leader lives, and what is committed (Raft §5.2)."""
         if self._core.role is Role.LEADER and message.term == self._core.term:
-            self.show(message.peer, quiet=self._may_be_quiet(message.peer))
+            self.show(message.peer, quiet=self._may_skip_reply(message.peer))
 
-    def _may_be_quiet(self, peer: NodeId) -> bool:
+    def _may_skip_reply(self, peer: NodeId) -> bool:
         """Whether `peer` need not answer: no majority needs it, or it has all, and said so not long ago.
 
         A learner answers always, for it is asked nothing else, and is to show that it keeps up. Without leases, every

@@ -3,12 +3,12 @@
 from typing import Final
 
 from actors.consensus.core import Core
-from actors.consensus.credible import is_credible
 from actors.consensus.election import Election
 from actors.consensus.following import Following
-from actors.consensus.installing import Installing
+from actors.consensus.installing import SnapshotReceiver
 from actors.consensus.leading import Leading
 from actors.consensus.role import Role
+from actors.consensus.term_limit import is_plausible_term
 from messages.ids import Term
 from messages.wire import AppendEntries, InstallSnapshot, PeerMessage, RequestVote, TermMessage
 
@@ -17,7 +17,7 @@ class Terms:
     """Enters newer terms, and answers those that act in older ones."""
 
     def __init__(
-        self, core: Core, election: Election, following: Following, installing: Installing, leading: Leading
+        self, core: Core, election: Election, following: Following, installing: SnapshotReceiver, leading: Leading
     ) -> None:
         self._core: Final = core
         self._election: Final = election
@@ -31,7 +31,7 @@ class Terms:
         if message.term == core.term:
             return True
         if message.term < core.term:
-            self._answer_stale(message)
+            self._reject_stale(message)
             return False
         if isinstance(message, RequestVote) and core.has_live_leader and message.transfer is not True:
             core.audit.info("vote.refused", candidate=message.src, term=message.term, reason="a leader lives")
@@ -41,14 +41,14 @@ class Terms:
     def enter(self, term: Term, message: PeerMessage) -> bool:
         """Enter a newer term as a follower (Raft §5.1), unless it is absurd."""
         core = self._core
-        if not is_credible(term, core.term):
+        if not is_plausible_term(term, core.term):
             core.audit.warning("message.impossible", type=message.type, peer=message.src, reason=f"term {term}")
             return False
         self.follow(f"{message.type} of a newer term")
         core.begin_term(term, voted_for=None)
         return True
 
-    def _answer_stale(self, message: TermMessage) -> None:
+    def _reject_stale(self, message: TermMessage) -> None:
         """Tell those that act in an older term; drop what answers an older question."""
         match message:
             case AppendEntries():

@@ -2,13 +2,13 @@
 
 from typing import Final
 
-from actors.consensus.acquaintances import Acquaintances
 from actors.consensus.core import Core
+from actors.consensus.disk_identity import DiskIdentityCheck
 from actors.consensus.election import Election
+from actors.consensus.leadership_transfer import LeadershipTransfer
 from actors.consensus.leading import Leading
 from actors.consensus.role import Role
 from actors.consensus.terms import Terms
-from actors.consensus.transferring import Transferring
 
 
 class Timeouts:
@@ -17,18 +17,18 @@ class Timeouts:
     def __init__(
         self,
         core: Core,
-        acquaintances: Acquaintances,
+        acquaintances: DiskIdentityCheck,
         election: Election,
         leading: Leading,
         terms: Terms,
-        transferring: Transferring,
+        transferring: LeadershipTransfer,
     ) -> None:
         self._core: Final = core
-        self._acquaintances: Final = acquaintances
+        self._disk_identity: Final = acquaintances
         self._election: Final = election
         self._leading: Final = leading
         self._terms: Final = terms
-        self._transferring: Final = transferring
+        self._transfer: Final = transferring
 
     def rang(self) -> bool:
         """Whether a transfer of leadership ended, so that writes are taken again.
@@ -37,13 +37,13 @@ class Timeouts:
         whoever would not vote for another, because a leader may hold a lease, does not campaign for itself either.
         """
         core = self._core
-        is_over = self._transferring.time_out()
+        is_over = self._transfer.time_out()
         if core.disk_stands_still:
             self._wait_for_disk()
         elif core.role is Role.FOLLOWER and (core.heard_at > core.timer_since or core.has_live_leader):
             core.restart_election_timer(core.heard_at)
         elif not core.is_introduced:
-            self._acquaintances.wait_for_others()
+            self._disk_identity.wait_for_others()
         elif not core.members.is_voter and not self._may_be_needed:
             self._wait_for_voters(is_over=is_over)
         elif core.role is not Role.LEADER:

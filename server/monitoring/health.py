@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from actors.consensus.role import Role
-from actors.consensus.standing import Standing
+from actors.consensus.status import RaftStatus
 from messages.ids import Instant, LogIndex, Term
 
 BEHIND_MAX: Final = 10_000
@@ -26,7 +26,7 @@ class ReadinessState:
     """What is looked at to say whether a node is ready, all at one instant."""
 
     at: Instant
-    standing: Standing
+    standing: RaftStatus
     serves: Term
     """The newest term whose leader the store knows, and whose first entry it has applied."""
     applied: LogIndex
@@ -59,7 +59,7 @@ def _log(condition: ReadinessState) -> CheckResult:
     return CheckResult(name="log", holds=behind <= BEHIND_MAX, seen=f"{behind} committed entries are not applied")
 
 
-def _disk(standing: Standing) -> CheckResult:
+def _disk(standing: RaftStatus) -> CheckResult:
     seen = "nothing becomes durable: it is full, or hangs" if standing.disk_stands_still else "it takes what is written"
     return CheckResult(name="disk", holds=not standing.disk_stands_still, seen=seen)
 

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import Final, Literal, TypeAlias
 
 from actors.consensus.role import Role
-from actors.consensus.standing import Standing
+from actors.consensus.status import RaftStatus
 from kvstore.keyspace.records import DATABASES
 from kvstore.wiring import ServingActors
 from messages.ids import NodeId
@@ -41,7 +41,7 @@ class MetricSources:
     """The parts of a running node that can be looked at, on the core's thread."""
 
     serving: ServingActors
-    standing: Callable[[], Standing]
+    standing: Callable[[], RaftStatus]
     linked: Callable[[], Mapping[NodeId, bool]]
     """Of each other node, whether there is a connection to it."""
     commits: CommitProbe

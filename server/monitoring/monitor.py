@@ -9,7 +9,7 @@ import msgspec
 
 from actors.clock import now
 from actors.consensus.actor import Consensus
-from actors.consensus.standing import Standing, standing_of
+from actors.consensus.status import RaftStatus, raft_status
 from actors.runtime import Receives, ThreadRuntime
 from actors.settings import Settings
 from messages.address import Address
@@ -44,9 +44,9 @@ class MonitoredRuntime(ThreadRuntime):
 
         return super().spawn_core(name, build, *args, **kwargs)
 
-    def standing(self) -> Standing:
+    def standing(self) -> RaftStatus:
         """Where it stands now; on its own thread."""
-        return standing_of(self.consensus, now())
+        return raft_status(self.consensus, now())
 
 
 class Monitor:

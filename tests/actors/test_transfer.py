@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from actors.transfer import RESENT_AT_ONCE_MAX, Transfer
+from actors.transfer import RESENT_AT_ONCE_MAX, SnapshotTransfer
 from messages.codec import records_checksum
 from messages.ids import Term
 from messages.replicator import ChunkTaken
@@ -29,33 +29,33 @@ def taken(offset: int, *, last: int = 10, sent_at: float = 1.0) -> ChunkTaken:
 
 
 @pytest.fixture
-def transfer() -> Transfer:
+def transfer() -> SnapshotTransfer:
     """Its first part, of two records, was sent at 1.0."""
-    transfer = Transfer()
+    transfer = SnapshotTransfer()
     transfer.go_on(part(0, 2))
     transfer.sent(at(1.0))
     return transfer
 
 
 def test_a_transfer_begins_with_the_first_part() -> None:
-    transfer = Transfer()
+    transfer = SnapshotTransfer()
     assert transfer.fits(part(0, 2))
     assert not transfer.fits(part(2, 4))
 
 
-def test_what_follows_the_part_fits_and_so_does_the_first_part_of_any_snapshot(transfer: Transfer) -> None:
+def test_what_follows_the_part_fits_and_so_does_the_first_part_of_any_snapshot(transfer: SnapshotTransfer) -> None:
     assert transfer.fits(part(2, 4))
     assert transfer.fits(part(0, 2))
     assert transfer.fits(part(0, 2, last=12))
 
 
-def test_no_other_part_fits(transfer: Transfer) -> None:
+def test_no_other_part_fits(transfer: SnapshotTransfer) -> None:
     assert not transfer.fits(part(1, 3))
     assert not transfer.fits(part(4, 6))
     assert not transfer.fits(part(2, 4, last=12))
 
 
-def test_the_checksum_is_over_all_records_up_to_the_last_one_of_the_part(transfer: Transfer) -> None:
+def test_the_checksum_is_over_all_records_up_to_the_last_one_of_the_part(transfer: SnapshotTransfer) -> None:
     first = records_checksum(RECORDS[:2], 0)
     assert transfer.checksum == first
     transfer.go_on(part(2, 5))
@@ -64,7 +64,7 @@ def test_the_checksum_is_over_all_records_up_to_the_last_one_of_the_part(transfe
     assert transfer.checksum == first
 
 
-def test_a_part_is_taken_when_the_peer_wants_what_follows_it(transfer: Transfer) -> None:
+def test_a_part_is_taken_when_the_peer_wants_what_follows_it(transfer: SnapshotTransfer) -> None:
     assert transfer.has_taken(taken(2))
     assert not transfer.has_taken(taken(1))
     assert not transfer.has_taken(taken(2, last=12))
@@ -73,7 +73,9 @@ def test_a_part_is_taken_when_the_peer_wants_what_follows_it(transfer: Transfer)
     assert transfer.has_taken(taken(5))
 
 
-def test_it_must_begin_anew_when_the_peer_wants_the_first_part_in_answer_to_this_one(transfer: Transfer) -> None:
+def test_it_must_begin_anew_when_the_peer_wants_the_first_part_in_answer_to_this_one(
+    transfer: SnapshotTransfer,
+) -> None:
     transfer.go_on(part(2, 5))
     transfer.sent(at(2.0))
     assert transfer.must_begin_anew(taken(0, sent_at=2.0))
@@ -82,7 +84,7 @@ def test_it_must_begin_anew_when_the_peer_wants_the_first_part_in_answer_to_this
     assert not transfer.must_begin_anew(taken(2, sent_at=2.0))
 
 
-def test_a_lost_part_is_sent_again_so_often_and_then_it_waits_for_the_peer(transfer: Transfer) -> None:
+def test_a_lost_part_is_sent_again_so_often_and_then_it_waits_for_the_peer(transfer: SnapshotTransfer) -> None:
     waits = []
     for _ in range(RESENT_AT_ONCE_MAX + 2):
         transfer.lost()
@@ -92,7 +94,7 @@ def test_a_lost_part_is_sent_again_so_often_and_then_it_waits_for_the_peer(trans
     assert waits == [False] * RESENT_AT_ONCE_MAX + [True, True]
 
 
-def test_the_next_part_has_all_its_tries_again(transfer: Transfer) -> None:
+def test_the_next_part_has_all_its_tries_again(transfer: SnapshotTransfer) -> None:
     for _ in range(RESENT_AT_ONCE_MAX + 1):
         transfer.lost()
     transfer.go_on(part(2, 5))
@@ -103,4 +105,4 @@ def test_the_next_part_has_all_its_tries_again(transfer: Transfer) -> None:
 
 def test_before_the_first_part_there_is_nothing_to_look_at() -> None:
     with pytest.raises(AssertionError, match="begins with its first part"):
-        _ = Transfer().chunk
+        _ = SnapshotTransfer().chunk

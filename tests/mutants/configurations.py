@@ -9,7 +9,7 @@ from tests.mutants.mutant import Mutant
 
 _ACTOR: Final = "actors/consensus/actor.py"
 _CHANGES: Final = "actors/consensus/changes.py"
-_CHANGING: Final = "actors/consensus/changing.py"
+_CHANGING: Final = "actors/consensus/membership_change.py"
 _CONFIGURATIONS: Final = "actors/consensus/configurations.py"
 _FOLLOWERS: Final = "actors/consensus/followers.py"
 _INSTALLING: Final = "actors/consensus/installing.py"
@@ -101,7 +101,7 @@ core = self._core
     _mutant(
         name="removed-leader-leads-on",
         file=_CHANGING,
-        right="            self._transferring.begin()\n",
+        right="            self._transfer.begin()\n",
         wrong="            pass\n",
         bug="A leader that was removed goes on leading (thesis §4.2.2).",
         shows="Nobody who belongs to the cluster ever leads it.",
@@ -160,7 +160,7 @@ core = self._core
     _mutant(
         name="newcomer-votes-before-it-has-the-log",
         file=_CHANGING,
-        right="if self._is_there(peer) and followers.match_index(peer) >= self._last_index > 0",
+        right="if self._is_reachable(peer) and followers.match_index(peer) >= self._last_index > 0",
         wrong="if True",
         bug="A newcomer gets its vote after a while, whether it answers or not (thesis §4.2.1).",
         shows="It cannot be reached, and with it the majority is lost.",
@@ -199,10 +199,10 @@ core = self._core
         name="restart-forgets-the-members",
         file=_ACTOR,
         right="""\
-            self._acquaintances.restore(message)
+            self._disk_identity.restore(message)
         self._membership.restore()
 """,
-        wrong="            self._acquaintances.restore(message)\n",
+        wrong="            self._disk_identity.restore(message)\n",
         bug="A process that starts again counts by the members with which its node began.",
         shows="A founder of a cluster of one is restarted, and elects itself.",
     ),

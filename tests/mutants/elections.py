@@ -88,13 +88,13 @@ ELECTIONS: Final = (
         file=_TERMS,
         right="""\
         if message.term < core.term:
-            self._answer_stale(message)
+            self._reject_stale(message)
 """,
         wrong="""\
         if message.term < core.term:
             if message.type == "vote_reply" and core.role is Role.CANDIDATE:
                 self._election._count(message.src, granted=message.granted)
-            self._answer_stale(message)
+            self._reject_stale(message)
 """,
         bug="A vote is not bound to the term in which it was asked for.",
         shows="A late vote of an earlier campaign elects a candidate of the next one (Raft §5.2).",
@@ -123,7 +123,7 @@ ELECTIONS: Final = (
     Mutant(
         name="leases-do-not-bind-voters",
         file="actors/consensus/core.py",
-        right="return self.role is Role.LEADER or self.now < patient_until",
+        right="return self.role is Role.LEADER or self.now < deadline",
         wrong="return self.role is Role.LEADER",
         bug="A replica votes although it heard a leader a moment ago (thesis §6.4.1).",
         shows="A replica that does not hear the leader is elected while that one's lease holds, and reads are stale.",

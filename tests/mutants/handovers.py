@@ -9,7 +9,7 @@ from tests.mutants.mutant import Mutant
 
 _ELECTION: Final = "actors/consensus/election.py"
 _REQUESTS: Final = "actors/consensus/requests.py"
-_TRANSFERRING: Final = "actors/consensus/transferring.py"
+_TRANSFERRING: Final = "actors/consensus/leadership_transfer.py"
 
 HANDOVERS: Final = (
     Mutant(

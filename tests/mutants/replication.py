@@ -94,8 +94,8 @@ REPLICATION: Final = (
     Mutant(
         name="window-is-never-empty",
         file=_PROGRESS,
-        right="while self._under_way and self._under_way[0].last <= self.match.index:",
-        wrong="while self._under_way and self._under_way[0].last < self.match.index:",
+        right="while self._in_flight and self._in_flight[0].last <= self.match.index:",
+        wrong="while self._in_flight and self._in_flight[0].last < self.match.index:",
         bug="The last append of a window counts as under way although it was acknowledged.",
         shows="It is sent again for ever, when nothing else is to be said.",
     ),

@@ -96,8 +96,8 @@ RESTARTS: Final = (
     Mutant(
         name="full-disk-believed",
         file=_STORE,
-        right="                self._wait_for_room(str(error))\n                return\n",
-        wrong="                self._wait_for_room(str(error))\n",
+        right="                self._note_disk_full(str(error))\n                return\n",
+        wrong="                self._note_disk_full(str(error))\n",
         bug="What found no room on the disk is reported as durable.",
         shows="A disk is full, and its replica is restarted, or acknowledges.",
         needs=DiskFull,
@@ -177,7 +177,7 @@ RESTARTS: Final = (
     ),
     Mutant(
         name="another-disk-is-taken-for-the-same",
-        file="actors/consensus/acquaintances.py",
+        file="actors/consensus/disk_identity.py",
         right="known = self._disks.get(message.src, message.disk) == message.disk",
         wrong="known = True",
         bug="Whoever has taken note of a disk takes another one for it.",
@@ -185,7 +185,7 @@ RESTARTS: Final = (
     ),
     Mutant(
         name="one-acquaintance-is-enough",
-        file="actors/consensus/acquaintances.py",
+        file="actors/consensus/disk_identity.py",
         right="return (replicas + lost - 2) // 2 + 1",
         wrong="return 1",
         bug="A replica may vote when a single other one knows its disk.",
@@ -194,7 +194,7 @@ RESTARTS: Final = (
     ),
     Mutant(
         name="disk-forgotten-by-a-restart",
-        file="actors/consensus/acquaintances.py",
+        file="actors/consensus/disk_identity.py",
         right="self._disks = dict(message.disks)",
         wrong="self._disks = {disk: name for disk, name in message.disks if disk == self._core.me}",
         bug="A restart forgets which disks the others have.",

@@ -45,7 +45,7 @@ SENDING: Final = (
     Mutant(
         name="going-along-forgets-an-entry",
         file="actors/progress.py",
-        right="        self.prev = self.resumption()\n        self._under_way.clear()\n",
+        right="        self.prev = self.resumption()\n        self._in_flight.clear()\n",
         wrong="        self.accepted(self.prev)\n",
         bug="What is probably lost counts as received when the next entries are sent.",
         shows="It is never sent again, nor can the follower be brought to where it lacks something.",

@@ -34,9 +34,9 @@ eager = self.enough()
     Mutant(
         name="lease-from-quiet-heartbeats",
         file=_LEADING,
-        right="            self.show(message.peer, quiet=self._may_be_quiet(message.peer))\n",
+        right="            self.show(message.peer, quiet=self._may_skip_reply(message.peer))\n",
         wrong="""\
-            quiet = self._may_be_quiet(message.peer)
+            quiet = self._may_skip_reply(message.peer)
             if quiet:
                 self._lease.confirm(message.peer, self._core.now)
             self.show(message.peer, quiet=quiet)

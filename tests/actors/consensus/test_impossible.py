@@ -2,8 +2,8 @@
 
 import pytest
 
-from actors.consensus.credible import TERM_CREDIBLE, TERM_JUMP_MAX
 from actors.consensus.role import Role
+from actors.consensus.term_limit import TERM_JUMP_MAX, TERM_PLAUSIBLE_MAX
 from messages.entry import no_op
 from messages.ids import Term
 from messages.wire import AppendAccepted, AppendEntries, AppendRejected, PeerMessage, Redirect
@@ -21,7 +21,7 @@ from tests.actors.consensus.sayings import (
     vote_reply,
 )
 
-ABSURD = TERM_CREDIBLE + 3 * TERM_JUMP_MAX
+ABSURD = TERM_PLAUSIBLE_MAX + 3 * TERM_JUMP_MAX
 
 
 def state(replica: Replica) -> object:

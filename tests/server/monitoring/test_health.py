@@ -6,13 +6,13 @@ from dataclasses import replace
 import pytest
 
 from actors.consensus.role import Role
-from actors.consensus.standing import Standing
+from actors.consensus.status import RaftStatus
 from server.monitoring.core_query import CoreQuery
 from server.monitoring.health import BEHIND_MAX, ReadinessState, as_text, liveness, readiness
 
 FOLLOWS = ReadinessState(
     at=100.0,
-    standing=Standing(
+    standing=RaftStatus(
         role=Role.FOLLOWER,
         term=3,
         leader="0002",

@@ -2,7 +2,7 @@
 
 Whoever lost its disk must not vote under its old name, and what it had acknowledged is gone. Others know that if they
 have taken note of its first disk; so it matters whom it met before, whom it meets behind that, and who of those has
-been restarted meanwhile, or lost its own disk (`actors/consensus/acquaintances.py`).
+been restarted meanwhile, or lost its own disk (`actors/consensus/disk_identity.py`).
 """
 
 from __future__ import annotations

@@ -4,16 +4,16 @@ from typing import Final
 
 from messages.framing import UDP
 
-ORDINARY: Final = UDP.frame_bytes_max
-SLOW_PER_S: Final = 10_000_000
+DATAGRAM_CHARACTERS: Final = UDP.frame_bytes_max
+CHARACTERS_PER_S_MIN: Final = 10_000_000
 """A network, or a disk, may be so slow, in characters a second."""
 
 
-def beyond_datagram(characters: int) -> int:
+def excess_characters(characters: int) -> int:
     """How many of them no datagram would take: so the contract's replica is as patient as its settings say."""
-    return max(characters - ORDINARY, 0)
+    return max(characters - DATAGRAM_CHARACTERS, 0)
 
 
-def more_time_s(beyond: int) -> float:
+def extra_timeout_s(beyond: int) -> float:
     """How much longer so many characters beyond a datagram's may take."""
-    return beyond / SLOW_PER_S
+    return beyond / CHARACTERS_PER_S_MIN

@@ -4,7 +4,7 @@ import random
 
 import pytest
 
-from actors.consensus.reach import Effort, Reach
+from actors.consensus.loss_estimator import FanOut, LossEstimator
 from messages.ids import Instant, NodeId
 
 PEERS = [NodeId(name) for name in "BCDE"]
@@ -16,7 +16,7 @@ class Network:
     """Loses a share of all messages, both ways, after so many puts that nobody would notice."""
 
     def __init__(self, loss, gone=()):
-        self.reach = Reach()
+        self.reach = LossEstimator()
         self.loss = loss
         self.gone = gone
         self.now = 0.0
@@ -36,7 +36,7 @@ class Network:
 def test_while_nothing_is_lost_as_many_are_asked_as_a_majority_needs():
     reach = Network(loss=0.0).carry(puts=100)
     assert not reach.is_lossy
-    assert reach.effort(2, 4) == Effort(followers=2, copies=1)
+    assert reach.effort(2, 4) == FanOut(followers=2, copies=1)
 
 
 def test_who_is_gone_says_nothing_of_the_network():
@@ -46,12 +46,12 @@ def test_who_is_gone_says_nothing_of_the_network():
 @pytest.mark.parametrize(
     ("loss", "followers", "effort"),
     [
-        (0.02, 4, Effort(2, 1)),
-        (0.15, 4, Effort(3, 1)),
-        (0.22, 4, Effort(4, 1)),
-        (0.15, 2, Effort(2, 2)),
-        (0.3, 3, Effort(3, 2)),
-        (0.6, 3, Effort(3, 3)),
+        (0.02, 4, FanOut(2, 1)),
+        (0.15, 4, FanOut(3, 1)),
+        (0.22, 4, FanOut(4, 1)),
+        (0.15, 2, FanOut(2, 2)),
+        (0.3, 3, FanOut(3, 2)),
+        (0.6, 3, FanOut(3, 3)),
     ],
 )
 @pytest.mark.parametrize("copies", [1, 2])
@@ -68,7 +68,7 @@ def test_it_is_thrifty_again_soon_after_the_last_loss():
 
 
 def test_an_answer_that_is_only_late_was_not_lost():
-    reach, before = Reach(), Instant(0.0)
+    reach, before = LossEstimator(), Instant(0.0)
     for number in range(1, 100):
         now = Instant(number * PAUSE_S)
         reach.sent(PEERS[0], now, 1)
@@ -78,4 +78,4 @@ def test_an_answer_that_is_only_late_was_not_lost():
 
 
 def test_where_followers_are_too_few_those_that_are_there_get_all_that_is_allowed():
-    assert Network(loss=0.3).carry(puts=100).effort(2, 1) == Effort(2, 3)
+    assert Network(loss=0.3).carry(puts=100).effort(2, 1) == FanOut(2, 3)

@@ -13,7 +13,7 @@ from messages.leadership import Confirm, HandedOver, Propose
 from messages.wire import TimeoutNow
 
 
-class Transferring:
+class LeadershipTransfer:
     """Owns the transfer that is under way: since when, who is to take over, and who is not waited for any more.
 
     A leader that is asked takes no writes from then on, and lets every follower hear of it. The first that answers, and
@@ -84,7 +84,7 @@ class Transferring:
         elif self._successor is None or self._successor in self._gone or self._successor not in self._candidates:
             self._successor = self._found()
             if self._successor is not None:
-                self._let_go(self._successor)
+                self._hand_over(self._successor)
         elif (self._core.now - self._told_at) * 1000 >= self._core.settings.campaign_retry_ms:
             self._tell(self._successor)
             self._leading.show(self._successor)
@@ -98,8 +98,8 @@ class Transferring:
     def _may_answer(self, peer: NodeId) -> bool:
         """Whether `peer` lived when the transfer began, or has answered since, and has not failed to do so later."""
         _, lease = self._leading.known()
-        patient_until = lease.contact(peer) + self._core.settings.election_timeout_min_ms / 1000
-        return self._since < patient_until and peer not in self._gone
+        deadline = lease.contact(peer) + self._core.settings.election_timeout_min_ms / 1000
+        return self._since < deadline and peer not in self._gone
 
     def _found(self) -> NodeId | None:
         """Who has answered what was sent since, and has the whole log, all of which is committed."""
@@ -110,7 +110,7 @@ class Transferring:
         ready = (peer for peer in followers.up_to_date(log.last_index) if lease.confirmed_by(peer) >= self._since)
         return next((peer for peer in ready if peer not in self._gone and peer in self._candidates), None)
 
-    def _let_go(self, successor: NodeId) -> None:
+    def _hand_over(self, successor: NodeId) -> None:
         """From now on somebody else may be elected at any time."""
         _, lease = self._leading.known()
         lease.give_up()

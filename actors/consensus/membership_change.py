@@ -5,21 +5,21 @@ from typing import Final
 
 from actors.consensus.changes import RefusedError, changed, removed, voting
 from actors.consensus.core import Core
+from actors.consensus.leadership_transfer import LeadershipTransfer
 from actors.consensus.leading import Leading
 from actors.consensus.members import Members
 from actors.consensus.membership import Membership
 from actors.consensus.role import Role
-from actors.consensus.transferring import Transferring
 from actors.consensus.upgrading import Upgrading
 from messages.address import Address
 from messages.ids import Instant, LogIndex, NodeId, Term
 from messages.members import ChangeMembers, Configuration, Known, Ruled, Ruling, Seen, Survey, Surveyed, Upgrade
 
-_LOOKS: Final = 2
+_ROUND_HEARTBEATS: Final = 2
 """A newcomer is looked at again after so many heartbeats, and is to have then all that there was at the last look."""
 
 
-class Changing:
+class MembershipChange:
     """Owns what is known of newcomers in this term; decides whether a change is made now, later or never.
 
     Majorities of two configurations share a voter where they differ in one, and only if the first is committed before
@@ -32,17 +32,17 @@ class Changing:
         core: Core,
         leading: Leading,
         membership: Membership,
-        transferring: Transferring,
+        transferring: LeadershipTransfer,
         upgrading: Upgrading,
         superior: Address[Ruled | Surveyed] | None,
     ) -> None:
         self._core: Final = core
         self._leading: Final = leading
         self._membership: Final = membership
-        self._transferring: Final = transferring
+        self._transfer: Final = transferring
         self._upgrading: Final = upgrading
         self._superior: Final = superior
-        self._looked_at = Instant(0.0)
+        self._round_began_at = Instant(0.0)
         self._last_index = LogIndex(0)
         """Where the log ended at the last look."""
         self._keeps_up_since: dict[NodeId, Instant] = {}
@@ -92,8 +92,8 @@ class Changing:
             return "waits", obstacle
         if wanted is configuration:
             return "done", ""
-        if (doubt := self._doubt(wanted)) is not None:
-            return "refused", doubt
+        if (risk := self._quorum_risk(wanted)) is not None:
+            return "refused", risk
         self._membership.propose(wanted)
         return ("done", "") if self._membership.is_settled else ("waits", "a majority is to store it")
 
@@ -111,20 +111,20 @@ class Changing:
             return "the leader was elected just now"
         if not self._membership.is_settled:
             return "the change before it is not stored by a majority yet"
-        if self._transferring.is_under_way:
+        if self._transfer.is_under_way:
             return "leadership is being handed over"
         return None
 
-    def _doubt(self, wanted: Configuration) -> str | None:
+    def _quorum_risk(self, wanted: Configuration) -> str | None:
         """Why nobody could lead the new members: too few of those that vote have answered lately."""
         core = self._core
         members = Members.of(core.me, wanted)
-        there = sum(map(self._is_there, members.voting_peers)) + members.is_voter
+        there = sum(map(self._is_reachable, members.voting_peers)) + members.is_voter
         if there >= members.majority:
             return None
         return f"{members.size} would vote then, and {there} can be reached: {members.majority} are needed"
 
-    def _is_there(self, peer: NodeId) -> bool:
+    def _is_reachable(self, peer: NodeId) -> bool:
         core = self._core
         if peer not in core.peers:
             return False
@@ -139,26 +139,26 @@ class Changing:
         if core.configuration is None or self._obstacle() is not None:
             return
         if not core.members.is_voter:
-            self._transferring.begin()
+            self._transfer.begin()
         elif core.members.voteless or any(member.replaces for member in core.configuration.members):
-            self._look()
+            self._check_catch_up()
             if (wanted := next(self._due(core.configuration), None)) is not None:
                 self._membership.propose(wanted)
 
-    def _look(self) -> None:
+    def _check_catch_up(self) -> None:
         """Newcomers keep up while, at each look, they have what there was at the one before."""
         core = self._core
         if core.term != self._term:
             self._term, self._last_index = core.term, LogIndex(0)
-        elif (core.now - self._looked_at) * 1000 < _LOOKS * core.settings.heartbeat_ms:
+        elif (core.now - self._round_began_at) * 1000 < _ROUND_HEARTBEATS * core.settings.heartbeat_ms:
             return
         followers, _ = self._leading.known()
         self._keeps_up_since = {
             peer: self._keeps_up_since.get(peer, core.now)
             for peer in core.members.voteless
-            if self._is_there(peer) and followers.match_index(peer) >= self._last_index > 0
+            if self._is_reachable(peer) and followers.match_index(peer) >= self._last_index > 0
         }
-        self._looked_at, self._last_index = core.now, core.log.last_index
+        self._round_began_at, self._last_index = core.now, core.log.last_index
 
     def _due(self, configuration: Configuration) -> Iterator[Configuration]:
         core = self._core
@@ -168,5 +168,5 @@ class Changing:
                 yield voting(configuration, member.node)
             if member.standing == "voter" and member.replaces is not None:
                 wanted = removed(configuration, member.replaces)
-                if self._doubt(wanted) is None:
+                if self._quorum_risk(wanted) is None:
                     yield wanted

@@ -9,7 +9,7 @@ from messages.ids import Instant, LogIndex, NodeId, Term
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Standing:
+class RaftStatus:
     """What one replica believes; `lags` says of each other member how many entries it is not known to have.
 
     Only a leader knows that. `heard_at` is when a valid leader was heard last, or the instant of the question on the
@@ -26,13 +26,13 @@ class Standing:
     disk_stands_still: bool
 
 
-def standing_of(consensus: Consensus, at: Instant) -> Standing:
+def raft_status(consensus: Consensus, at: Instant) -> RaftStatus:
     """What `consensus` believes `at` this instant; on its own thread, between two messages."""
     core, leading = consensus._core, consensus._leading
     leads = core.role is Role.LEADER
     followers, _ = leading.known()
     last = core.log.last_index
-    return Standing(
+    return RaftStatus(
         role=core.role,
         term=core.term,
         leader=core.leader,

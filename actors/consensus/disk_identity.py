@@ -24,7 +24,7 @@ from messages.wire import Introduce, Introduced
 _NEVER: Final = Instant(-1e18)
 
 
-class Acquaintances:
+class DiskIdentityCheck:
     """Owns which disk each replica is known to have, and asks the others to take note of this one's."""
 
     def __init__(self, core: Core) -> None:

@@ -8,7 +8,7 @@ from messages.ids import NodeId
 from messages.replicator import ReplicatorMessage
 
 
-class Replicators(Mapping[NodeId, Address[ReplicatorMessage]]):
+class ReplicatorRegistry(Mapping[NodeId, Address[ReplicatorMessage]]):
     """Where to reach the replicator of a peer; `build` makes the one of a peer that is new.
 
     Whoever was a member keeps its replicator, which sleeps, and wakes up if it comes back. Only Consensus asks for new
@@ -17,18 +17,18 @@ class Replicators(Mapping[NodeId, Address[ReplicatorMessage]]):
 
     def __init__(self, build: Callable[[NodeId], Address[ReplicatorMessage]]) -> None:
         self._build: Final = build
-        self._hired: Final[dict[NodeId, Address[ReplicatorMessage]]] = {}
+        self._spawned: Final[dict[NodeId, Address[ReplicatorMessage]]] = {}
 
     def __getitem__(self, peer: NodeId) -> Address[ReplicatorMessage]:
-        return self._hired.get(peer) or self.hire(peer)
+        return self._spawned.get(peer) or self.spawn(peer)
 
-    def hire(self, peer: NodeId) -> Address[ReplicatorMessage]:
+    def spawn(self, peer: NodeId) -> Address[ReplicatorMessage]:
         """Build the replicator of a peer that has none."""
-        replicator = self._hired[peer] = self._build(peer)
+        replicator = self._spawned[peer] = self._build(peer)
         return replicator
 
     def __iter__(self) -> Iterator[NodeId]:
-        return iter(tuple(self._hired))
+        return iter(tuple(self._spawned))
 
     def __len__(self) -> int:
-        return len(self._hired)
+        return len(self._spawned)
