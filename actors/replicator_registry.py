@@ -32,3 +32,5 @@ class ReplicatorRegistry(Mapping[NodeId, Address[ReplicatorMessage]]):
 
     def __len__(self) -> int:
         return len(self._spawned)
+
+    hire = spawn  # deprecated name

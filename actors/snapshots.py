@@ -5,6 +5,7 @@ from typing import Final, NamedTuple
 
 from structlog.typing import FilteringBoundLogger
 
+from actors.log_compaction import first_index_to_keep
 from actors.log_size import LogSize
 from actors.ports import Storage
 from actors.settings import Settings
@@ -93,8 +94,8 @@ class Snapshots:
     def _save(self, step: _HeldBack) -> None:
         """What is far enough behind it is dropped."""
         storage, index = self._storage, step.last_included
-        unneeded = max(index + 1 - self._margin, min(self.log_size.first_within(index), index + 1))
-        first = max(storage.first_index(), self._readers.kept_from(LogIndex(unneeded)))
+        keep_from = first_index_to_keep(index, self._margin, self.log_size)
+        first = max(storage.first_index(), self._readers.kept_from(keep_from))
         changes = tuple(step.changes.items())
         storage.save_snapshot(index, changes, first)
         self._audit.info("snapshot.saved", last_included=index, changes=len(changes), first=first)

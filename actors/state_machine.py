@@ -8,6 +8,7 @@ from structlog.typing import FilteringBoundLogger
 
 from actors.actor import Actor
 from actors.key_values import KeyValues
+from actors.log_compaction import is_snapshot_due
 from actors.ports import Clients
 from actors.settings import Settings
 from actors.snapshot import Image
@@ -82,9 +83,7 @@ class StateMachine(Actor):
         if not state.apply(entry) and entry.write is not None:
             client, mid = entry.write.client, entry.write.MID
             self._audit.info("write.repeated", mid=mid, client=client, index=state.last_applied)
-        if state.changed_entries >= self._settings.snapshot_entries or (
-            state.changed_bytes >= self._settings.snapshot_bytes
-        ):
+        if is_snapshot_due(state.changed_entries, state.changed_bytes, self._settings):
             changes = state.take_changes()
             self._log_store.tell(SaveSnapshot(last_included_index=state.last_applied, changes=changes))
 

@@ -92,7 +92,7 @@ SNAPSHOTS: Final = (
     Mutant(
         name="log-is-never-cut",
         file=_SNAPSHOTS,
-        right="first = max(storage.first_index(), self._readers.kept_from(LogIndex(unneeded)))",
+        right="first = max(storage.first_index(), self._readers.kept_from(keep_from))",
         wrong="first = storage.first_index()",
         bug="Snapshots are taken, and no entry is ever dropped.",
         shows="Every log, in the end.",
@@ -100,7 +100,7 @@ SNAPSHOTS: Final = (
     Mutant(
         name="log-is-cut-too-far",
         file=_SNAPSHOTS,
-        right="first = max(storage.first_index(), self._readers.kept_from(LogIndex(unneeded)))",
+        right="first = max(storage.first_index(), self._readers.kept_from(keep_from))",
         wrong="first = LogIndex(storage.last_index() + 1)",
         bug="Entries that no snapshot includes are dropped.",
         shows="Entries wait behind those that were applied.",

@@ -258,7 +258,7 @@ FAULTS: Final = (
     Fault(
         name="entries are dropped that no snapshot includes",
         file="actors/snapshots.py",
-        right="first = max(storage.first_index(), self._readers.kept_from(LogIndex(unneeded)))",
+        right="first = max(storage.first_index(), self._readers.kept_from(keep_from))",
         wrong="first = LogIndex(index + 2)",
         seed=1,
         node="0003",

@@ -1,0 +1,5 @@
+"""Deprecated: the former name of `actors.consensus.disk_identity`."""
+
+from actors.consensus.disk_identity import DiskIdentityCheck
+
+Acquaintances = DiskIdentityCheck
