@@ -24,7 +24,7 @@ from benchmarks.support.nodes import Endpoint, Node, Nodes, free_ports
 from benchmarks.support.prometheus import Prometheus, is_installed
 from server.net.address import Address
 from server.net.errors import ClusterError
-from storage.connection import read_only, state_of
+from storage.connection import connect_read_only, state_of
 from typed_raft.cli.client import Access, NodeClient
 
 EVERY_S: Final = 10.0
@@ -176,7 +176,7 @@ def _elections(nodes: Path) -> set[int]:
 
 def _transactions(path: Path) -> int:
     """Return the number of disk transactions ever committed in this storage directory."""
-    with contextlib.closing(read_only(path)) as connection:
+    with contextlib.closing(connect_read_only(path)) as connection:
         state = state_of(connection)
     assert state is not None
     return state.transactions

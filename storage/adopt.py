@@ -9,7 +9,7 @@ from messages.ids import NodeId
 from storage.connection import identity_of
 from storage.errors import DamageError, StorageError
 from storage.lock import Lock
-from storage.opening import for_writing
+from storage.opening import connect_for_writing
 from storage.schema import DATABASE, sync
 
 
@@ -20,7 +20,7 @@ def adopt(place: Path, to: Path, me: NodeId, members: tuple[NodeId, ...]) -> Non
     """
     lock = Lock(place, me)
     try:
-        with closing(for_writing(place / DATABASE)) as connection:
+        with closing(connect_for_writing(place / DATABASE)) as connection:
             found = identity_of(connection)
             if found is None:
                 raise DamageError.of(place, "it does not say whose it is")

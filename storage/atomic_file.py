@@ -6,11 +6,11 @@ from typing import Final
 
 from storage.schema import sync
 
-FOR_ALL: Final = 0o666
-FOR_ITS_OWNER: Final = 0o600
+MODE_PUBLIC: Final = 0o666
+MODE_PRIVATE: Final = 0o600
 
 
-def keep(path: Path, content: bytes, mode: int = FOR_ITS_OWNER) -> None:
+def write_atomically(path: Path, content: bytes, mode: int = MODE_PRIVATE) -> None:
     """Return when `content` is durable under `path`; raises OSError."""
     new = path.with_suffix(".new")
     new.unlink(missing_ok=True)  # one that was given up may be readable for more people

@@ -8,7 +8,7 @@ _MODULUS: Final = 2**63
 
 
 @dataclass(slots=True)
-class Total:
+class RecordsChecksum:
     """As it was when the records were written only if none is missing, none too many, and none an older one.
 
     The checksum is the sum of the squares of the records' checksums. Their plain sum would not do: CRC-32 is linear, so

@@ -19,14 +19,14 @@ from storage.errors import StorageError, is_locked
 from storage.permissions import PRIVATE_FILE
 from storage.rows import EntryRow, Identity, IdentityRow, RecordRow, State, StateRow, identity_from, state_from
 from storage.schema import APPLICATION_ID, DATABASE, SHARED, VERSION, VERSIONS_OF_CLUSTERS, WAL
-from storage.wal_index import may_share
+from storage.wal_index import can_share_index
 
-_LOOKS: Final = 20
+_ATTEMPTS_MAX: Final = 20
 _HEADER_BYTES: Final = 32
 """Of the write-ahead log; it changes whenever that is begun anew."""
 
 
-def copied(directory: Path) -> sqlite3.Connection:
+def connect_to_copy(directory: Path) -> sqlite3.Connection:
     """Connect to a copy in memory, with text as bytes; raises sqlite3.Error or OSError.
 
     Pages that change while we copy the database come from the write-ahead log, and the copy of that, made later, has
@@ -34,7 +34,7 @@ def copied(directory: Path) -> sqlite3.Connection:
     """
     with tempfile.TemporaryDirectory() as temporary:
         there = Path(temporary)
-        if not any(_is_copied(directory, there) for _ in range(_LOOKS)):
+        if not any(_is_copied(directory, there) for _ in range(_ATTEMPTS_MAX)):
             raise sqlite3.OperationalError("it is written faster than it can be copied")
         memory = sqlite3.connect(":memory:", isolation_level=None, check_same_thread=False)
         with closing(sqlite3.connect(there / DATABASE)) as copy:
@@ -66,7 +66,7 @@ _ENTRIES: Final = (
     "SELECT log_index, term, write, checksum FROM entries WHERE log_index BETWEEN ? AND ? ORDER BY log_index"
 )
 _RECORDS: Final = "SELECT name, content, checksum FROM records ORDER BY name"
-_RECORDS_BEHIND: Final = "SELECT name, content, checksum FROM records WHERE name > ? ORDER BY name"
+_RECORDS_AFTER: Final = "SELECT name, content, checksum FROM records WHERE name > ? ORDER BY name"
 _LARGEST: Final = 2**63 - 1
 
 
@@ -80,7 +80,7 @@ def check_library() -> None:
         )
 
 
-def read_only(directory: Path) -> sqlite3.Connection:
+def connect_read_only(directory: Path) -> sqlite3.Connection:
     """Connect so that nothing is changed, and neither is the write-ahead log emptied on closing; raises sqlite3.Error.
 
     While a process has the database open, there is a write-ahead log. When there is none, nobody writes, and SQLite
@@ -88,17 +88,17 @@ def read_only(directory: Path) -> sqlite3.Connection:
     is one whose index is missing where none can be made; raises OSError when there is no room for a copy.
     """
     if not (directory / WAL).exists():
-        return connected(directory / DATABASE, "mode=ro&immutable=1")
+        return connect_with(directory / DATABASE, "mode=ro&immutable=1")
     if not (directory / SHARED).exists() and not os.access(directory, os.W_OK):
-        return copied(directory)
+        return connect_to_copy(directory)
     options = "mode=ro"
-    if not may_share(directory):
+    if not can_share_index(directory):
         try:
             (directory / SHARED).touch(PRIVATE_FILE)  # or SQLite would make it, and write to it
         except OSError:
-            return copied(directory)  # there is no room even for an empty file
+            return connect_to_copy(directory)  # there is no room even for an empty file
         options += "&readonly_shm=1"
-    connection = connected(directory / DATABASE, options)
+    connection = connect_with(directory / DATABASE, options)
     try:
         connection.execute("PRAGMA busy_timeout = 0")
         version_of(connection)
@@ -107,11 +107,13 @@ def read_only(directory: Path) -> sqlite3.Connection:
         connection.close()
         if not is_locked(error):
             raise
-        return copied(directory)
+        return connect_to_copy(directory)
     return connection
 
 
-def connected(path: Path, options: str, factory: type[sqlite3.Connection] = sqlite3.Connection) -> sqlite3.Connection:
+def connect_with(
+    path: Path, options: str, factory: type[sqlite3.Connection] = sqlite3.Connection
+) -> sqlite3.Connection:
     """Connect with SQLite's own transactions, and text as bytes: a damaged one might be no text.
 
     Raises sqlite3.Error, or StorageError when this SQLite is too old.
@@ -179,7 +181,7 @@ def record_rows(connection: sqlite3.Connection, after: str | None = None) -> Gen
     if after is None:
         yield from connection.execute(_RECORDS)
     else:
-        yield from connection.execute(_RECORDS_BEHIND, (after,))
+        yield from connection.execute(_RECORDS_AFTER, (after,))
 
 
 def records_of_other_types(connection: sqlite3.Connection) -> list[bytes]:

@@ -9,20 +9,20 @@ from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 from typing import Final
 
-from storage.checksum import Total
+from storage.checksum import RecordsChecksum
 from storage.connection import (
     check_version,
+    connect_read_only,
     entry_rows,
     identity_of,
-    read_only,
     record_rows,
     records_of_other_types,
     state_of,
 )
 from storage.errors import is_damage
-from storage.rows import EntryRow, Identity, RecordRow, State, entry_from, record_from, shown
+from storage.rows import EntryRow, Identity, RecordRow, State, entry_from, quoted_name, record_from
 from storage.schema import ACKNOWLEDGED, DATABASE, WAL, data_files, is_named_for_a_replica
-from storage.wal import fault_in, is_seen_to_its_end
+from storage.wal import fault_in, is_fully_visible
 from storage.watermark import acknowledged
 
 
@@ -63,16 +63,16 @@ def _missing(first: int, last: int) -> str:
 
 def faults_of_records(rows: Iterator[RecordRow], state: State | None) -> Iterator[str]:
     """Checksums, the order of names, and whether these are the records that were written last, all of them."""
-    total = Total()
+    total = RecordsChecksum()
     is_whole = True
     before = ""
     for row in rows:
         record = record_from(row)
         if record is None:
-            yield f"the checksum of record {shown(row[0])} of the snapshot does not fit"
+            yield f"the checksum of record {quoted_name(row[0])} of the snapshot does not fit"
             is_whole = False
         elif record[0] <= before:
-            yield f"record {shown(row[0])} of the snapshot is not in its place, or is there twice"
+            yield f"record {quoted_name(row[0])} of the snapshot is not in its place, or is there twice"
             is_whole = False
         else:
             before = record[0]
@@ -81,7 +81,7 @@ def faults_of_records(rows: Iterator[RecordRow], state: State | None) -> Iterato
         yield from _faults_of_total(total, state, is_whole=is_whole)
 
 
-def _faults_of_total(total: Total, state: State, *, is_whole: bool) -> Iterator[str]:
+def _faults_of_total(total: RecordsChecksum, state: State, *, is_whole: bool) -> Iterator[str]:
     """Nothing tells which record is missing, or is an older one; of those that are damaged, something was said."""
     if total.records != state.records:
         yield f"the snapshot has {_records(total.records)}, and had {state.records} when it was written"
@@ -96,7 +96,7 @@ def _records(count: int) -> str:
     return f"{count} record" if count == 1 else f"{count} records"
 
 
-_LOOKS: Final = 20
+_ATTEMPTS_MAX: Final = 20
 """While a process writes, what is read of the write-ahead log may be of two moments, and look damaged at a frame that
 was just being written. By the next look it is written."""
 
@@ -111,7 +111,7 @@ def faults(directory: Path) -> Iterator[str]:
     if not found:
         at_least = acknowledged(directory)  # before a process that runs can write more
         try:
-            with closing(read_only(directory)) as connection:
+            with closing(connect_read_only(directory)) as connection:
                 check_version(connection, directory)
                 yield from _faults_of_database(connection, at_least)
         except (sqlite3.Error, UnicodeDecodeError) as error:
@@ -120,20 +120,20 @@ def faults(directory: Path) -> Iterator[str]:
             yield f"{DATABASE} cannot be read: {error}"
 
 
-def misnaming(directory: Path) -> str | None:
+def name_mismatch(directory: Path) -> str | None:
     """In the middle of a sentence, that no replica will start here: the directory bears the name of another one.
 
     None when it is damaged, too, so that nothing tells whose it is; raises OSError when it cannot be read.
     """
     if not is_named_for_a_replica(directory):
         return None
-    with suppress(sqlite3.Error, UnicodeDecodeError), closing(read_only(directory)) as connection:
+    with suppress(sqlite3.Error, UnicodeDecodeError), closing(connect_read_only(directory)) as connection:
         found = identity_of(connection)
-        return None if found is None else of_another_replica(found, directory.absolute().name)
+        return None if found is None else owner_mismatch(found, directory.absolute().name)
     return None
 
 
-def of_another_replica(found: Identity, name: str) -> str | None:
+def owner_mismatch(found: Identity, name: str) -> str | None:
     """In the middle of a sentence, that it is the directory of another replica than `name`; None when it is not."""
     if found.replica == name:
         return None
@@ -161,12 +161,12 @@ def _fault_of_wal(directory: Path) -> str | None:
     """What is there at two looks; meanwhile we read, so that the log is not begun anew time and again."""
     with ExitStack() as reading:
         with suppress(sqlite3.Error, UnicodeDecodeError, FileNotFoundError):
-            connection = reading.enter_context(closing(read_only(directory)))
+            connection = reading.enter_context(closing(connect_read_only(directory)))
             connection.execute("BEGIN")
-            if is_seen_to_its_end(connection, directory / WAL):
+            if is_fully_visible(connection, directory / WAL):
                 return None
         before = None
-        for _ in range(_LOOKS):
+        for _ in range(_ATTEMPTS_MAX):
             fault = fault_in(directory / WAL)
             if fault is None or fault == before:
                 return fault
@@ -210,4 +210,6 @@ def _faults_of_database(connection: sqlite3.Connection, at_least: int | None) ->
         yield from faults_of_state(state)
     yield from faults_of_log(entry_rows(connection), state)
     yield from faults_of_records(record_rows(connection), state)
-    yield from (f"record {shown(name)} of the snapshot is not text" for name in records_of_other_types(connection))
+    yield from (
+        f"record {quoted_name(name)} of the snapshot is not text" for name in records_of_other_types(connection)
+    )

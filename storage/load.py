@@ -5,18 +5,20 @@ from collections.abc import Iterator
 from messages.consensus import Restored, RestoredChunk
 from messages.ids import DiskId, LogIndex
 from messages.snapshot import Chunk
-from storage.row_reader import PART_BYTES_MAX, Stored
+from storage.row_reader import PART_BYTES_MAX, RowReader
 from storage.rows import State
 
 
-def restored(stored: Stored, state: State, disk: DiskId, count_max: int) -> Iterator[RestoredChunk | Restored]:
+def load_durable_state(
+    stored: RowReader, state: State, disk: DiskId, count_max: int
+) -> Iterator[RestoredChunk | Restored]:
     """All of it, at most `count_max` records or entries a part; raises DamageError, or another StorageError."""
     if state.snapshot_index > 0:
         yield from _snapshot(stored, state, count_max)
     yield from _log(stored, state, disk, count_max)
 
 
-def _snapshot(stored: Stored, state: State, count_max: int) -> Iterator[RestoredChunk]:
+def _snapshot(stored: RowReader, state: State, count_max: int) -> Iterator[RestoredChunk]:
     """At least one part; the last is done."""
     offset, after, done = 0, "", False
     while not done:
@@ -36,7 +38,7 @@ def _snapshot(stored: Stored, state: State, count_max: int) -> Iterator[Restored
         after = records[-1][0] if records else after
 
 
-def _log(stored: Stored, state: State, disk: DiskId, count_max: int) -> Iterator[Restored]:
+def _log(stored: RowReader, state: State, disk: DiskId, count_max: int) -> Iterator[Restored]:
     """At least one part."""
     first, done = state.first_index, False
     while not done:

@@ -27,9 +27,9 @@ class Lock:
             raise StorageError(
                 f"{directory} is in use by {holder or 'another process'}; end that first, or name another RAFT_DATA."
             ) from None
-        self._say_who(me)
+        self._write_owner(me)
 
-    def _say_who(self, me: NodeId) -> None:
+    def _write_owner(self, me: NodeId) -> None:
         """For people; a full disk has no room for it, and holds the lock as well."""
         with contextlib.suppress(OSError):
             os.ftruncate(self._descriptor, 0)

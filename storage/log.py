@@ -6,10 +6,10 @@ from typing import Final
 
 from messages.entry import Entry
 from messages.ids import LogIndex, Term
-from storage.row_reader import PART_BYTES_MAX, Stored
+from storage.row_reader import PART_BYTES_MAX, RowReader
 from storage.rows import State, entry_row
 from storage.schema import PAGE_BYTES
-from storage.term_index import Terms
+from storage.term_index import TermIndex
 from storage.vacuum import pages_in_use
 
 DROPPED_BYTES: Final = 1_000_000
@@ -24,16 +24,16 @@ _DROPPED_AT_ONCE: Final = 8
 class Log:
     """Entries from `first` on; those behind the ones that are durable wait in memory."""
 
-    def __init__(self, stored: Stored, state: State, runs: Iterable[tuple[int, int]]) -> None:
-        """What is durable; `runs` are those of the terms (`Terms`)."""
+    def __init__(self, stored: RowReader, state: State, runs: Iterable[tuple[int, int]]) -> None:
+        """What is durable; `runs` are those of the terms (`TermIndex`)."""
         self._stored: Final = stored
-        self._terms = Terms(runs, state.last_index)
+        self._terms = TermIndex(runs, state.last_index)
         self._first = state.first_index
         self._kept = state.last_index
         """Up to here, entries from `first` on are in the database; behind it, what is there is not the log any more."""
         self._tail: list[Entry] = []
         """Those behind it; the first of them may be dropped already."""
-        self._is_other = False
+        self._is_replaced = False
         """Whether nothing in the database is of this log."""
 
     @property
@@ -77,13 +77,13 @@ class Log:
         self._first = first
         self._terms.drop(first)
 
-    def begin_anew(self, last_included: LogIndex) -> None:
+    def reset(self, last_included: LogIndex) -> None:
         """There are no entries; the next will follow `last_included`."""
         self._tail = []
         self._kept = last_included
         self._first = LogIndex(last_included + 1)
-        self._terms = Terms((), last_included)
-        self._is_other = True
+        self._terms = TermIndex((), last_included)
+        self._is_replaced = True
 
     def read(self, first: LogIndex, count_max: int) -> tuple[Entry, ...]:
         """At most `count_max` entries from `first` on, and not many more bytes of them than `PART_BYTES_MAX`."""
@@ -102,7 +102,7 @@ class Log:
         if self.is_truncated(durable):
             connection.execute("DELETE FROM entries WHERE log_index > ?", (self._kept,))
         rows = [entry_row(index, entry) for index, entry in enumerate(self._tail, self._kept + 1) if index >= first]
-        is_step_by_step = durable.first_index < first <= self._kept + 1 and not self._is_other
+        is_step_by_step = durable.first_index < first <= self._kept + 1 and not self._is_replaced
         if first > durable.first_index and not is_step_by_step:
             connection.execute("DELETE FROM entries WHERE log_index < ?", (first,))
         before = pages_in_use(connection) if is_step_by_step else 0
@@ -116,7 +116,7 @@ class Log:
         """All of it is durable."""
         self._kept = self.last
         self._tail = []
-        self._is_other = False
+        self._is_replaced = False
 
 
 def _drop(connection: sqlite3.Connection, start: LogIndex, end: LogIndex, pages: int) -> LogIndex:

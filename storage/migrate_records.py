@@ -9,8 +9,8 @@ from typing import Final
 
 from actors.ports import DiskFullError
 from storage.connection import record_rows
-from storage.disk_space import ROOM_BYTES
-from storage.opening import Opened
+from storage.disk_space import RESERVE_BYTES
+from storage.opening import OpenDirectory
 from storage.rows import RecordRow, State, text_of
 from storage.schema import DATABASE, STAGED, WRITE_STAGED
 from storage.transactions import CHECKPOINT_BYTES, Transactions
@@ -18,31 +18,31 @@ from storage.transactions import CHECKPOINT_BYTES, Transactions
 _FORMER: Final = "SELECT 1 FROM sqlite_master WHERE name = 'records' AND sql LIKE '%WITHOUT ROWID%'"
 
 
-def give_names_a_tree(place: Opened, transactions: Transactions) -> None:
+def migrate_records_table(place: OpenDirectory, transactions: Transactions) -> None:
     """Copy the records into a table like today's, if theirs has names and contents in one tree.
 
     There, whoever looks for a name reads all long contents on his way. The copy is made step by step in the table
     `staged`, which any process drops if this one ends before it takes the place of the other; every release reads both.
     Without room for a copy, all stays as it is until the next start. Raises StorageError.
     """
-    if place.connection.execute(_FORMER).fetchone() is None or not _has_room(place):
+    if place.connection.execute(_FORMER).fetchone() is None or not _has_space_for_copy(place):
         return
-    copying = _Copying(place.connection, transactions)
+    copying = _TableCopy(place.connection, transactions)
     try:
         transactions.commit(copying.begin)
         while not copying.is_complete:
-            transactions.commit(copying.go_on)
+            transactions.commit(copying.copy_batch)
         transactions.commit(copying.end)
     except DiskFullError:
         return
 
 
-def _has_room(place: Opened) -> bool:
+def _has_space_for_copy(place: OpenDirectory) -> bool:
     size = (place.directory / DATABASE).stat().st_size
-    return shutil.disk_usage(place.directory).free >= size + ROOM_BYTES
+    return shutil.disk_usage(place.directory).free >= size + RESERVE_BYTES
 
 
-class _Copying:
+class _TableCopy:
     """The steps, each a transaction."""
 
     def __init__(self, connection: sqlite3.Connection, transactions: Transactions) -> None:
@@ -57,7 +57,7 @@ class _Copying:
         self._connection.execute(STAGED)
         return self._state, 0
 
-    def go_on(self) -> tuple[State, int]:
+    def copy_batch(self) -> tuple[State, int]:
         """Copy some records, in the order of their names."""
         written = 0
 

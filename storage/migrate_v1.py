@@ -5,7 +5,7 @@ from dataclasses import replace
 from typing import Final, TypeAlias
 
 from messages.ids import LogIndex, NodeId, Term
-from storage.rows import NOTHING, State, checksum_of, disks_from, text_of
+from storage.rows import INITIAL_STATE, State, checksum_of, disks_from, text_of
 from storage.schema import RECORDS, STATE, VERSION
 
 VERSION_1: Final = 1
@@ -25,11 +25,11 @@ def _state_from(row: _StateRow) -> State | None:
     term, voted_for, first_index, last_index, transactions, disks, checksum = row
     vote = None if voted_for is None else NodeId(text_of(voted_for))
     known = disks_from(disks)
-    says = (term, vote or "-", first_index, last_index, transactions, text_of(disks))
-    if checksum_of(*says) != checksum or known is None:
+    values = (term, vote or "-", first_index, last_index, transactions, text_of(disks))
+    if checksum_of(*values) != checksum or known is None:
         return None
     return replace(
-        NOTHING,
+        INITIAL_STATE,
         term=Term(term),
         voted_for=vote,
         first_index=LogIndex(first_index),

@@ -10,17 +10,25 @@ from typing import Final, TypeAlias
 
 from messages.ids import DiskId, NodeId
 from storage import schema
-from storage.connection import check_library, connected, identity_of, read_only, state_of, term_runs, version_of
-from storage.disk_space import WAL_BYTES_MAX, Room
+from storage.connection import (
+    check_library,
+    connect_read_only,
+    connect_with,
+    identity_of,
+    state_of,
+    term_runs,
+    version_of,
+)
+from storage.disk_space import WAL_BYTES_MAX, DiskFullDetector
 from storage.errors import DamageError, StorageError, is_damage, is_locked
-from storage.integrity import faults, of_another_replica
+from storage.integrity import faults, owner_mismatch
 from storage.lock import Lock
 from storage.migrate_v1 import VERSION_1, insert_state, migrate
 from storage.permissions import PRIVATE_FILE, make_private
 from storage.read_ahead import read_ahead
-from storage.rows import NOTHING, Identity, State
-from storage.wal_index import may_share
-from storage.watermark import Watermark, acknowledged, begin
+from storage.rows import INITIAL_STATE, Identity, State
+from storage.wal_index import can_share_index
+from storage.watermark import Watermark, acknowledged, create_watermark
 
 Connect: TypeAlias = Callable[[Path], sqlite3.Connection]
 
@@ -29,7 +37,7 @@ _DISK_BYTES: Final = 8
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Opened:
+class OpenDirectory:
     """A replica's directory in use: what to close in the end, and what was found."""
 
     directory: Path
@@ -37,7 +45,7 @@ class Opened:
     lock: Lock
     watermark: Watermark
     connection: sqlite3.Connection
-    room: Room
+    disk_full: DiskFullDetector
     state: State
     term_runs: list[tuple[int, int]]
     is_checkpointed: bool
@@ -50,11 +58,11 @@ class Opened:
         self.lock.release()
 
 
-def for_writing(path: Path, factory: type[sqlite3.Connection] = sqlite3.Connection) -> sqlite3.Connection:
+def connect_for_writing(path: Path, factory: type[sqlite3.Connection] = sqlite3.Connection) -> sqlite3.Connection:
     """Connect so that a transaction that was committed is durable."""
     # psow: nothing is written twice to fill up a sector of the disk, which storage/wal.py relies on.
-    connection = connected(path, "mode=rw&psow=1", factory)
-    is_shared = may_share(path.parent)
+    connection = connect_with(path, "mode=rw&psow=1", factory)
+    is_shared = can_share_index(path.parent)
     if not is_shared:
         with suppress(OSError):  # there may be no room for an empty file when the next process looks for it
             (path.parent / schema.SHARED).touch(PRIVATE_FILE)
@@ -79,7 +87,7 @@ def for_writing(path: Path, factory: type[sqlite3.Connection] = sqlite3.Connecti
     return connection
 
 
-def checkpoint(connection: sqlite3.Connection, room: Room) -> bool:
+def checkpoint(connection: sqlite3.Connection, disk_full: DiskFullDetector) -> bool:
     """Copy pages from the write-ahead log to where they belong; False when there is no room for them.
 
     We do it ourselves, because SQLite does not tell of errors when it does. Raises sqlite3.Error.
@@ -87,22 +95,22 @@ def checkpoint(connection: sqlite3.Connection, room: Room) -> bool:
     try:
         connection.execute("PRAGMA wal_checkpoint(PASSIVE)").fetchall()
     except sqlite3.Error as error:
-        if room.is_lacking(error):
+        if disk_full.is_disk_full(error):
             return False
         raise
     return True
 
 
-def opened(
+def open_directory(
     directory: Path, me: NodeId, members: tuple[NodeId, ...] | None, connect: Connect, version: int = schema.VERSION
-) -> Opened:
+) -> OpenDirectory:
     """Open the directory of one replica; raises StorageError, having changed nothing that was there.
 
     `members` are those of its cluster; None where the directory is to say it, which then must have been used before.
     A new one gets tables of `version`.
     """
     try:
-        return _opened(directory, me, members, connect, version)
+        return _open_directory(directory, me, members, connect, version)
     except StorageError:
         raise
     except (sqlite3.Error, UnicodeDecodeError) as error:
@@ -124,13 +132,15 @@ def opened(
         raise StorageError(f"{where} cannot be used as, or in, a data directory: {reason}.") from None
 
 
-def _opened(directory: Path, me: NodeId, members: tuple[NodeId, ...] | None, connect: Connect, version: int) -> Opened:
+def _open_directory(
+    directory: Path, me: NodeId, members: tuple[NodeId, ...] | None, connect: Connect, version: int
+) -> OpenDirectory:
     check_library()
     schema.make_directory(directory)
     with ExitStack() as undo:
         lock = Lock(directory, me)
         undo.callback(lock.release)
-        if _was_never_begun(directory):
+        if _is_unused(directory):
             if members is None:
                 raise StorageError(f"{directory} was never used, so it does not say who belongs to its cluster.")
             identity = Identity(replica=me, members=members, disk=DiskId(secrets.token_hex(_DISK_BYTES)))
@@ -157,23 +167,23 @@ def _opened(directory: Path, me: NodeId, members: tuple[NodeId, ...] | None, con
         assert state is not None, "it was looked at a moment ago, under the lock"
         watermark.write(state.transactions)
         schema.sync(directory)
-        room = Room(directory)
-        place = Opened(
+        disk_full = DiskFullDetector(directory)
+        place = OpenDirectory(
             directory=directory,
             identity=identity,
             lock=lock,
             watermark=watermark,
             connection=connection,
-            room=room,
+            disk_full=disk_full,
             state=state,
             term_runs=term_runs(connection),
-            is_checkpointed=checkpoint(connection, room),
+            is_checkpointed=checkpoint(connection, disk_full),
         )
         undo.pop_all()
         return place
 
 
-def _was_never_begun(directory: Path) -> bool:
+def _is_unused(directory: Path) -> bool:
     """Whether nothing was ever kept there: nothing is there, or a process came no further than noting that."""
     names = schema.data_files(directory)
     return not names or (names == (schema.ACKNOWLEDGED,) and not acknowledged(directory))
@@ -195,20 +205,20 @@ def _create(directory: Path, identity: Identity, version: int) -> None:
         for table in schema.TABLES:
             connection.execute(table)
         connection.execute("INSERT INTO identity VALUES (1, ?, ?, ?, ?)", identity.row())
-        insert_state(connection, NOTHING)
+        insert_state(connection, INITIAL_STATE)
         connection.execute("COMMIT")
         connection.execute("PRAGMA journal_mode = WAL")
-    begin(directory)
+    create_watermark(directory)
     unfinished.rename(directory / schema.DATABASE)
     schema.sync(directory)
 
 
 def _identity(directory: Path, me: NodeId, members: tuple[NodeId, ...] | None) -> Identity:
     """Whose directory it is, and what tells it from any other; raises StorageError when it is somebody else's."""
-    with closing(read_only(directory)) as connection:
+    with closing(connect_read_only(directory)) as connection:
         found = identity_of(connection)
     assert found is not None, "it was looked at a moment ago, under the lock"
-    if (whose := of_another_replica(found, me)) is not None:
+    if (whose := owner_mismatch(found, me)) is not None:
         raise StorageError(f"{directory} {whose}.")
     if members is not None and found.members != members:
         raise StorageError(
@@ -220,7 +230,7 @@ def _identity(directory: Path, me: NodeId, members: tuple[NodeId, ...] | None) -
 
 def _check_kind(directory: Path, version: int) -> None:
     """Raise StorageError where a replica of the contract finds a cluster's log, or the other way round."""
-    with closing(read_only(directory)) as connection:
+    with closing(connect_read_only(directory)) as connection:
         found = version_of(connection)
     if (found in schema.VERSIONS_OF_CLUSTERS) != (version in schema.VERSIONS_OF_CLUSTERS):
         whose, cure = (

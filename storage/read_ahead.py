@@ -23,7 +23,7 @@ def read_ahead(path: Path) -> Iterator[None]:
     of a file loses all its POSIX locks on it, SQLite's too.
     """
     enough = Event()
-    thread = Thread(target=ask_for_all, args=(path, enough), name="read ahead", daemon=True)
+    thread = Thread(target=prefetch, args=(path, enough), name="read ahead", daemon=True)
     thread.start()
     try:
         yield
@@ -32,7 +32,7 @@ def read_ahead(path: Path) -> Iterator[None]:
         thread.join()
 
 
-def ask_for_all(path: Path, enough: Event) -> None:
+def prefetch(path: Path, enough: Event) -> None:
     """Ask the system for one part after another."""
     if not hasattr(os, "posix_fadvise"):
         return

@@ -12,7 +12,7 @@ from messages.ids import LogIndex
 from messages.snapshot import Record
 from storage.connection import entry_rows, record_rows
 from storage.errors import DamageError, StorageError
-from storage.rows import EntryRow, RecordRow, entry_from, first_damaged, record_from, shown
+from storage.rows import EntryRow, RecordRow, entry_from, first_damaged, quoted_name, record_from
 from storage.schema import DATABASE
 
 PART_BYTES_MAX: Final = 1_000_000
@@ -21,7 +21,7 @@ PART_BYTES_MAX: Final = 1_000_000
 _UNBOUNDED: Final = 2**63 - 1
 
 
-class Stored:
+class RowReader:
     """Reads entries and records from the database.
 
     Raises DamageError when one is not as it was written, and StorageError when they cannot be read.
@@ -78,7 +78,7 @@ class Stored:
             raise self._damaged_record(damaged)
 
     def _damaged_record(self, row: RecordRow) -> DamageError:
-        return self._damage(f"record {shown(row[0])} of the snapshot cannot be read: its checksum does not fit")
+        return self._damage(f"record {quoted_name(row[0])} of the snapshot cannot be read: its checksum does not fit")
 
     def records_are_missing(self, found: int, expected: int) -> DamageError:
         """All have been read, and not so many are there."""

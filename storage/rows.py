@@ -53,8 +53,8 @@ class Identity:
 
     def row(self) -> tuple[str, str, str, int]:
         """As it is written."""
-        says = (self.replica, " ".join(self.members), self.disk)
-        return *says, checksum_of(*says)
+        values = (self.replica, " ".join(self.members), self.disk)
+        return *values, checksum_of(*values)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -62,7 +62,7 @@ class State(Message):
     """Term and vote; where the log begins and ends; the snapshot; and which disks replicas are known to have.
 
     The snapshot includes the entries up to `snapshot_index`, of `snapshot_term`, and has so many `records`, which
-    `records_checksum` is over (`Total`); all four are 0 when there is none. `transactions` counts all that were ever
+    `records_checksum` is over (`RecordsChecksum`); all four are 0 when there is none. `transactions` counts all that were ever
     committed here.
     """
 
@@ -79,7 +79,7 @@ class State(Message):
 
     def row(self) -> tuple[int, str | None, int, int, int, int, int, int, int, str, int]:
         """As it is written."""
-        says = (
+        values = (
             self.term,
             self.voted_for,
             self.first_index,
@@ -91,10 +91,10 @@ class State(Message):
             self.transactions,
             _encode(dict(self.disks)).decode(),
         )
-        return *says, checksum_of(self.term, self.voted_for or "-", *says[2:])
+        return *values, checksum_of(self.term, self.voted_for or "-", *values[2:])
 
 
-NOTHING: Final = State(
+INITIAL_STATE: Final = State(
     term=Term(0),
     voted_for=None,
     first_index=LogIndex(1),
@@ -210,7 +210,7 @@ def _as_bytes(content: str) -> bytes:
 
 def record_from(row: RecordRow) -> Record | None:
     """What a record's row says; None when it is not as it was written, or bears another name."""
-    if not is_whole(row):
+    if not is_intact(row):
         return None
     name, content = _bytes(row[0]), _bytes(row[1])
     try:
@@ -221,7 +221,7 @@ def record_from(row: RecordRow) -> Record | None:
         return None
 
 
-def is_whole(row: RecordRow) -> bool:
+def is_intact(row: RecordRow) -> bool:
     """Whether a record's row is as it was written."""
     name, content, checksum = row
     return record_checksum(_bytes(name), _bytes(content)) == checksum
@@ -233,7 +233,7 @@ def first_damaged(rows: Iterable[RecordRow]) -> RecordRow | None:
     for row in rows:
         name, content, checksum = row
         if type(name) is not bytes or type(content) is not bytes:
-            if not is_whole(row):
+            if not is_intact(row):
                 return row
         elif crc32(content, crc32(b"%d %b " % (len(name), name))) != checksum:
             return row
@@ -254,15 +254,15 @@ def record_checksum(name: bytes, content: bytes) -> int:
     return zlib.crc32(content, zlib.crc32(b"%d %b " % (len(name), name)))
 
 
-def shown(name: object) -> str:
+def quoted_name(name: object) -> str:
     """A record's name in a sentence, as JSON; what is too long is cut."""
     text = _encode(_bytes(name).decode("utf-8", "replace")).decode()
     return text if len(text) <= _NAME_LENGTH_MAX else f'{text[: _NAME_LENGTH_MAX - 4]}..."'
 
 
-def checksum_of(*says: object) -> int:
+def checksum_of(*values: object) -> int:
     """CRC-32 of these as text, with a space between them."""
-    return zlib.crc32(" ".join(map(str, says)).encode("utf-8", "surrogateescape"))
+    return zlib.crc32(" ".join(map(str, values)).encode("utf-8", "surrogateescape"))
 
 
 def text_of(value: object) -> str:

@@ -115,15 +115,15 @@ def data_files(directory: Path) -> tuple[str, ...]:
 
 def replicas_in(directory: Path) -> tuple[Path, ...]:
     """The directory itself when it is a replica's, or those of the replicas in it, in order; raises OSError."""
-    if _keeps_something(directory):
+    if _has_data(directory):
         return (directory,)
     if not directory.is_dir():
         return ()
     there = sorted(directory.iterdir())
-    return tuple(path for path in there if is_named_for_a_replica(path) and _keeps_something(path))
+    return tuple(path for path in there if is_named_for_a_replica(path) and _has_data(path))
 
 
-def _keeps_something(directory: Path) -> bool:
+def _has_data(directory: Path) -> bool:
     """Whether there is anything durable, or the system does not let anybody look: nothing is passed over in silence."""
     try:
         return bool(data_files(directory))

@@ -10,8 +10,8 @@ from typing import Final
 
 from messages.ids import LogIndex, Term
 from messages.snapshot import Change, Record
-from storage.checksum import Total
-from storage.row_reader import PART_BYTES_MAX, Stored
+from storage.checksum import RecordsChecksum
+from storage.row_reader import PART_BYTES_MAX, RowReader
 from storage.rows import RecordRow, State, record_row
 from storage.schema import PAGE_BYTES, WRITE_RECORD
 from storage.snapshot_staging import Staging
@@ -33,24 +33,24 @@ class Snapshot:
     `index` and `term` are those of the last entry that is included, 0 when there is no snapshot.
     """
 
-    def __init__(self, stored: Stored, state: State, staging: Staging) -> None:
+    def __init__(self, stored: RowReader, state: State, staging: Staging) -> None:
         """What is durable; `staging` takes the records of another one aside."""
         self._stored: Final = stored
         self.index = state.snapshot_index
         self.term = state.snapshot_term
-        self._total = Total(state.records, state.records_checksum)
+        self._total = RecordsChecksum(state.records, state.records_checksum)
         """Of what is durable."""
         self._changes: dict[str, str | None] = {}
         self._names: list[str] = []
         """Of the changes, in order, once somebody has read them."""
-        self.is_other = False
+        self.is_replaced = False
         """Whether no record that is in the database belongs to it."""
         self._staging: Final = staging
 
     @property
     def has_changed(self) -> bool:
         """Whether its records are other than those in the database."""
-        return self.is_other or bool(self._changes)
+        return self.is_replaced or bool(self._changes)
 
     def save(self, last_included: LogIndex, term: Term, changes: tuple[Change, ...]) -> None:
         """It includes more, and some of its records have changed."""
@@ -67,7 +67,7 @@ class Snapshot:
         self.index, self.term = last_included, term
         self._changes = dict(records)
         self._names = []
-        self.is_other = True
+        self.is_replaced = True
 
     def read(self, offset: int, after: str, count_max: int) -> tuple[Record, ...]:
         """At most `count_max` records behind `after`, which is the last of the first `offset` ones, by name.
@@ -89,14 +89,14 @@ class Snapshot:
 
     def _merged(self, stored: Iterator[Record], after: str) -> Iterator[Record]:
         """By name: SQLite compares the bytes of UTF-8, whose order is that of the characters."""
-        if self.is_other:
+        if self.is_replaced:
             stored = iter(())
         self._names = self._names or sorted(self._changes)
         names = islice(self._names, bisect_right(self._names, after), None)
         changed = ((name, content) for name in names if (content := self._changes[name]) is not None)
         return merge((record for record in stored if record[0] not in self._changes), changed)
 
-    def write(self, connection: sqlite3.Connection) -> tuple[Total, int]:
+    def write(self, connection: sqlite3.Connection) -> tuple[RecordsChecksum, int]:
         """Bring the database up to date; what is there then, and about how many bytes were written.
 
         Raises sqlite3.Error, or DamageError when what is to be replaced is not as it was written.
@@ -104,21 +104,21 @@ class Snapshot:
         staging = self._staging
         if not self.has_changed:
             return self._total, 0
-        if not self.is_other:
+        if not self.is_replaced:
             total = copy(self._total)
             return total, self._change(connection, total, self._changes)
         staged = staging.write(connection)
-        total = staging.take_place(connection)
-        return total, staged + self._change(connection, total, staging.lacks(self._changes))
+        total = staging.replace_records(connection)
+        return total, staged + self._change(connection, total, staging.missing_changes(self._changes))
 
-    def _change(self, connection: sqlite3.Connection, total: Total, changes: dict[str, str | None]) -> int:
+    def _change(self, connection: sqlite3.Connection, total: RecordsChecksum, changes: dict[str, str | None]) -> int:
         """Change the records, and their total; about how many bytes were written."""
         names = sorted(changes)
-        for some in _lots(names):
+        for some in _padded_batches(names):
             old: list[RecordRow] = connection.execute(_OLD, some).fetchall()
             self._stored.check(old)
             total.remove(*[checksum for _, _, checksum in old])
-        for some in _lots([name for name in names if changes[name] is None]):
+        for some in _padded_batches([name for name in names if changes[name] is None]):
             connection.execute(_REMOVE, some)
         rows = [
             record_row(name, content, of_cluster=self._staging.of_cluster)
@@ -129,17 +129,17 @@ class Snapshot:
         total.add(*[checksum for _, _, checksum in rows])
         return _PAGES_OF_ONE * PAGE_BYTES * len(names) + sum(len(content) for _, content, _ in rows)
 
-    def committed(self, total: Total) -> None:
+    def committed(self, total: RecordsChecksum) -> None:
         """All of it is durable."""
         self._total = total
         self._changes = {}
         self._names = []
-        if self.is_other:
-            self._staging.took_place()
-        self.is_other = False
+        if self.is_replaced:
+            self._staging.records_replaced()
+        self.is_replaced = False
 
 
-def _lots(names: list[str]) -> Iterator[list[str | None]]:
+def _padded_batches(names: list[str]) -> Iterator[list[str | None]]:
     """Names for `_PLACES`, where None is the name of nothing."""
     for start in range(0, len(names), _AT_ONCE):
         some = names[start : start + _AT_ONCE]

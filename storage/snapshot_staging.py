@@ -6,7 +6,7 @@ from copy import copy
 from typing import Final
 
 from messages.snapshot import Record
-from storage.checksum import Total
+from storage.checksum import RecordsChecksum
 from storage.connection import version_of
 from storage.rows import record_row
 from storage.schema import PAGE_BYTES, STAGED, VERSIONS_OF_CLUSTERS, WRITE_STAGED
@@ -28,7 +28,7 @@ class Staging:
         self._contents: dict[str, str] = {}
         """By name: what is in the table, or will be with the next sync."""
         self._checksums: dict[str, int] = {}
-        self._total = Total()
+        self._total = RecordsChecksum()
         self._waiting: dict[str, tuple[str, bytes, int]] = {}
         """By name: the rows that are not in it yet."""
         self._is_there = connection.execute(_IS_THERE).fetchone() is not None
@@ -70,7 +70,7 @@ class Staging:
         self._is_stale = self._is_there
         self._contents = {}
         self._checksums = {}
-        self._total = Total()
+        self._total = RecordsChecksum()
         self._waiting.clear()
 
     def write(self, connection: sqlite3.Connection) -> int:
@@ -84,21 +84,21 @@ class Staging:
         connection.executemany(WRITE_STAGED, rows)
         return PAGE_BYTES + sum(len(name) + len(content) for name, content, _ in rows)
 
-    def take_place(self, connection: sqlite3.Connection) -> Total:
+    def replace_records(self, connection: sqlite3.Connection) -> RecordsChecksum:
         """Behind `write`: they are the records from now on; how many, and their checksum. Raises sqlite3.Error."""
         if not self._contents:
             connection.execute("DELETE FROM records")
-            return Total()
+            return RecordsChecksum()
         connection.execute("DROP TABLE records")
         connection.execute("ALTER TABLE staged RENAME TO records")
         return copy(self._total)
 
-    def lacks(self, changes: Mapping[str, str | None]) -> dict[str, str | None]:
+    def missing_changes(self, changes: Mapping[str, str | None]) -> dict[str, str | None]:
         """What has to change in them so that there is nothing but what `changes` say."""
         staged = self._contents
         if changes == staged:
             return {}  # which is seen at once, and so it mostly is
-        lacking = {name: says for name, says in changes.items() if says is None or staged.get(name) != says}
+        lacking = {name: values for name, values in changes.items() if values is None or staged.get(name) != values}
         return lacking | {name: None for name in staged if name not in changes}
 
     def committed(self) -> None:
@@ -107,7 +107,7 @@ class Staging:
         self._is_stale = False
         self._waiting.clear()
 
-    def took_place(self) -> None:
+    def records_replaced(self) -> None:
         """Likewise; and there is no such table any more."""
         self._is_there = False
         self._begin()

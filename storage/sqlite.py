@@ -12,14 +12,14 @@ from messages.entry import Entry, version_in
 from messages.ids import DiskId, LogIndex, NodeId, Term
 from messages.members import version_of
 from messages.snapshot import Change, Record
-from storage.checksum import Total
-from storage.disk_space import has_room, is_used_up
+from storage.checksum import RecordsChecksum
+from storage.disk_space import has_free_space, is_out_of_space
 from storage.errors import StorageError
-from storage.load import restored
+from storage.load import load_durable_state
 from storage.log import Log
-from storage.migrate_records import give_names_a_tree
-from storage.opening import Connect, Opened, for_writing, opened
-from storage.row_reader import Stored
+from storage.migrate_records import migrate_records_table
+from storage.opening import Connect, OpenDirectory, connect_for_writing, open_directory
+from storage.row_reader import RowReader
 from storage.rows import State
 from storage.schema import VERSION
 from storage.snapshot import Snapshot
@@ -27,7 +27,7 @@ from storage.snapshot_staging import Staging
 from storage.transactions import Transactions
 
 _IDENTIFY: Final = "UPDATE identity SET replica = ?, members = ?, disk = ?, checksum = ?"
-PUT_OFF: Final = 64
+SNAPSHOT_RETRY_TRANSACTIONS: Final = 64
 """A snapshot that found no room is tried again after so many transactions: it may take a while to find out."""
 
 
@@ -37,13 +37,13 @@ class SqliteStorage:
     `commits` and `entries_committed` count what this process committed: how well commits are shared (group commit).
     """
 
-    def __init__(self, place: Opened) -> None:
+    def __init__(self, place: OpenDirectory) -> None:
         """Made by `open`."""
         self._place: Final = place
         self._connection: Final = place.connection
         self._transactions: Final = Transactions(place)
-        give_names_a_tree(place, self._transactions)
-        self._stored: Final = Stored(place.connection, place.directory)
+        migrate_records_table(place, self._transactions)
+        self._stored: Final = RowReader(place.connection, place.directory)
         self._log: Final = Log(self._stored, place.state, place.term_runs)
         self._staging: Final = Staging(place.connection)
         self._snapshot: Final = Snapshot(self._stored, place.state, self._staging)
@@ -51,9 +51,9 @@ class SqliteStorage:
         self._disks: Final = dict(place.state.disks)
         self._identity = self._durable_identity = place.identity
         self._is_dirty = False
-        self._has_aside = False
+        self._has_staged = False
         self._entries_committed = 0
-        self._put_off = 0
+        self._snapshot_delay = 0
         """So many transactions will do without the changes of the snapshot."""
 
     @classmethod
@@ -63,7 +63,7 @@ class SqliteStorage:
         *,
         me: NodeId,
         cluster: Collection[NodeId] | None,
-        connect: Connect = for_writing,
+        connect: Connect = connect_for_writing,
         version: int = VERSION,
     ) -> Self:
         """Open what replica `me` keeps under `directory`, or begin anew; `cluster` names all replicas, `me` or not.
@@ -73,7 +73,7 @@ class SqliteStorage:
         Raises StorageError with one sentence: it is in use, somebody else's, damaged (DamageError) or not to be used.
         """
         members = None if cluster is None else tuple(sorted({me, *cluster}))
-        place = opened(directory / me, me, members, connect, version)
+        place = open_directory(directory / me, me, members, connect, version)
         try:
             return cls(place)
         except StorageError:
@@ -100,7 +100,7 @@ class SqliteStorage:
 
         Parts of the snapshot, if there is one, then of the log, of which there is at least one; it names the disk.
         """
-        return restored(self._stored, self._transactions.durable, self._identity.disk, chunk)
+        return load_durable_state(self._stored, self._transactions.durable, self._identity.disk, chunk)
 
     def save_hard_state(self, term: Term, voted_for: NodeId | None) -> None:
         """Write term and vote; terms never go back, and a vote is never changed within a term (Raft §5.2)."""
@@ -149,7 +149,7 @@ class SqliteStorage:
         if not all(name for name, _ in records):
             raise AssertionError("records have names")
         self._staging.add(offset, records)
-        self._has_aside = True
+        self._has_staged = True
 
     def install_snapshot(self, last_included: LogIndex, term: Term, records: tuple[Record, ...]) -> None:
         """Begin anew with a snapshot whose last entry is of `term`, and an empty log."""
@@ -158,12 +158,12 @@ class SqliteStorage:
         self._snapshot.install(last_included, term, records)
         if (configuration := configuration_in(records)) is not None:
             self._transactions.need(version_of(configuration))
-        self._log.begin_anew(last_included)
+        self._log.reset(last_included)
         self._is_dirty = True
 
     def needs_sync(self) -> bool:
         """Whether anything that was written is not durable yet."""
-        return self._is_dirty or self._has_aside
+        return self._is_dirty or self._has_staged
 
     def first_index(self) -> LogIndex:
         """The index of the first entry that is kept; when there is none, one more than the last index."""
@@ -208,8 +208,8 @@ class SqliteStorage:
         if self._is_dirty:
             self._commit()
             self._is_dirty = False
-        self._write_aside()
-        self._has_aside = False
+        self._sync_staging()
+        self._has_staged = False
 
     def close(self) -> None:
         """Let others use the directory; what was not synced is gone."""
@@ -217,32 +217,32 @@ class SqliteStorage:
 
     def _commit(self) -> None:
         """All but what is aside, and but the changes of the snapshot where there is no room for them."""
-        if not (self._put_off and self._snapshot_can_wait):
+        if not (self._snapshot_delay and self._snapshot_can_wait):
             try:
                 self._commit_all()
             except DiskFullError:
-                if not self._snapshot_can_wait or not is_used_up(self._place.directory):
+                if not self._snapshot_can_wait or not is_out_of_space(self._place.directory):
                     raise
-                self._put_off = PUT_OFF
+                self._snapshot_delay = SNAPSHOT_RETRY_TRANSACTIONS
             else:
                 return
         self._transactions.commit(self._write_all_but_snapshot)
         self._log_is_durable()
-        self._put_off -= 1
+        self._snapshot_delay -= 1
 
     @property
     def _snapshot_can_wait(self) -> bool:
         """Whether it has changed, and the log that is in the database says all that it would."""
-        return not self._snapshot.is_other and self._snapshot.index > self._transactions.durable.snapshot_index
+        return not self._snapshot.is_replaced and self._snapshot.index > self._transactions.durable.snapshot_index
 
     def _commit_all(self) -> None:
         transactions = self._transactions
-        gives_back = self._log.first > transactions.durable.first_index
-        removes = gives_back or self._log.is_truncated(transactions.durable) or self._snapshot.has_changed
-        transactions.commit(self._write, gives_back=gives_back, removes=removes)
+        shrinks = self._log.first > transactions.durable.first_index
+        removes = shrinks or self._log.is_truncated(transactions.durable) or self._snapshot.has_changed
+        transactions.commit(self._write, shrinks=shrinks, removes=removes)
         self._log_is_durable()
-        self._snapshot.committed(Total(transactions.durable.records, transactions.durable.records_checksum))
-        self._put_off = 0
+        self._snapshot.committed(RecordsChecksum(transactions.durable.records, transactions.durable.records_checksum))
+        self._snapshot_delay = 0
 
     def _log_is_durable(self) -> None:
         self._entries_committed += self._log.waiting
@@ -255,7 +255,7 @@ class SqliteStorage:
         first, written = self._log.write(self._connection, durable, durable.first_index)
         self._write_identity()
         state = replace(
-            self._state(first, Total(durable.records, durable.records_checksum)),
+            self._state(first, RecordsChecksum(durable.records, durable.records_checksum)),
             snapshot_index=durable.snapshot_index,
             snapshot_term=durable.snapshot_term,
         )
@@ -273,10 +273,10 @@ class SqliteStorage:
         if self._identity is not self._durable_identity:
             self._connection.execute(_IDENTIFY, self._identity.row())
 
-    def _write_aside(self) -> None:
+    def _sync_staging(self) -> None:
         """Behind all else, and only while much room is left, for promises need some; otherwise it is given up."""
         staging = self._staging
-        if staging.needs_write and not has_room(self._place.directory):
+        if staging.needs_write and not has_free_space(self._place.directory):
             staging.give_up(leave=False)
         if staging.needs_write:
             try:
@@ -291,7 +291,7 @@ class SqliteStorage:
         written = self._staging.write(self._connection)
         return replace(self._transactions.durable, transactions=self._transactions.durable.transactions + 1), written
 
-    def _state(self, first: LogIndex, total: Total) -> State:
+    def _state(self, first: LogIndex, total: RecordsChecksum) -> State:
         """What the row of the table state will say."""
         term, voted_for = self._hard_state
         return State(

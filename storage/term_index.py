@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from messages.ids import LogIndex, Term
 
 
-class Terms:
+class TermIndex:
     """Says the term of any entry without reading it; knows where the log ends."""
 
     def __init__(self, runs: Iterable[tuple[int, int]], last: LogIndex) -> None:

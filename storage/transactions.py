@@ -9,10 +9,10 @@ from typing import Final, NoReturn, TypeAlias
 from actors.ports import DiskFullError
 from storage.connection import version_of
 from storage.errors import DamageError, StorageError
-from storage.opening import Opened, checkpoint
+from storage.opening import OpenDirectory, checkpoint
 from storage.rows import State
 from storage.schema import DATABASE, PAGE_BYTES, VERSION_OF_CLUSTERS, VERSIONS_OF_CLUSTERS, WAL
-from storage.vacuum import free_pages, give_back
+from storage.vacuum import free_pages, shrink_file
 from storage.wal import bytes_in
 
 CHECKPOINT_BYTES: Final = 4_000_000
@@ -31,7 +31,7 @@ class Transactions:
     `durable` is what the last one left; `commits` counts those of this process.
     """
 
-    def __init__(self, place: Opened) -> None:
+    def __init__(self, place: OpenDirectory) -> None:
         self._place: Final = place
         self._connection: Final = place.connection
         self.durable: State = place.state
@@ -51,15 +51,15 @@ class Transactions:
         """What is written next is of that version, if it is newer than all before."""
         self._needed = max(self._needed, version)
 
-    def commit(self, write: Write, *, gives_back: bool = False, removes: bool = True) -> None:
-        """What `write` writes is durable, and counts; if `gives_back`, the file may become a little shorter, too.
+    def commit(self, write: Write, *, shrinks: bool = False, removes: bool = True) -> None:
+        """What `write` writes is durable, and counts; if `shrinks`, the file may become a little shorter, too.
 
         Unless it `removes` anything, no pages become free, and nobody has to count them.
         Raises DiskFullError when there was no room: nothing changed. Raises StorageError after any other failure, which
         is the last one: after a failed fsync nobody knows what is durable, and another that succeeds proves nothing.
         """
         try:
-            self.durable = self._committed(write, gives_back=gives_back, removes=removes)
+            self.durable = self._committed(write, shrinks=shrinks, removes=removes)
         except sqlite3.Error as error:
             self._give_up(error)
         except DamageError as error:
@@ -68,7 +68,7 @@ class Transactions:
         self.commits += 1
         self._checkpoint_if_due()
 
-    def _committed(self, write: Write, *, gives_back: bool, removes: bool) -> State:
+    def _committed(self, write: Write, *, shrinks: bool, removes: bool) -> State:
         """Everything in one transaction; what is durable then."""
         execute = self._connection.execute
         execute("BEGIN IMMEDIATE")
@@ -77,8 +77,8 @@ class Transactions:
         free = free_pages(self._connection) if removes else 0
         state, written = write()
         pages = max(free_pages(self._connection) - free, 0) if removes else 0  # they are written, too
-        if gives_back:
-            pages += give_back(self._connection)
+        if shrinks:
+            pages += shrink_file(self._connection)
         execute(
             "UPDATE state SET term = ?, voted_for = ?, first_index = ?, last_index = ?, snapshot_index = ?, "
             "snapshot_term = ?, records = ?, records_checksum = ?, transactions = ?, disks = ?, checksum = ?",
@@ -91,7 +91,7 @@ class Transactions:
 
     def _give_up(self, error: sqlite3.Error) -> NoReturn:
         """For now, when the disk is full; otherwise for good."""
-        if not self._place.room.is_lacking(error):
+        if not self._place.disk_full.is_disk_full(error):
             self._fail(error)
         try:
             self._connection.rollback()
@@ -121,7 +121,7 @@ class Transactions:
         if self._bytes_since_checkpoint < CHECKPOINT_BYTES:
             return
         try:
-            if checkpoint(self._connection, self._place.room):
+            if checkpoint(self._connection, self._place.disk_full):
                 self._bytes_since_checkpoint = 0
         except sqlite3.Error as error:
             self._fail(error)

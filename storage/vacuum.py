@@ -31,7 +31,7 @@ def pages_of(connection: sqlite3.Connection) -> int:
     return count
 
 
-def give_back(connection: sqlite3.Connection) -> int:
+def shrink_file(connection: sqlite3.Connection) -> int:
     """Within a transaction, shorten the file a little, if too much of it is free; by how many pages, about.
 
     A file that was begun by version 1 stays as long as it is. Raises sqlite3.Error.

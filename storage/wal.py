@@ -190,7 +190,7 @@ _MORE: Final = 0x80
 """In a length: seven bits of each byte count, and the eighth says that another follows."""
 
 
-def is_seen_to_its_end(connection: sqlite3.Connection, path: Path) -> bool:
+def is_fully_visible(connection: sqlite3.Connection, path: Path) -> bool:
     """Whether nothing is behind what `connection`, which has begun a transaction, sees of the log at `path`.
 
     When it says no, that may have other reasons. Raises sqlite3.Error, or OSError when the log cannot be read.

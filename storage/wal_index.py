@@ -10,7 +10,7 @@ import sys
 from pathlib import Path
 from typing import Final
 
-from storage.disk_space import is_used_up
+from storage.disk_space import is_out_of_space
 
 _BTRFS: Final = 0x9123683E
 _BCACHEFS: Final = 0xCA451A4E
@@ -21,9 +21,9 @@ _COPY_ON_WRITE: Final = frozenset({_BTRFS, _BCACHEFS, _NILFS})
 _STATFS_BYTES_MAX: Final = 1024
 
 
-def may_share(directory: Path) -> bool:
+def can_share_index(directory: Path) -> bool:
     """Whether the index may be in a shared file; if not, whoever writes keeps all others out. Raises OSError."""
-    return not _copies_on_write(directory) and not is_used_up(directory)
+    return not _copies_on_write(directory) and not is_out_of_space(directory)
 
 
 def _copies_on_write(directory: Path) -> bool:

@@ -11,7 +11,7 @@ from storage.permissions import PRIVATE_FILE
 from storage.schema import ACKNOWLEDGED
 
 _LINE: Final = re.compile(rb"(?P<count>[0-9]{20}) (?P<checksum>[0-9a-f]{8})\n")
-_LOOKS: Final = 10
+_ATTEMPTS_MAX: Final = 10
 
 
 class Watermark:
@@ -44,7 +44,7 @@ def acknowledged(directory: Path) -> int | None:
 
     Who reads while it is being written may see half of it, and looks again.
     """
-    for _ in range(_LOOKS):
+    for _ in range(_ATTEMPTS_MAX):
         try:
             content = (directory / ACKNOWLEDGED).read_bytes()
         except FileNotFoundError:
@@ -55,7 +55,7 @@ def acknowledged(directory: Path) -> int | None:
     return None
 
 
-def begin(directory: Path) -> None:
+def create_watermark(directory: Path) -> None:
     """Note, durably, that no transaction was acknowledged; raises OSError."""
     watermark = Watermark(directory)
     watermark.write(0)

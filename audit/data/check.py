@@ -8,7 +8,7 @@ from typing import Final
 from audit.data.directory import add_data_directory, for_each_replica, replicas_of, unreadable
 from audit.reading.files import ReadError
 from storage.errors import StorageError
-from storage.integrity import faults, misnaming
+from storage.integrity import faults, name_mismatch
 from util.installation import document
 
 _DESCRIPTION: Final = f"""\
@@ -40,7 +40,7 @@ def run(parsed: argparse.Namespace) -> int:
 def _check(directory: Path) -> int:
     try:
         found = [f"{directory}: damaged: {fault}." for fault in faults(directory)]
-        if (whose := misnaming(directory)) is not None:
+        if (whose := name_mismatch(directory)) is not None:
             found.append(f"{directory} {whose}.")
     except StorageError as error:
         raise ReadError(str(error)) from None

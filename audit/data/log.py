@@ -20,7 +20,7 @@ from audit.data.directory import (
 from audit.data.json_output import json_of
 from audit.data.table import table_of
 from audit.reading.files import ReadError
-from storage.connection import check_version, entry_rows, identity_of, read_only, record_rows, state_of
+from storage.connection import check_version, connect_read_only, entry_rows, identity_of, record_rows, state_of
 from storage.errors import StorageError
 from storage.integrity import faults_of_end, faults_of_files
 from storage.rows import entry_from, record_from
@@ -101,7 +101,7 @@ def _has_content(database: Path) -> bool:
 def _read(directory: Path, parsed: argparse.Namespace) -> StoredState:
     """Read the replica's state in one transaction, so that it is consistent while the replica is running."""
     first, last = parsed.first or 1, parsed.last or INDEX_MAX
-    with closing(read_only(directory)) as connection:
+    with closing(connect_read_only(directory)) as connection:
         check_version(connection, directory)
         connection.execute("BEGIN")
         return StoredState(

@@ -8,6 +8,7 @@ from structlog.typing import FilteringBoundLogger
 
 from actors.actor import Actor
 from actors.alarm import Alarm
+from actors.log_compaction import is_snapshot_due
 from actors.ports import Datagrams, Timer
 from actors.settings import Settings
 from kvstore.executor import BatchExecutor
@@ -166,8 +167,7 @@ class Store(Actor):
             if entry.batch is not UNSET and self._leading is None:
                 self._settle(entry.term, entry.batch.answers)
         if (
-            records.changed_entries >= self._settings.snapshot_entries
-            or records.changed_bytes >= self._settings.snapshot_bytes
+            is_snapshot_due(records.changed_entries, records.changed_bytes, self._settings)
             or records.changed_records >= SNAPSHOT_RECORDS
         ):
             size, changes = records.changed_bytes, records.take_changes()

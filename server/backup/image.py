@@ -21,8 +21,16 @@ from messages.members import Configuration
 from messages.snapshot import Record
 from server.backup.format import BackupError, Head, Row, encode_backup, encode_error
 from server.backup.import_replica import convert_replica
-from storage.connection import check_version, entry_rows, identity_of, read_only, record_rows, state_of, version_of
-from storage.rows import AS_BYTES, Identity, RecordRow, State, entry_from, is_whole, record_from, shown
+from storage.connection import (
+    check_version,
+    connect_read_only,
+    entry_rows,
+    identity_of,
+    record_rows,
+    state_of,
+    version_of,
+)
+from storage.rows import AS_BYTES, Identity, RecordRow, State, entry_from, is_intact, quoted_name, record_from
 from storage.schema import DATABASE, VERSIONS_OF_CLUSTERS
 
 ENTRY_TIMEOUT_S: Final = 10.0
@@ -68,7 +76,7 @@ def open_image(directory: Path, until: LogPosition | None = None) -> Iterator[Im
     """
     connection = None
     try:
-        connection = read_only(directory)
+        connection = connect_read_only(directory)
         check_version(connection, directory)
         state = _state(connection, directory, until)
         identity = identity_of(connection)
@@ -168,8 +176,8 @@ def _rows(
     changed[CONFIGURATION.encode()] = None
     found = 0
     for row in _record_rows(connection, directory):
-        if not is_whole(row):
-            raise BackupError(f"{directory} is damaged: the checksum of record {shown(row[0])} does not fit.")
+        if not is_intact(row):
+            raise BackupError(f"{directory} is damaged: the checksum of record {quoted_name(row[0])} does not fit.")
         found += 1
         name, content, _ = row
         if not name.isascii():
@@ -200,7 +208,7 @@ def _records(connection: sqlite3.Connection, directory: Path) -> Iterator[Record
     for row in _record_rows(connection, directory):
         record = record_from(row)
         if record is None:
-            raise BackupError(f"{directory} is damaged: the checksum of record {shown(row[0])} does not fit.")
+            raise BackupError(f"{directory} is damaged: the checksum of record {quoted_name(row[0])} does not fit.")
         yield record
 
 

@@ -16,7 +16,7 @@ from server.backup.format import BackupError, Row
 from server.backup.image import LogPosition
 from storage import SqliteStorage, StorageError
 from storage.adopt import adopt
-from storage.connection import read_only, state_of, version_of
+from storage.connection import connect_read_only, state_of, version_of
 from storage.schema import PRIVATE, VERSION_OF_CLUSTERS
 
 RESTORED: Final = "restored"
@@ -58,7 +58,7 @@ def restored_fingerprint(directory: Path) -> str:
     place = directory / RESTORED / _PLACEHOLDER_ID
     if not place.is_dir():
         return ""
-    with closing(read_only(place)) as connection:
+    with closing(connect_read_only(place)) as connection:
         state = state_of(connection)
     if state is None or not state.snapshot_index:
         raise StorageError(f"{directory / RESTORED} is not whole: restore the backup again, into a new directory.")
@@ -70,7 +70,7 @@ def restored_version(directory: Path) -> int:
     place = directory / RESTORED / _PLACEHOLDER_ID
     if not place.is_dir():
         return FIRST
-    with closing(read_only(place)) as connection:
+    with closing(connect_read_only(place)) as connection:
         return version_of(connection)
 
 

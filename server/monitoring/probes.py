@@ -22,7 +22,7 @@ from messages.state_machine import Apply
 from messages.store import StoreMessage
 from server.monitoring.histogram import Histogram
 from storage import SqliteStorage
-from storage.opening import Opened
+from storage.opening import OpenDirectory
 
 
 class CommitProbe:
@@ -147,7 +147,7 @@ class RequestProbe:
 class TimedStorage(SqliteStorage):
     """Notes how long each transaction took that became durable."""
 
-    def __init__(self, place: Opened) -> None:
+    def __init__(self, place: OpenDirectory) -> None:
         super().__init__(place)
         self.durations: Final = Histogram()
 

@@ -27,7 +27,7 @@ from messages.members import Member as member  # noqa: N813  # the other one is 
 from server.net.address import Address
 from server.net.errors import ClusterError
 from server.net.hello import MemberInfo
-from storage.atomic_file import keep
+from storage.atomic_file import write_atomically
 from storage.schema import PRIVATE, sync
 
 FILE: Final = "node.json"
@@ -179,7 +179,7 @@ class IdentityFile:
     def _write(self, content: _File) -> None:
         path = self.directory / FILE
         try:
-            keep(path, msgspec.json.encode(content) + b"\n")
+            write_atomically(path, msgspec.json.encode(content) + b"\n")
         except OSError as error:
             raise ClusterError(f"{path} cannot be written: {error.strerror}.") from None
 

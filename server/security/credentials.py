@@ -23,7 +23,7 @@ from server.net.errors import ClusterError
 from server.net.tls import CA_CERTIFICATE, CA_KEY, CERTIFICATE, KEY, PASSWORD_FILE
 from server.security.ca import disk_of, fingerprint, is_current, new_authority, new_key, proof_of, sign_certificate
 from server.security.provider import read_password
-from storage.atomic_file import FOR_ALL, FOR_ITS_OWNER, keep
+from storage.atomic_file import MODE_PRIVATE, MODE_PUBLIC, write_atomically
 from storage.schema import PRIVATE, sync
 
 LOOPBACK_NAMES: Final = ("localhost", "127.0.0.1", "::1")
@@ -105,7 +105,7 @@ class Credentials:
         """Keep what all members have; `authority.pem` comes last, so who has that has all."""
         self.store_password(cluster_secrets.password)
         self._keep(CA_KEY, cluster_secrets.authority_key)
-        self._keep(CA_CERTIFICATE, cluster_secrets.authority, FOR_ALL)
+        self._keep(CA_CERTIFICATE, cluster_secrets.authority, MODE_PUBLIC)
 
     def store_password(self, password: bytes) -> None:
         """Clients must give this from now on, and newcomers get it."""
@@ -129,7 +129,7 @@ class Credentials:
         self._of(KEY, disk_of)  # so that an unusable node key is not blamed on the authority's
         key = self._read(KEY)
         new = self._of(CA_KEY, lambda signer: sign_certificate(key, hosts, self.validity, authority, signer))
-        self._keep(CERTIFICATE, new, FOR_ALL)
+        self._keep(CERTIFICATE, new, MODE_PUBLIC)
         return True
 
     def _of(self, name: str, find: Callable[[bytes], T]) -> T:
@@ -146,9 +146,9 @@ class Credentials:
         except OSError as error:
             raise ClusterError(f"{self.folder / name} cannot be read: {(error.strerror or '').lower()}.") from None
 
-    def _keep(self, name: str, content: bytes, mode: int = FOR_ITS_OWNER) -> None:
+    def _keep(self, name: str, content: bytes, mode: int = MODE_PRIVATE) -> None:
         try:
-            keep(self.folder / name, content, mode)
+            write_atomically(self.folder / name, content, mode)
         except OSError as error:
             raise ClusterError(f"{self.folder / name} cannot be written: {error.strerror}.") from None
 

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from storage.opening import for_writing
+from storage.opening import connect_for_writing
 
 
 class Faulty(sqlite3.Connection):
@@ -41,7 +41,7 @@ class Connected:
         self._failing: Final = (statement, error_code)
 
     def __call__(self, path: Path) -> sqlite3.Connection:
-        connection = for_writing(path, Faulty)
+        connection = connect_for_writing(path, Faulty)
         assert isinstance(connection, Faulty)
         self.connections.append(connection)
         if self._failing[0]:

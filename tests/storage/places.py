@@ -11,7 +11,7 @@ from typing import Final
 
 from messages.ids import LogIndex, Term
 from storage import DamageError, SqliteStorage
-from storage.opening import Connect, for_writing
+from storage.opening import Connect, connect_for_writing
 from storage.schema import DATABASE
 from tests.actors.samples import ME, PEER, PEERS, index, puts
 from tests.storage.contract import Kept, joined
@@ -39,7 +39,7 @@ COMPACTED: Final = Kept(
 """What `compacted` does: the first entries are dropped."""
 
 
-def opened(directory: Path, connect: Connect = for_writing) -> SqliteStorage:
+def opened(directory: Path, connect: Connect = connect_for_writing) -> SqliteStorage:
     """The storage of ME, whose directory is `directory / ME`."""
     return SqliteStorage.open(directory, me=ME, cluster=PEERS, connect=connect)
 

@@ -6,7 +6,7 @@ from contextlib import closing
 
 import pytest
 
-from storage.read_ahead import ask_for_all
+from storage.read_ahead import prefetch
 from storage.schema import DATABASE, WAL
 from storage.sqlite import SqliteStorage
 
@@ -20,7 +20,7 @@ def test_all_of_a_file_is_asked_for_and_no_more_at_once_than_the_system_would_re
     path.write_bytes(b"x" * size)
     asked = []
     monkeypatch.setattr(os, "posix_fadvise", lambda _, start, length, __: asked.append((start, length)))
-    ask_for_all(path, threading.Event())
+    prefetch(path, threading.Event())
     covered = 0
     for start, length in asked:
         assert start == covered
@@ -30,7 +30,7 @@ def test_all_of_a_file_is_asked_for_and_no_more_at_once_than_the_system_would_re
 
 
 def test_a_file_that_is_not_there_is_nobodys_concern(tmp_path):
-    ask_for_all(tmp_path / "file", threading.Event())
+    prefetch(tmp_path / "file", threading.Event())
 
 
 @needs_advice
@@ -41,7 +41,7 @@ def test_a_system_that_refuses_reads_it_later(tmp_path, monkeypatch):
     path = tmp_path / "file"
     path.write_bytes(b"x")
     monkeypatch.setattr(os, "posix_fadvise", refuse)
-    ask_for_all(path, threading.Event())
+    prefetch(path, threading.Event())
 
 
 @needs_advice

@@ -14,7 +14,7 @@ from actors.ports import DiskFullError
 from messages.ids import Term
 from messages.snapshot import Record
 from storage import SqliteStorage
-from storage.disk_space import ROOM_BYTES, has_room
+from storage.disk_space import RESERVE_BYTES, has_free_space
 from storage.schema import DATABASE, WAL
 from tests.actors.samples import ME, PEER, index
 from tests.storage.contract import joined
@@ -166,7 +166,7 @@ def test_where_little_room_is_left_nothing_is_written_aside(place: Path, monkeyp
     with closing(opened(place)) as storage:
         stage(storage, RECORDS[:STEP])
         assert tables(replica) == before | {"staged"}
-        monkeypatch.setattr("storage.sqlite.has_room", lambda _: False)
+        monkeypatch.setattr("storage.sqlite.has_free_space", lambda _: False)
         storage.stage_records(STEP, RECORDS[STEP : 2 * STEP])
         storage.sync()
         assert tables(replica) == before, "what was there has made room"
@@ -185,7 +185,7 @@ def test_when_there_is_room_again_the_next_snapshot_is_written_aside(
     replica = compacted(place)
     with closing(opened(place)) as storage:
         with monkeypatch.context() as patched:
-            patched.setattr("storage.sqlite.has_room", lambda _: False)
+            patched.setattr("storage.sqlite.has_free_space", lambda _: False)
             stage(storage, RECORDS[:STEP])
         storage.stage_records(STEP, RECORDS[STEP : 2 * STEP])
         storage.sync()
@@ -228,12 +228,12 @@ def test_what_is_dropped_gives_its_pages_to_what_comes(place: Path) -> None:
     assert found_in(place) == COMPACTED
 
 
-@pytest.mark.parametrize(("free", "expected"), [(ROOM_BYTES, True), (ROOM_BYTES - 1, False)])
+@pytest.mark.parametrize(("free", "expected"), [(RESERVE_BYTES, True), (RESERVE_BYTES - 1, False)])
 def test_room_is_what_the_file_system_has_left(
     free: int, *, expected: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("shutil.disk_usage", {tmp_path: SimpleNamespace(free=free)}.__getitem__)
-    assert has_room(tmp_path) == expected
+    assert has_free_space(tmp_path) == expected
 
 
 # --- crashes -------------------------------------------------------------------------------------------------------

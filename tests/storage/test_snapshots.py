@@ -21,9 +21,9 @@ from messages.snapshot import Change
 from storage import SqliteStorage
 from storage.disk_space import WAL_BYTES_MAX
 from storage.log import DROPPED_BYTES
-from storage.opening import for_writing
+from storage.opening import connect_for_writing
 from storage.schema import DATABASE, PAGE_BYTES, WAL
-from storage.sqlite import PUT_OFF
+from storage.sqlite import SNAPSHOT_RETRY_TRANSACTIONS
 from storage.vacuum import PAGES_AT_ONCE, PAGES_FREE
 from tests.actors.samples import ME, OTHER, PEER, index, put, puts
 from tests.storage.contract import Kept, Model, entries_of, joined, records_of
@@ -196,7 +196,7 @@ def test_a_vote_waits_for_no_room_for_a_snapshot(
     place: Path, connected: Connected, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The log says what the snapshot would, so all else is durable, and the entries that it would let drop are kept."""
-    monkeypatch.setattr("storage.sqlite.is_used_up", lambda _: True)
+    monkeypatch.setattr("storage.sqlite.is_out_of_space", lambda _: True)
     compacted(place)
     with closing(opened(place, connected)) as storage:
         saved(storage)
@@ -207,15 +207,15 @@ def test_a_vote_waits_for_no_room_for_a_snapshot(
         without = replace(without, entries=(*COMPACTED.entries[:1], *puts(4, 3, first=5)))
         assert found_in(copied(place / ME, place / "killed").parent) == without
         assert (entries_of(storage), records_of(storage)) == (SAVED.entries, SAVED.records)
-        for term in range(5, 5 + PUT_OFF):
+        for term in range(5, 5 + SNAPSHOT_RETRY_TRANSACTIONS):
             assert joined(storage.restored()).snapshot == COMPACTED.snapshot
             storage.save_hard_state(Term(term), PEER)
             storage.sync()
-    assert found_in(place) == replace(SAVED, term=Term(4 + PUT_OFF), voted_for=PEER)
+    assert found_in(place) == replace(SAVED, term=Term(4 + SNAPSHOT_RETRY_TRANSACTIONS), voted_for=PEER)
 
 
 def test_where_nothing_finds_room_all_waits(place: Path, connected: Connected, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("storage.sqlite.is_used_up", lambda _: True)
+    monkeypatch.setattr("storage.sqlite.is_out_of_space", lambda _: True)
     compacted(place)
     with closing(opened(place, connected)) as storage:
         saved(storage)
@@ -263,7 +263,7 @@ def test_a_disk_that_is_full_now_and_then_changes_nothing_but_when_it_is_durable
 
 def quickly(path: Path) -> sqlite3.Connection:
     """Without waiting for the disk."""
-    connection = for_writing(path)
+    connection = connect_for_writing(path)
     connection.execute("PRAGMA synchronous = OFF")
     return connection
 

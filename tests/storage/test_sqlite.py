@@ -16,7 +16,7 @@ from messages.ids import DiskId, NodeId, Term
 from messages.versions import NEWEST
 from storage import SqliteStorage, StorageError
 from storage.disk_space import WAL_BYTES_MAX
-from storage.opening import for_writing
+from storage.opening import connect_for_writing
 from storage.row_reader import PART_BYTES_MAX
 from storage.schema import DATABASE, WAL
 from storage.transactions import CHECKPOINT_BYTES
@@ -324,7 +324,7 @@ def test_a_connection_that_cannot_be_set_up_is_closed(place: Path) -> None:
             super().close()
 
     with pytest.raises(sqlite3.OperationalError):
-        for_writing(kept(place) / DATABASE, Refusing)
+        connect_for_writing(kept(place) / DATABASE, Refusing)
     assert len(closed) == 1
 
 

@@ -16,9 +16,9 @@ import pytest
 
 from actors.ports import Storage
 from messages.ids import Term
-from storage.connection import read_only
+from storage.connection import connect_read_only
 from storage.schema import ACKNOWLEDGED, WAL
-from storage.wal import _summed, bytes_in, fault_in, is_seen_to_its_end
+from storage.wal import _summed, bytes_in, fault_in, is_fully_visible
 from tests.actors.samples import ME, OTHER, index, put, puts
 from tests.storage.contract import Kept, Model
 from tests.storage.places import IN_MEMORY, blanked, copied, flipped, found_in, opened
@@ -248,9 +248,9 @@ def note(count: int) -> bytes:
 
 
 def is_seen(replica: Path) -> bool:
-    with closing(read_only(replica)) as connection:
+    with closing(connect_read_only(replica)) as connection:
         connection.execute("BEGIN")
-        return is_seen_to_its_end(connection, replica / WAL)
+        return is_fully_visible(connection, replica / WAL)
 
 
 def test_a_log_that_sqlite_sees_to_its_end_is_not_summed_up_again(

@@ -12,8 +12,8 @@ import pytest
 from actors.ports import DiskFullError
 from messages.ids import Term
 from storage import SqliteStorage, StorageError
-from storage.connection import entry_rows, read_only, state_of
-from storage.disk_space import is_used_up
+from storage.connection import connect_read_only, entry_rows, state_of
+from storage.disk_space import is_out_of_space
 from storage.integrity import faults
 from storage.schema import DATABASE, SHARED, WAL
 from storage.transactions import CHECKPOINT_BYTES
@@ -27,7 +27,7 @@ from tests.storage.places import copied, opened
 def _alone(monkeypatch: pytest.MonkeyPatch) -> None:
     """As on btrfs."""
     for module in ("opening", "reading"):
-        monkeypatch.setattr(f"storage.{module}.may_share", lambda _: False)
+        monkeypatch.setattr(f"storage.{module}.can_share_index", lambda _: False)
 
 
 @pytest.mark.usefixtures("_alone")
@@ -43,7 +43,7 @@ def test_what_a_running_replica_wrote_is_read_in_a_copy(storage: SqliteStorage, 
     for number in range(1, 4):
         storage.append((put(1, str(number), value="v" * CHECKPOINT_BYTES),))
         storage.sync()
-        with closing(read_only(place / ME)) as connection:
+        with closing(connect_read_only(place / ME)) as connection:
             state = state_of(connection)
             assert state is not None
             assert state.last_index == number == len(list(entry_rows(connection)))
@@ -85,7 +85,7 @@ def test_who_reads_for_long_is_named_as_what_keeps_a_replica_out(
 def test_who_shares_reads_what_one_that_did_not_has_written(place: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The disk was full when the replica started, and there has been room since."""
     with monkeypatch.context() as patched:
-        patched.setattr("storage.opening.may_share", lambda _: False)
+        patched.setattr("storage.opening.can_share_index", lambda _: False)
         storage = opened(place)
     with closing(storage):
         storage.append(puts(1, 3))
@@ -102,7 +102,7 @@ def test_a_quota_that_is_used_up_is_a_full_disk(
 ) -> None:
     """The last time, there is room again by when it is looked."""
     looks = iter((True, True, False))
-    monkeypatch.setattr("storage.disk_space.is_used_up", lambda _: next(looks))
+    monkeypatch.setattr("storage.disk_space.is_out_of_space", lambda _: next(looks))
     storage.save_hard_state(Term(1), PEER)
     connected.last.fail("COMMIT", code, failures=3)
     for _ in range(3):
@@ -123,7 +123,7 @@ def test_a_write_that_fails_where_there_is_room_is_final(storage: SqliteStorage,
 def test_a_quota_that_is_used_up_puts_off_the_copying_of_pages(
     storage: SqliteStorage, connected: Connected, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("storage.disk_space.is_used_up", lambda _: True)
+    monkeypatch.setattr("storage.disk_space.is_out_of_space", lambda _: True)
     connected.last.fail("PRAGMA wal_checkpoint", sqlite3.SQLITE_IOERR_WRITE)
     for number in range(2):
         storage.append((put(1, str(number), value="v" * CHECKPOINT_BYTES),))
@@ -138,6 +138,6 @@ def test_only_want_of_room_is_want_of_room(
     def refuses(**_: object) -> None:
         raise OSError(number, "a failure for the test")
 
-    assert not is_used_up(place)
+    assert not is_out_of_space(place)
     monkeypatch.setattr("tempfile.TemporaryFile", refuses)
-    assert is_used_up(place) == expected
+    assert is_out_of_space(place) == expected

@@ -200,7 +200,7 @@ def test_who_was_removed_ends_also_where_the_disk_is_full(host: Host, monkeypatc
     def is_full(*_: object) -> None:
         raise OSError(errno.ENOSPC, "No space left on device")
 
-    monkeypatch.setattr(credentials, "keep", is_full)
+    monkeypatch.setattr(credentials, "write_atomically", is_full)
     host.hosting[A].leave()
     assert not (host.cluster.credentials[A].folder / "authority.key").exists()
 
