@@ -1,6 +1,6 @@
-"""What the actors, the replicas and the clients say to one another: plain data, no behaviour.
+"""Messages between actors, replicas and clients: plain data without behaviour.
 
-One module per receiver (`consensus`, `election_timer`, `log_store`, `replicator`, `socket_reader`,
-`state_machine`), whose union `<Receiver>Message` is all that the receiver handles; `timer` is what the runtime's timers
-tell; `wire` is what crosses the network, and `codec` its JSON.
+Each receiving actor has a module (`consensus`, `election_timer`, `gateway`, `log_store`, `replicator`, `socket_reader`,
+`state_machine`, `store`), whose union `<Receiver>Message` lists everything that the actor handles. `timer` has the
+timer expiry message, `wire` the messages that cross the network, and `codec` their JSON encoding.
 """

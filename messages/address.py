@@ -1,4 +1,4 @@
-"""Where a message can be sent. Messages hold data only; addresses are given to actors when they are built."""
+"""Actor addresses. Messages hold only data, so an actor gets the addresses it needs through its constructor."""
 
 from collections.abc import Callable
 from typing import Generic, Protocol, TypeVar
@@ -8,24 +8,24 @@ M_contra = TypeVar("M_contra", contravariant=True)
 
 
 class Address(Protocol[M_contra]):
-    """Anything that can be told a message: a running actor, a simulated mailbox, a test's probe."""
+    """A destination for messages: a running actor, a simulated mailbox or a test probe."""
 
     def tell(self, message: M_contra, /) -> None:
-        """Put `message` into the mailbox; never waits, never answers."""
+        """Put `message` into the mailbox, without blocking and without a reply."""
 
 
 class Forward(Generic[M]):
-    """An address given out before its actor exists, for actors that talk to each other."""
+    """A forward reference to an actor that does not exist yet, for actors that send messages to each other."""
 
     def __init__(self) -> None:
         self.tell: Callable[[M], None] = self._unbound
-        """What the actor's own address does: nothing stands between once it is bound."""
+        """The target's own `tell` once bound, so that forwarding adds no overhead."""
 
     def bind(self, target: Address[M]) -> None:
-        """Name the actor behind this address; once, and before anything is told to it."""
+        """Set the target actor. Must be called exactly once, before the first message is sent."""
         if self.tell != self._unbound:
             raise AssertionError("bound twice")
         self.tell = target.tell
 
     def _unbound(self, _message: M) -> None:
-        raise AssertionError("told before it was bound")
+        raise AssertionError("message sent before the address was bound")

@@ -1,14 +1,14 @@
-"""Long texts behind the JSON that they belong to, a byte for each character.
+"""Attachments: long strings stored as raw bytes after the JSON that they belong to.
 
-What clients of the Redis protocol store is any bytes, held as text of as many characters (Latin-1). JSON takes up to
-six bytes for one of them, and hundreds of milliseconds for 8 MB, in which nothing else happens in the process. So a
-text of `LONG` characters or more leaves only its length in the JSON, behind a character that no such text has:
+Redis clients store arbitrary bytes, held here as Latin-1 strings. JSON needs up to six bytes per character, and
+encoding 8 MB blocks the process for hundreds of milliseconds. So a string of `LONG` characters or more is replaced in
+the JSON by a placeholder: a character outside Latin-1, followed by the length.
 
 ```
-{"changes":[["k/0/0/picture","\uffff8000012"]],"answers":[]}<8,000,012 bytes><8 bytes: so many in all>\xff
+{"changes":[["k/0/0/picture","\uffff8000012"]],"answers":[]}<8,000,012 bytes><8 bytes: total attached size>\xff
 ```
 
-The last byte is none that JSON ends with, or any text in UTF-8.
+The last byte marks the presence of attachments: it never occurs in JSON or in UTF-8.
 """
 
 from collections.abc import Callable, Iterable
@@ -23,26 +23,26 @@ from messages.entry import Entry
 from messages.wire import Answers, AppendEntries, Forward, InstallSnapshot
 
 LONG: Final = 1024
-"""So many characters are worth it."""
+"""Minimum length, in characters, of a string that is sent as an attachment."""
 
-_PLACE: Final = "\uffff"
+_PLACEHOLDER: Final = "\uffff"
 _END: Final = b"\xff"
 _SIZE_BYTES: Final = 8
 
 M = TypeVar("M")
-Each: TypeAlias = Callable[[str], str]
-"""What becomes of a text."""
+Transform: TypeAlias = Callable[[str], str]
+"""A function that is applied to each string of a message and returns its replacement."""
 
 
 class Attached:
-    """Takes long texts out, in their order, and holds them as bytes."""
+    """A collector that extracts long strings from a message and keeps them as bytes, in order."""
 
     def __init__(self) -> None:
         self.parts: Final[list[bytes]] = []
         self.size = 0
 
     def take(self, text: str) -> str:
-        """What stands in the place of `text`; itself, where it is short, or more than bytes."""
+        """Attach `text` and return its placeholder; return `text` itself if it is short or not Latin-1."""
         if len(text) < LONG:
             return text
         try:
@@ -51,39 +51,39 @@ class Attached:
             return text
         self.parts.append(data)
         self.size += len(data)
-        return f"{_PLACE}{len(data)}"
+        return f"{_PLACEHOLDER}{len(data)}"
 
     def behind(self, json: bytes) -> tuple[bytes, ...]:
-        """All that is to be written, in pieces, which nobody has to copy before he needs it in one."""
+        """Return `json` followed by the attachments and trailer, as separate pieces so that nothing is copied early."""
         if not self.parts:
             return (json,)
         return json, *self.parts, self.size.to_bytes(_SIZE_BYTES, "big"), _END
 
 
-class _Detached:
-    """Puts them back."""
+class _AttachmentReader:
+    """A reader that replaces placeholders with the attached strings, in order."""
 
     def __init__(self, data: memoryview) -> None:
         self._data: Final = data
         self._next = 0
 
     def put(self, text: str) -> str:
-        """What `text` stands for; raises ValueError when nothing of the kind is attached."""
-        if not text.startswith(_PLACE):
+        """Return the attachment for a placeholder, or any other `text` unchanged; raise ValueError if it is missing."""
+        if not text.startswith(_PLACEHOLDER):
             return text
-        begin, self._next = self._next, self._next + int(text[len(_PLACE) :])
+        begin, self._next = self._next, self._next + int(text[len(_PLACEHOLDER) :])
         if not begin <= self._next <= len(self._data):
             raise ValueError("less is attached than is said")
         return str(self._data[begin : self._next], "latin-1")
 
     def check(self) -> None:
-        """Raise ValueError unless all of it was put back."""
+        """Raise ValueError unless all attached bytes were consumed."""
         if self._next != len(self._data):
             raise ValueError("more is attached than is said")
 
 
 def split(data: bytes) -> tuple[bytes, memoryview] | None:
-    """The JSON, and what is attached; None where nothing is."""
+    """Split `data` into the JSON and the attached bytes; return None if it has no attachments."""
     if not data.endswith(_END):
         return None
     end = len(data) - len(_END) - _SIZE_BYTES
@@ -92,18 +92,18 @@ def split(data: bytes) -> tuple[bytes, memoryview] | None:
 
 
 def restored(message: M, data: memoryview) -> M:
-    """The message whose long texts are in `data`; raises ValueError when they are not."""
-    detached = _Detached(data)
+    """Return `message` with its placeholders replaced from `data`; raise ValueError if the two do not match."""
+    detached = _AttachmentReader(data)
     whole = in_message(message, detached.put)
     detached.check()
     return whole
 
 
-# --- where long texts may be ---------------------------------------------------------------------------------------
+# --- fields with long strings --------------------------------------------------------------------------------------
 
 
 def has_long(message: object) -> bool:
-    """Whether there is anything to attach; this is asked of every message, so in plain loops, which are quickest."""
+    """Return True if `message` has a string to attach. Runs for every message, so it uses plain loops for speed."""
     if type(message) is AppendEntries:
         return any(entry.batch is not UNSET and _has_long_text(entry.batch.changes) for entry in message.entries)
     if type(message) is Batch:
@@ -133,7 +133,7 @@ def _has_long_call(calls: Iterable[Call | str]) -> bool:
 
 
 def long_characters(message: object) -> int:
-    """How many characters all that is to be attached has."""
+    """Return the total length of the strings in `message` that are long enough to be attached."""
     if not has_long(message):
         return 0
     found: list[int] = []
@@ -146,8 +146,8 @@ def long_characters(message: object) -> int:
     return sum(found)
 
 
-def in_message(message: M, each: Each) -> M:
-    """The same message, or batch, with other texts, which `each` is given in one and the same order."""
+def in_message(message: M, each: Transform) -> M:
+    """Return a copy of a message or batch with `each` applied to its attachable strings, always in the same order."""
     match message:
         case AppendEntries():
             return replace(message, entries=tuple(in_entry(entry, each) for entry in message.entries))
@@ -160,17 +160,17 @@ def in_message(message: M, each: Each) -> M:
             return replace(message, answers=tuple((number, each(answer)) for number, answer in message.answers))
         case Batch():
             changes = tuple((name, None if content is None else each(content)) for name, content in message.changes)
-            return replace(message, changes=changes)  # the answers in it are short
+            return replace(message, changes=changes)  # a batch only stores short replies
         case _:
             return message
 
 
-def in_entry(entry: Entry, each: Each) -> Entry:
-    """Likewise, for an entry; those of the contract stay as they are."""
+def in_entry(entry: Entry, each: Transform) -> Entry:
+    """Apply `each` to the strings of the entry's batch; an entry without a batch is returned unchanged."""
     return entry if entry.batch is UNSET else Entry(term=entry.term, batch=in_message(entry.batch, each))
 
 
-def _in_call(call: Call, each: Each) -> Call:
+def _in_call(call: Call, each: Transform) -> Call:
     arguments = tuple(map(each, call.arguments))
     if call.transaction is None:
         return replace(call, arguments=arguments)

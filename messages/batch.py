@@ -1,4 +1,4 @@
-"""What an entry of the log holds for clients of the Redis protocol: what their commands change, and were answered."""
+"""The payload of a log entry for Redis clients: the changes that their commands made, and the replies."""
 
 from dataclasses import dataclass
 
@@ -10,9 +10,9 @@ from messages.snapshot import Change
 
 @with_dataclass_fields
 class Answered(Struct, frozen=True, kw_only=True):
-    """What the request `number` of the node process `asker` was answered; None where that is too long to be kept.
+    """The reply to request `number` of the node process `asker`; `answer` is None if it is too long to be stored.
 
-    Text has a character for each byte (Latin-1).
+    Strings have one character per byte (Latin-1).
     """
 
     asker: str
@@ -22,9 +22,9 @@ class Answered(Struct, frozen=True, kw_only=True):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Batch(Message):
-    """Commands that a leader has worked out on all that was committed before: followers need know no command.
+    """The result of commands that the leader executed on the committed state, so followers execute no commands.
 
-    The answers are for the node that was asked, if it never hears them from the leader.
+    The replies are included for the node that forwarded the requests, in case it never gets them from the leader.
     """
 
     changes: tuple[Change, ...]

@@ -1,4 +1,4 @@
-"""What a client of the Redis protocol asks for, once its bytes are read."""
+"""Parsed requests of Redis clients."""
 
 from dataclasses import dataclass
 from typing import Final, Literal
@@ -8,12 +8,12 @@ from msgspec import UNSET, Struct, UnsetType
 from messages.message import Message, with_dataclass_fields
 
 OLD_MAX_S: Final = 5.0
-"""So old an answer may be at most where that was asked for."""
+"""Maximum staleness, in seconds, of a reply to a client that has allowed stale reads."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Watched(Message):
-    """A key of a database, and the number of its last change when it was looked at; `0` when there was no such key."""
+    """A key under WATCH. `number` identifies its last change at the time of the WATCH; `0` if the key did not exist."""
 
     db: int
     key: str
@@ -22,27 +22,29 @@ class Watched(Message):
 
 @with_dataclass_fields
 class Call(Struct, frozen=True, kw_only=True):
-    """One command: the database that its connection has selected, the version of RESP for the answer, name, arguments.
+    """One command: the selected database, the RESP version for the reply, and the command name with its arguments.
 
-    Text has a character for each byte (Latin-1).
+    Strings have one character per byte (Latin-1).
     """
 
     db: int
     protocol: Literal[2, 3]
     arguments: tuple[str, ...]
     transaction: "Transaction | None" = None
-    """What EXEC works out."""
+    """The queued commands that EXEC executes."""
     may_be_old: bool | UnsetType = UNSET
-    """Whether the node that is asked may answer from what it has applied, as after READONLY."""
+    """True if the receiving node may reply from its own applied state (a stale read), as after READONLY."""
     user: str | UnsetType = UNSET
-    """Who asks, if it is not `default`: whoever works it out knows what that user may."""
+    """The client's user name, unless it is `default`. The executing node checks this user's permissions."""
 
     waits_ms: int | UnsetType = UNSET
-    """For how long its client waits until there is something to take; 0: for ever."""
+    """Timeout of a blocking command in milliseconds; 0 blocks indefinitely."""
 
     @property
     def characters(self) -> int:
-        """How much it says, with one for each argument, so that what holds many calls can be bounded."""
+        """The total length of the arguments plus one for each, used to limit the size of queues and batches of
+        calls.
+        """
         characters = 0
         for argument in self.arguments:
             characters += len(argument) + 1
@@ -55,9 +57,9 @@ class Call(Struct, frozen=True, kw_only=True):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Transaction(Message):
-    """Calls that take effect together, if none of the watched keys has changed.
+    """Calls that execute atomically, provided that none of the watched keys has changed.
 
-    Where the node has an answer already, because no data is concerned, that stands in the place of the call.
+    A command that touches no data was already handled by the client's node; its encoded reply replaces the call.
     """
 
     watched: tuple[Watched, ...]

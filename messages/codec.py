@@ -1,4 +1,4 @@
-"""JSON datagrams to typed messages and back; the only place that knows the bytes."""
+"""Encoding of typed messages as JSON datagrams, and decoding with validation; the wire format is defined only here."""
 
 import re
 import zlib
@@ -9,13 +9,13 @@ from typing import Final, Literal, TypeAlias
 import msgspec
 
 from messages import attachments, sizes
-from messages.entry import Entry as Entry  # noqa: PLC0414  # programs that were written against `42d8799` may have it from here
+from messages.entry import Entry as Entry  # noqa: PLC0414  # re-exported for compatibility
 from messages.entry import version_in
 from messages.framing import ENVELOPE_BYTES as _ENVELOPE_BYTES
 from messages.framing import UDP, Framing
 from messages.ids import HEXADECIMAL, LogIndex, Term
 from messages.message import Message
-from messages.snapshot import Record as Record  # noqa: PLC0414  # likewise
+from messages.snapshot import Record as Record  # noqa: PLC0414  # re-exported for compatibility
 from messages.versions import FIRST, GUARD
 from messages.wire import (
     Answers,
@@ -41,27 +41,27 @@ from messages.wire import (
 )
 
 ENVELOPE_BYTES: Final = _ENVELOPE_BYTES
-"""More than everything in an AppendEntries or an answer, except entries and values, can take."""
+"""Upper bound, in bytes, on an AppendEntries or a reply, not counting entries and values."""
 
 DATAGRAM_BYTES_MAX: Final = UDP.frame_bytes_max
-"""What one UDP datagram over IPv4 can carry."""
+"""Maximum payload of a UDP datagram over IPv4, in bytes."""
 
 ENTRY_BYTES_MAX: Final = UDP.entry_bytes_max
-"""A larger entry could never be replicated over UDP."""
+"""Maximum size of a log entry in bytes: a larger one could not be replicated over UDP."""
 
 ENTRY_FRAME_BYTES: Final = sizes.ENTRY_FRAME_BYTES
 entry_bytes: Final = sizes.entry_bytes
 entry_bytes_bound: Final = sizes.entry_bytes_bound
 record_bytes: Final = sizes.record_bytes
 records_checksum: Final = sizes.records_checksum
-"""Whoever knows the bytes knows how many there are."""
+"""The size and checksum functions of `sizes`, also available from this module."""
 
 MID_BYTES_MAX: Final = 256
-"""A longer `MID`, as JSON writes it, is refused: any answer is to fit into a datagram."""
+"""Maximum size of a JSON-encoded `MID` in bytes, so that every reply fits into a datagram."""
 
 _STAMP_DIGITS_MAX: Final = 16
-_SEALED: Final = b'{"clock":%d,"crc":"%08x",'
-_find_seal: Final = re.compile(rb'{"clock":([0-9]{1,%d}),"crc":"([0-9a-f]{8})",' % _STAMP_DIGITS_MAX).match
+_STAMP_FORMAT: Final = b'{"clock":%d,"crc":"%08x",'
+_match_stamp: Final = re.compile(rb'{"clock":([0-9]{1,%d}),"crc":"([0-9a-f]{8})",' % _STAMP_DIGITS_MAX).match
 _GUARD: Final = GUARD.encode()
 _CRC: Final = b'"crc"'
 _CRC_MASK: Final = 0xFFFFFFFF
@@ -73,7 +73,7 @@ Reason: TypeAlias = Literal[
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Rejection(Message):
-    """Why a datagram is no message: `where` is a JSON path into it, `$` the whole; `detail` is for people."""
+    """The reason why a datagram is invalid: `where` is a JSON path (`$` is the root), and `detail` is readable text."""
 
     reason: Reason
     where: str
@@ -115,12 +115,12 @@ _decode_by_type: Final[dict[str, Callable[[bytes], Inbound]]] = {
 
 
 def encode(message: Outbound) -> bytes:
-    """The datagram of `message`."""
+    """Encode `message` as a JSON datagram, without clock or checksum."""
     return _encoder.encode(message)
 
 
 def framed(message: Outbound, clock: int, *, attaches: bool = True) -> bytes:
-    """`message` for a stream, stamped; with its long texts behind the JSON, if it `attaches` (`attachments`)."""
+    """Encode `message` as a stream frame with `clock` and a checksum; with `attaches`, long strings follow the JSON."""
     guard = _GUARD if isinstance(message, AppendEntries) and version_in(message.entries) > FIRST else b""
     if not attaches or not attachments.has_long(message):
         return stamped(encode(message) + guard, clock)
@@ -130,31 +130,31 @@ def framed(message: Outbound, clock: int, *, attaches: bool = True) -> bytes:
     checksum = _checksum(body, clock)
     for part in others:
         checksum = zlib.crc32(part, checksum)
-    return b"".join((_SEALED % (clock, checksum), body, *others))
+    return b"".join((_STAMP_FORMAT % (clock, checksum), body, *others))
 
 
 def stamped(datagram: bytes, clock: int) -> bytes:
-    """`datagram` with the sender's logical clock and a checksum as its first members; other programs may ignore both.
+    """Prepend the sender's logical clock and a checksum to the JSON object `datagram`; other programs may ignore both.
 
-    The checksum is the CRC-32 of all that follows, begun with the clock: a byte that changed on the way may well leave
-    JSON that says something else.
+    The checksum is the CRC-32 of the remaining bytes, seeded with the clock. It is needed because a byte corrupted in
+    transit may leave valid JSON with a different meaning.
     """
     body = datagram[1:]
-    return _SEALED % (clock, _checksum(body, clock)) + body
+    return _STAMP_FORMAT % (clock, _checksum(body, clock)) + body
 
 
 def stamp_of(datagram: bytes) -> int:
-    """The sender's logical clock in a datagram that was stamped, and says what was sent; else 0."""
-    sealed = _find_seal(datagram)
-    if sealed is not None:
-        clock = int(sealed[1])
-        if int(sealed[2], 16) == _checksum(memoryview(datagram)[sealed.end() :], clock):
+    """Return the sender's logical clock from `datagram`, or 0 if the stamp is missing or the checksum is wrong."""
+    stamp_match = _match_stamp(datagram)
+    if stamp_match is not None:
+        clock = int(stamp_match[1])
+        if int(stamp_match[2], 16) == _checksum(memoryview(datagram)[stamp_match.end() :], clock):
             return clock
     return _stamp_of_rewritten(datagram) if _CRC in datagram else 0
 
 
 def _stamp_of_rewritten(datagram: bytes) -> int:
-    """A network may have written the JSON anew, with other spaces, in another order: what it says must be the same."""
+    """Return the clock of a datagram whose JSON the network reformatted or reordered, or 0 if its content changed."""
     try:
         stamp = _stamp.decode(datagram)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
@@ -172,9 +172,9 @@ def _checksum(body: bytes | memoryview, clock: int) -> int:
 
 
 def decode(datagram: bytes, framing: Framing = UDP) -> Inbound | Rejection:
-    """The message in `datagram`, or why there is none; raises nothing, whatever the bytes are.
+    """Decode `datagram` into a message, or return a `Rejection`; never raises, whatever the input.
 
-    The bytes are read twice, for the type and then for the message: guessing the type first gains nothing.
+    The bytes are parsed twice, first for the type and then for the message: guessing the type is no faster.
     """
     if len(datagram) > framing.frame_bytes_max:
         return Rejection(reason="oversize", where="$", detail=f"{len(datagram)} bytes")
@@ -209,9 +209,9 @@ def _decode(datagram: bytes, framing: Framing) -> Inbound | Rejection:
     return _impossible(message, len(datagram), framing) or message
 
 
-def _invalid(sentence: str) -> Rejection:
-    """Split msgspec's sentence, 'what is wrong - at `path`', and name what was missed."""
-    detail, _, path = sentence.partition(" - at `")
+def _invalid(error: str) -> Rejection:
+    """Convert a msgspec validation error, 'problem - at `path`', into a `Rejection` with the matching reason."""
+    detail, _, path = error.partition(" - at `")
     where = path.removesuffix("`") or "$"
     if where == "$" and detail.startswith("Expected `object`"):
         return Rejection(reason="not_an_object", where=where, detail=detail)
@@ -221,7 +221,7 @@ def _invalid(sentence: str) -> Rejection:
 
 
 def _impossible(message: Inbound, size: int, framing: Framing) -> Rejection | None:
-    """What is well formed, but no replica that follows the protocol can have sent."""
+    """Reject a well-formed message that no sender following the protocol could have produced."""
     match message:
         case Get() | Put():
             return _impossible_request(message)
@@ -239,7 +239,7 @@ def _impossible(message: Inbound, size: int, framing: Framing) -> Rejection | No
 
 
 def _impossible_request(message: Get | Put) -> Rejection | None:
-    """What could never be answered."""
+    """Reject a client request that cannot be replied to: its sender name is invalid or its `MID` too long."""
     if not HEXADECIMAL.issuperset(message.src):
         return _invalid_name("$.src", message.src)
     if 6 * len(message.MID) > MID_BYTES_MAX and len(_encoder.encode(message.MID)) - len('""') > MID_BYTES_MAX:
@@ -252,7 +252,7 @@ def _invalid_name(where: str, name: str) -> Rejection:
 
 
 def _too_large(message: AppendEntries, size: int, entry_bytes_max: int) -> Rejection | None:
-    """An entry that no leader can have put into its log, because nobody could replicate it."""
+    """Reject an entry that is too large to replicate, since no leader would have appended it."""
     if size > entry_bytes_max:
         for position, entry in enumerate(message.entries):
             if entry_bytes(entry) > entry_bytes_max:
@@ -261,7 +261,7 @@ def _too_large(message: AppendEntries, size: int, entry_bytes_max: int) -> Rejec
 
 
 def _impossible_append(message: AppendEntries) -> Rejection | None:
-    """Terms never fall along a log, and none is beyond its leader's (Raft §5.3)."""
+    """Reject an AppendEntries whose terms decrease along the log or exceed the leader's term (Raft §5.3)."""
     if message.term == 0:
         return Rejection(reason="impossible", where="$.term", detail="nobody leads term 0")
     after = Term(message.term + 1)
@@ -278,7 +278,7 @@ def _impossible_append(message: AppendEntries) -> Rejection | None:
 
 
 def _impossible_snapshot(message: InstallSnapshot) -> Rejection | None:
-    """It includes entries, of terms up to its leader's, and its records have names."""
+    """Reject a snapshot that covers no entries, has a term above the leader's, or has a record without a name."""
     if message.last_included_index == 0:
         return Rejection(reason="impossible", where="$.last_included_index", detail="nothing is included")
     below = Term(message.term + 1)
@@ -291,7 +291,7 @@ def _impossible_snapshot(message: InstallSnapshot) -> Rejection | None:
 
 
 def _impossible_position(index: LogIndex, term: Term, field: str, *, below: Term) -> Rejection | None:
-    """Only index 0 has term 0, and what lies in a log has a term before `below`."""
+    """Reject a log position unless its term is less than `below`, and is 0 exactly when its index is 0."""
     if (index == 0) == (term == 0) and term < below:
         return None
     return Rejection(reason="impossible", where=f"$.{field}", detail=f"term {term} at index {index}")

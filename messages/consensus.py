@@ -1,4 +1,4 @@
-"""What Consensus is told: the one place where all facts come together."""
+"""Messages to the Consensus actor, which makes all Raft decisions of a replica."""
 
 from dataclasses import dataclass
 from typing import TypeAlias
@@ -16,16 +16,16 @@ from messages.wire import ClientRequest, PeerMessage
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Start(Message):
-    """All actors are wired and run: say hello, and wait for siblings."""
+    """The signal that all actors are wired and running: Consensus sends `Hello` and waits for its peers."""
 
     at: Instant
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RestoredChunk(Message):
-    """A part of the snapshot that was durable when an earlier process of this replica ended (Raft §7).
+    """A chunk of the snapshot that was on disk when the replica restarted (Raft §7).
 
-    Told before all else, where there is a snapshot.
+    If there is a snapshot, its chunks are sent before the other start-up messages.
     """
 
     chunk: Chunk
@@ -33,12 +33,12 @@ class RestoredChunk(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Restored(Message):
-    """What was durable when an earlier process of this replica ended (Raft Figure 2, 'Persistent state').
+    """The persistent state that was on disk when the replica restarted (Raft Figure 2).
 
-    Told before `Start`, and in several messages when there is much: each has the term and the vote, and the `entries`
-    behind those of the message before. The first one's begin with index `first`: some of those that the snapshot
-    includes may be kept (Raft §7). `disk` is where it was kept, None where disks are not told apart; `disks` are
-    those that other replicas were known to have, and this one, once it was introduced.
+    Sent before `Start`. A long log is split over several messages: each has the term and the vote, and its `entries`
+    continue those of the previous one. The entries of the first message start at index `first`, and may overlap the
+    snapshot (Raft §7). `disk` is the ID of this replica's disk, or None if disks have no IDs. `disks` are the known
+    disk IDs of the other replicas, and this replica's own once it is registered with its peers.
     """
 
     term: Term
@@ -51,7 +51,7 @@ class Restored(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Inbound(Message):
-    """What came from the network, decoded; `at` is after the last of it came."""
+    """Decoded messages from the network; `at` is a time after the last of them arrived."""
 
     peers: tuple[PeerMessage, ...]
     requests: tuple[ClientRequest, ...]
@@ -60,7 +60,7 @@ class Inbound(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ElectionTimeout(Message):
-    """The election timer rang for the `Reset` or `ResetShort` of `epoch`."""
+    """Expiry of the election timer that was set by the `Reset` or `ResetShort` with this `epoch`."""
 
     epoch: int
     at: Instant
@@ -68,7 +68,7 @@ class ElectionTimeout(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HeartbeatDue(Message):
-    """The replicator of `peer` has had nothing to send for a heartbeat interval in `term`."""
+    """A notice that the replicator of `peer` has had nothing to send for one heartbeat interval in `term`."""
 
     peer: NodeId
     term: Term
@@ -77,7 +77,7 @@ class HeartbeatDue(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AnswerOverdue(Message):
-    """`peer` has not answered an AppendEntries of `term` within its usual time; it is being sent again."""
+    """A notice that `peer` has not replied to an AppendEntries of `term` in the usual time; it is being resent."""
 
     peer: NodeId
     term: Term
@@ -86,7 +86,7 @@ class AnswerOverdue(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HardStateSaved(Message):
-    """Term and vote are durable, and so is the log up to the entry at `last_log_index` of `last_log_term`."""
+    """Confirmation that term and vote are durable, as is the log up to `last_log_index` (of `last_log_term`)."""
 
     term: Term
     voted_for: NodeId | None
@@ -96,10 +96,10 @@ class HardStateSaved(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Appended(Message):
-    """This leader's log is durable up to the entry at `last_log_index` of `last_log_term`, as told in `term`.
+    """Confirmation that the leader's log is durable up to `last_log_index`, for an `Append` sent in `term`.
 
-    Two terms, for two reasons: an acknowledgement of an older `term` serves nobody any more, and an entry that was
-    truncated and replaced meanwhile is another one, recognised by `last_log_term`.
+    Both terms are needed: a confirmation from an older `term` is obsolete, and `last_log_term` shows whether the entry
+    at that index has since been truncated and replaced.
     """
 
     term: Term
@@ -109,9 +109,9 @@ class Appended(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HandOver(Message):
-    """This replica is about to stop: if it leads, somebody else is to lead at once (thesis §3.10).
+    """A request to transfer leadership at once if this replica leads, for example before it stops (thesis §3.10).
 
-    It may be said who; otherwise it is whoever is ready first.
+    `to` names the successor; without it, the first follower that is up to date takes over.
     """
 
     at: Instant

@@ -1,4 +1,4 @@
-"""What the election timer is told."""
+"""Messages to the election timer actor."""
 
 from dataclasses import dataclass
 from typing import TypeAlias
@@ -10,7 +10,9 @@ from messages.timer import Rang
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Reset(Message):
-    """Ring a randomised election timeout after `since`, once, and name `epoch` then; forget what was asked before."""
+    """A request to fire once with `epoch`, a randomized election timeout after `since`; replaces any earlier
+    request.
+    """
 
     epoch: int
     since: Instant
@@ -18,7 +20,7 @@ class Reset(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ResetShort(Message):
-    """Ring one retry interval after `since`: a campaign asks those again who have not answered."""
+    """A request to fire one retry interval after `since`, so that a candidate can resend unanswered vote requests."""
 
     epoch: int
     since: Instant

@@ -1,4 +1,4 @@
-"""What the replicated log is made of."""
+"""Entries of the replicated log."""
 
 from msgspec import UNSET, Struct, UnsetType
 
@@ -10,7 +10,7 @@ from messages.message import with_dataclass_fields
 
 @with_dataclass_fields
 class Write(Struct, frozen=True, kw_only=True):
-    """A client's put, as the state machine will apply it."""
+    """A client's put, in the form in which the state machine applies it."""
 
     client: WireClientId
     MID: RequestId
@@ -20,11 +20,11 @@ class Write(Struct, frozen=True, kw_only=True):
 
 @with_dataclass_fields
 class Entry(Struct, frozen=True, kw_only=True):
-    """One entry of the log: the term in which a leader created it, and its command (Raft §5.3).
+    """A log entry: the term in which a leader created it, and its command (Raft §5.3).
 
-    `write` is None in the no-op with which a leader opens its term (Raft §8). For clients of the
-    Redis protocol it always is, and `batch` says what their commands have changed. `configuration` says who belongs to
-    the cluster from here on (thesis §4.1); an entry that has one does nothing else.
+    `write` is None in the no-op with which a leader starts its term (Raft §8). It is also None in entries for Redis
+    clients, whose changes are in `batch`. An entry with a `configuration` sets the cluster membership from this index
+    on (thesis §4.1), and does nothing else.
     """
 
     term: WireTerm
@@ -34,21 +34,21 @@ class Entry(Struct, frozen=True, kw_only=True):
 
 
 def no_op(term: Term) -> Entry:
-    """The entry by whose commit a new leader learns which entries are committed (Raft §8)."""
+    """Create the empty entry that a new leader commits to learn which earlier entries are committed (Raft §8)."""
     return Entry(term=term)
 
 
 def version_in(entries: tuple[Entry, ...]) -> int:
-    """Which version of the data whoever keeps `entries` has to know; 0 where they do not say it."""
+    """Return the data version that a node must support to store `entries`; 0 if none has a configuration."""
     newest = 0
-    for entry in entries:  # most say nothing, and this is asked of each several times
+    for entry in entries:  # a plain loop: this runs several times per entry, and few have a configuration
         if entry.configuration is not UNSET:
             newest = max(newest, version_of(entry.configuration))
     return newest
 
 
 def characters_in(entries: tuple[Entry, ...]) -> int:
-    """How much entries say, about."""
+    """Return the approximate size of `entries`: the total length of their keys and values."""
     characters = 0
     for entry in entries:
         if entry.write is not None:

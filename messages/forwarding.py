@@ -1,4 +1,4 @@
-"""What a node passes on of a client's requests: the leader works out what any node was asked."""
+"""Client requests as a node forwards them to the leader, which executes the requests of all nodes."""
 
 from typing import Final
 
@@ -11,16 +11,16 @@ from messages.message import with_dataclass_fields
 
 @with_dataclass_fields
 class Asked(Struct, frozen=True, kw_only=True):
-    """A request of the client behind `connection`; what one connection asks takes effect in order."""
+    """A request from the client on `connection`. Requests of one connection take effect in order."""
 
     connection: int
     call: Call
     ends: WireIndex | UnsetType = UNSET
-    """The number of a request that is to wait no longer; the answer is what that is answered.
+    """The number of a blocked request to cancel. The reply to this request is then used as the reply to that one.
 
-    Nothing, when it was given something, which its asker is told by itself.
+    The reply is empty if the blocked request was already served; its result is sent separately.
     """
 
 
 WAITS: Final = ""
-"""What a request is answered that has to wait until there is something to take."""
+"""The provisional reply to a blocking command that has to wait for data."""

@@ -1,4 +1,4 @@
-"""What a transport carries at once: whoever sends or stores entries is told, and knows nothing else of it."""
+"""Frame size limits: the only property of the transport that the actors which send or store entries depend on."""
 
 from dataclasses import dataclass
 from typing import Final
@@ -6,23 +6,25 @@ from typing import Final
 from messages.message import Message
 
 ENVELOPE_BYTES: Final = 512
-"""More than everything in an AppendEntries or an answer, except entries and values, can take."""
+"""Upper bound, in bytes, on an AppendEntries or a reply, not counting entries and values."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Framing(Message):
-    """A frame is one message as `codec` writes it: a datagram, or what a stream has between two lengths."""
+    """The size limit of a transport. A frame is one encoded message: a datagram, or a length-prefixed part of a
+    stream.
+    """
 
     frame_bytes_max: int
 
     @property
     def entry_bytes_max(self) -> int:
-        """A larger entry could never be replicated."""
+        """Maximum size of a log entry in bytes: a larger one would not fit into a frame."""
         return self.frame_bytes_max - ENVELOPE_BYTES
 
 
 UDP: Final = Framing(frame_bytes_max=65_507)
-"""What one datagram over IPv4 can carry."""
+"""The limit for UDP: the maximum payload of a datagram over IPv4."""
 
 UNBOUNDED: Final = Framing(frame_bytes_max=2**63)
-"""For who reads what was carried already."""
+"""No limit, for decoding frames that were already delivered."""

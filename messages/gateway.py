@@ -1,4 +1,4 @@
-"""What the gateway is told, which speaks with the clients of one node."""
+"""Messages to the gateway, the actor that serves the client connections of one node."""
 
 from dataclasses import dataclass
 from typing import TypeAlias
@@ -14,7 +14,7 @@ from messages.wire import Answers
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Connected(Message):
-    """A client has come, from `address`; `connection` is a number that no other one of this process has had."""
+    """A new client connection from `address`. The number `connection` is never reused within this process."""
 
     connection: int
     address: str
@@ -22,7 +22,7 @@ class Connected(Message):
 
 @with_dataclass_fields
 class Received(Struct, frozen=True, kw_only=True):
-    """A client has sent something, in whatever pieces; nothing, when it has read all of the much that it was sent."""
+    """Bytes from a client, split at arbitrary points. Empty `data` means that its backlog of output has drained."""
 
     connection: int
     data: bytes
@@ -30,10 +30,10 @@ class Received(Struct, frozen=True, kw_only=True):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Disconnected(Message):
-    """A client has gone, or was lost.
+    """The end of a client connection, closed or lost.
 
-    With `half_closed`, it has only closed its sending side, and may still read replies. The gateway then closes the
-    connection, unless a second `Disconnected` comes first.
+    With `half_closed`, the client has only closed its sending side, and may still read replies. The gateway then closes
+    the connection, unless a second `Disconnected` comes first.
     """
 
     connection: int
@@ -42,7 +42,7 @@ class Disconnected(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Traffic(Message):
-    """What clients have done, in order; `at` is after the last of it."""
+    """Events on client connections, in order; `at` is a time after the last of them."""
 
     events: tuple[Connected | Received | Disconnected, ...]
     at: Instant
@@ -50,10 +50,10 @@ class Traffic(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Serving(Message):
-    """`leader` leads `term`, and this node has applied all that was committed in older ones.
+    """A notice that `leader` leads `term`, and that this node has applied everything committed in earlier terms.
 
-    What was asked of older leaders, and has not been settled by now, has not happened, and never will. Where
-    `is_certain` is False, this node has taken a snapshot instead of some entries, and cannot know.
+    A request that was sent to an earlier leader and has not been reported in `Settled` did not execute, and never will.
+    If `is_certain` is False, this node skipped entries by installing a snapshot, so such outcomes are unknown.
     """
 
     term: Term
@@ -63,14 +63,14 @@ class Serving(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LeaderHeard(Message):
-    """The leader that serves is heard again; or, where `leader` is None, it is not heard any more."""
+    """A notice that the current leader is reachable again or, if `leader` is None, that it has become unreachable."""
 
     leader: NodeId | None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Settled(Message):
-    """Requests of this node's process that an entry of `term` says were done, and what they were answered."""
+    """Requests of this node's process that a committed entry of `term` records as executed, with their replies."""
 
     term: Term
     answered: tuple[Answered, ...]
@@ -78,7 +78,7 @@ class Settled(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Seen(Message):
-    """What `Look` has found: an answer to each call; none at all, when only the leader can say."""
+    """The result of a `Look` (a stale read): one reply per call, or none if the calls must go to the leader."""
 
     connection: int
     answers: tuple[str, ...]
@@ -86,7 +86,7 @@ class Seen(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Followed(Message):
-    """What `Follow` is answered."""
+    """The reply to a `Follow` (a change feed request)."""
 
     connection: int
     number: int
@@ -95,7 +95,7 @@ class Followed(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CommitIndexNeeded(Message):
-    """The store holds a `Follow` until the gateway has got the leader's commit index."""
+    """A notice that the store holds a `Follow` until the gateway has fetched the leader's commit index."""
 
     connection: int
     number: int
@@ -103,28 +103,28 @@ class CommitIndexNeeded(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Published(Message):
-    """Channels, and what was said in each, in the order of the log."""
+    """Pub/sub messages as (channel, payload) pairs, in log order."""
 
     messages: tuple[tuple[str, str], ...]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Skipped(Message):
-    """A snapshot has taken the place of entries up to `last`: what was published in them is never heard here."""
+    """A notice that a snapshot replaced the entries up to `last`, so this node misses their pub/sub messages."""
 
     last: LogIndex
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class UsersChanged(Message):
-    """From now on, the cluster knows these users: the name of each, and what it may."""
+    """The cluster's new list of ACL users, as (name, permissions) pairs."""
 
     users: tuple[tuple[str, str], ...]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ConfirmUsers(Message):
-    """Confirm the users with the leader, for a backup's login, which arrived before `at`."""
+    """A request to confirm the user list with the leader, for a backup's login that arrived before `at`."""
 
     at: Instant
 

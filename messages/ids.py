@@ -1,38 +1,38 @@
-"""Names and numbers that mean something: a term is no index, and an instant is no duration."""
+"""Distinct types for IDs, terms, indexes and instants, so that mypy rejects one in place of another."""
 
 from typing import Annotated, Final, NewType
 
 from msgspec import Meta
 
 NodeId = NewType("NodeId", str)
-"""A replica: four hexadecimal digits in capitals."""
+"""The ID of a replica: four uppercase hexadecimal digits."""
 
 ClientId = NewType("ClientId", str)
-"""A client: four hexadecimal digits in capitals that name no replica."""
+"""The ID of a client: four uppercase hexadecimal digits, different from every replica ID."""
 
 RequestId = NewType("RequestId", str)
 """The `MID` of a request, unique among all requests of all clients."""
 
 DiskId = NewType("DiskId", str)
-"""What tells the disk of a replica from one that takes its place; given at random when the disk is first used."""
+"""The ID that distinguishes a replica's disk from a replacement; generated at random when the disk is first used."""
 
 Term = NewType("Term", int)
-"""A period with at most one leader (Raft §5.1); 0 is before the first election."""
+"""A Raft term: a period with at most one leader (Raft §5.1). Term 0 precedes the first election."""
 
 LogIndex = NewType("LogIndex", int)
-"""A position in the log; the first entry has index 1, and 0 is before it (Raft §5.3)."""
+"""A position in the log. The first entry has index 1, and 0 is the position before it (Raft §5.3)."""
 
 Instant = NewType("Instant", float)
-"""Seconds on the monotonic clock of one node; comparable on that node only."""
+"""Seconds on the monotonic clock of one node; not comparable between nodes."""
 
 NOBODY: Final = NodeId("FFFF")
-"""As a destination: everybody. As a leader: none known."""
+"""The broadcast address when used as a destination; "unknown" when used as a leader."""
 
 HEXADECIMAL: Final = frozenset("0123456789ABCDEF")
-"""What names are made of. Only the `src` of a request is looked at so closely: every other name is compared."""
+"""The characters of an ID. Only the `src` of a client request is checked against them; other IDs are only compared."""
 
 LARGEST_INTEGER: Final = 2**53 - 1
-"""Terms and indexes beyond it are absurd: not every JSON reader could even represent them."""
+"""Maximum term or index on the wire: not every JSON parser can represent larger integers."""
 
 WireNodeId = Annotated[NodeId, Meta(min_length=4, max_length=4)]
 WireClientId = Annotated[ClientId, Meta(min_length=4, max_length=4)]

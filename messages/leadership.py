@@ -1,4 +1,4 @@
-"""What Consensus and the store say to each other: who leads, what the log is to hold, which reads may be served."""
+"""Messages between Consensus and the store: leadership changes, proposed entries and read confirmations."""
 
 from dataclasses import dataclass
 from typing import TypeAlias
@@ -12,7 +12,7 @@ from messages.versions import FIRST
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Leadership(Message):
-    """From now on `leader` leads `term`, or nobody is known to; told behind all that was committed before."""
+    """A notice that `leader` now leads `term` (None: unknown); sent after all previously committed entries."""
 
     term: Term
     leader: NodeId | None
@@ -20,25 +20,26 @@ class Leadership(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Propose(Message):
-    """Append `batch`, if this replica still leads `term` and its log still ends at `after`: it was worked out on that.
+    """A request to append `batch`, if this replica still leads `term` and its log still ends at index `after`.
 
-    Otherwise nothing happens, and the store hears of it by `Leadership`. Where the cluster is not at the version of the
-    data that the batch `needs`, the entry that raises it takes this place, and the batch is worked out anew.
-    `at` is the latest time that the store knows; trails of older releases have none.
+    The batch was executed on that state. Otherwise the request is ignored, and the store learns why from `Leadership`.
+    If the cluster is below the data version that the batch `needs`, an entry that raises the version is appended
+    instead, and the batch is executed again. `at` is the latest time known to the store; trails of older releases lack
+    it.
     """
 
     term: Term
     after: LogIndex
     batch: Batch
     needs: int = FIRST
-    at: Instant = Instant(0.0)  # noqa: RUF009
+    at: Instant = Instant(0.0)  # noqa: RUF009  # a NewType of float is immutable
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Usable(Message):
-    """What is new up to this `version` of the data may be used: all members know it.
+    """A notice that features up to this data `version` may be used, because all members support it.
 
-    Why it is no newer one is in the middle of a sentence; nothing where this replica knows none.
+    `obstacle` is a sentence fragment that explains why no newer version is usable; empty if this replica supports none.
     """
 
     version: int = FIRST
@@ -47,7 +48,7 @@ class Usable(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Confirm(Message):
-    """Say `Confirmed` when this replica is known to lead `term` at `at` or later (Raft §8)."""
+    """A request for `Confirmed` once this replica is known to have led `term` at `at` or later (Raft §8)."""
 
     term: Term
     number: int
@@ -56,7 +57,7 @@ class Confirm(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Confirmed(Message):
-    """It was so when the store asked for the confirmation `number`."""
+    """The reply to the `Confirm` with this `number`: the replica was still the leader of `term` when asked."""
 
     term: Term
     number: int
@@ -64,13 +65,13 @@ class Confirmed(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HandedOver(Message):
-    """What a `HandOver` has come to, told once: `leader` leads now, as far as is known.
+    """The outcome of a leadership transfer (`HandOver`), sent once: `leader` is the current leader, as far as known.
 
-    It is this replica itself when nobody has taken over, and None when nobody was heard of in time.
+    It is this replica if no other took over, and None if no leader was seen in time.
     """
 
     leader: NodeId | None
 
 
 ForSuperior: TypeAlias = HandedOver | Configured | Ruled | Surveyed
-"""What whoever runs a replica is told by it."""
+"""Messages from a replica to the process that hosts it."""

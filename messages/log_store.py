@@ -1,4 +1,4 @@
-"""What the log store is told, and what it reports to replicators. What it reports to Consensus is in `consensus`."""
+"""Messages to the log store actor. Its replies are defined in `consensus` and `replicator`."""
 
 from dataclasses import dataclass
 from typing import TypeAlias
@@ -12,7 +12,7 @@ from messages.wire import AppendAccepted, Introduced, VoteReply
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SaveHardState(Message):
-    """Make the term and the vote durable (Raft Figure 2, 'Persistent state'), and report `HardStateSaved`."""
+    """A request to persist the term and the vote (Raft Figure 2, 'Persistent state'), confirmed by `HardStateSaved`."""
 
     term: Term
     voted_for: NodeId | None
@@ -20,7 +20,7 @@ class SaveHardState(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SaveDisk(Message):
-    """Make it durable that `replica` keeps what it promises on `disk`; it is not reported."""
+    """A request to record durably that `replica` keeps its persistent state on `disk`; not confirmed."""
 
     replica: NodeId
     disk: DiskId
@@ -28,16 +28,17 @@ class SaveDisk(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SaveMembers(Message):
-    """Make it durable that the cluster has these `members`, this replica included; it is not reported."""
+    """A request to persist the cluster's `members`, including this replica; not confirmed."""
 
     members: tuple[NodeId, ...]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Append(Message):
-    """Make `entries` durable behind index `after`, the last of the log; report `Appended` in `term` if wanted.
+    """A request to persist `entries` after index `after`, the end of the log; with `report`, confirmed by `Appended`.
 
-    A leader wants it, for its own log counts towards the majority; a follower's `Acknowledge` goes to its leader.
+    A leader sets `report`, because its own log counts towards the majority. A follower uses `Acknowledge` instead, to
+    reply to its leader.
     """
 
     term: Term
@@ -48,10 +49,10 @@ class Append(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Acknowledge(Message):
-    """Send `reply` when everything that was told before is durable, in the order in which it was told.
+    """A request to send `reply` to a peer once all earlier writes are durable. Replies are sent in request order.
 
-    An acknowledgement cannot overtake what it acknowledges, nor can the promise of an older term be given after that of
-    a newer one (Raft Figure 2: 'updated on stable storage before responding').
+    So an acknowledgement never overtakes the write that it acknowledges, and a promise for an older term is never sent
+    after one for a newer term (Raft Figure 2: 'updated on stable storage before responding').
     """
 
     reply: AppendAccepted | VoteReply | Introduced
@@ -59,17 +60,17 @@ class Acknowledge(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Truncate(Message):
-    """Forget the entries behind `after`: another leader's took their place (Raft §5.3)."""
+    """A request to delete the entries after index `after`, which conflict with a newer leader's log (Raft §5.3)."""
 
     after: LogIndex
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReadEntries(Message):
-    """Give `peer`'s replicator entries from `first` on, at most so many and so many bytes, but one at least.
+    """A request to send `peer`'s replicator the entries from `first` on: at least one, otherwise within both limits.
 
-    Where they are there no more, the first part of the snapshot is given (Raft §7). `needed` is the first entry that
-    the peer is not known to have: from there on all may have to be read again, while it lags behind a snapshot.
+    If they were compacted, the first snapshot chunk is sent instead (Raft §7). `needed` is the first entry that the
+    peer is not known to have: while the peer lags behind the snapshot, entries from there on may have to be read again.
     """
 
     peer: NodeId
@@ -82,9 +83,10 @@ class ReadEntries(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SaveSnapshot(Message):
-    """The state machine after the entry at `last_included_index`: what has changed since the last one (Raft §7).
+    """A request to advance the snapshot to `last_included_index` by applying the `changes` since the last one (Raft
+    §7).
 
-    With it, entries that lie far enough behind are dropped. It is not reported, and need not be durable soon.
+    Sufficiently old entries are then compacted. It is not confirmed, and need not become durable soon.
     """
 
     last_included_index: LogIndex
@@ -93,21 +95,24 @@ class SaveSnapshot(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StoreChunk(Message):
-    """A part of a leader's snapshot, which takes the place of snapshot and log when it is the last (Raft §7)."""
+    """A request to store a chunk of the leader's snapshot; with the last chunk, it replaces snapshot and log
+    (Raft §7).
+    """
 
     chunk: Chunk
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DropChunks(Message):
-    """Forget the parts of a leader's snapshot that have come: the others will not."""
+    """A request to discard the stored chunks of a snapshot whose transfer was abandoned."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReadChunk(Message):
-    """Give `peer`'s replicator what follows the record `after`, which is the last of the first `offset` ones.
+    """A request to send `peer`'s replicator the next snapshot chunk, after `offset` records, the last named `after`.
 
-    `last_included_index` says of which snapshot; of another one, or where `after` is empty, the first part is given.
+    The first chunk is sent instead if `after` is empty, or if the snapshot is no longer the one at
+    `last_included_index`.
     """
 
     peer: NodeId
@@ -120,9 +125,9 @@ class ReadChunk(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Flush(Message):
-    """The log store's note to itself, queued behind all that waits: make it durable at once, and report.
+    """The log store's message to itself, queued after all pending writes: sync them together and confirm them.
 
-    One that `moves_on` was told so that the snapshot takes in what was held back, step by step.
+    `moves_on` marks a flush that was queued to write the next step of deferred changes into the snapshot.
     """
 
     moves_on: bool

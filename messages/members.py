@@ -1,4 +1,4 @@
-"""Who belongs to the cluster: what an entry of the log says of it, and what is asked and told about changes of it."""
+"""Cluster membership: the configuration stored in the log, and the requests and replies that change it."""
 
 from dataclasses import dataclass, replace
 from typing import Annotated, Literal, TypeAlias
@@ -12,14 +12,14 @@ from messages.versions import FIRST
 WireAddress: TypeAlias = Annotated[str, Meta(max_length=300)]
 
 Standing: TypeAlias = Literal["voter", "newcomer", "learner"]
-"""A newcomer has no vote before it has kept up with the leader for a while, a learner not before it is promoted."""
+"""Voting status. A newcomer votes once it has kept up with the leader for a while, a learner only after promotion."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Member(Message):
-    """One of those that the leader sends its log to. `disk` tells its directory from all others.
+    """A node to which the leader replicates its log. `disk` is the unique ID of its data directory.
 
-    Once it votes, the member that it `replaces` is removed.
+    Once it becomes a voter, the member that it `replaces` is removed.
     """
 
     node: WireNodeId
@@ -31,9 +31,9 @@ class Member(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Configuration(Message):
-    """All members, by their names (thesis §4.1); `next` is the number of who joins next, and is never given again.
+    """The members of the cluster, sorted by ID (thesis §4.1). `next` numbers the next node to join; IDs are not reused.
 
-    `version` is that of the data from here on (`messages.versions`): all members know it.
+    `version` is the data version from this entry on (`messages.versions`); all members support it.
     """
 
     members: tuple[Member, ...]
@@ -42,32 +42,32 @@ class Configuration(Message):
 
 
 def version_of(configuration: Configuration) -> int:
-    """At which version of the data a cluster is."""
+    """Return the data version of a cluster with this configuration."""
     return FIRST if configuration.version is UNSET else configuration.version
 
 
 def outdated(address: str, knows: int, version: int) -> str | None:
-    """Why the node at `address` cannot belong to a cluster that is at `version`; None when it can."""
+    """Return the error text for a node that only supports data version `knows`; None if that is at least `version`."""
     if knows >= version:
         return None
     return f"{address} knows only version {knows} of the data, and the cluster is at {version}: update {address}"
 
 
 def lagging(node: str, address: str, knows: int) -> str:
-    """Why a cluster cannot use what is newest: this member `knows` no more, or has not said what; 0."""
+    """Return the error text for a member that blocks an upgrade; `knows` is its data version, or 0 if unknown."""
     if knows:
         return f"node {node} at {address} knows only version {knows} of the data: update it"
     return f"node {node} at {address} cannot be asked which version of the data it knows: start or remove it"
 
 
 def at_version(configuration: Configuration, version: int) -> Configuration:
-    """The same members at `version`, or at their own if that is newer."""
+    """Return `configuration` with its data version raised to `version`; a newer version is kept."""
     return configuration if version <= version_of(configuration) else replace(configuration, version=version)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReplaceMembers(Message):
-    """From now on `members` are all replicas of the cluster, the one that is told included."""
+    """A notice that the cluster now consists of `members`, including the receiver."""
 
     members: tuple[NodeId, ...]
     at: Instant
@@ -75,10 +75,10 @@ class ReplaceMembers(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Founded(Message):
-    """This process begins with a configuration that is committed: that of the founding, or the latest that was known.
+    """The committed configuration with which a process starts: the bootstrap configuration, or the latest known one.
 
-    Told before all else. From then on, entries of the log say who belongs to the cluster. None is taken that needs a
-    newer version of the data than this replica `knows`.
+    Sent before any other message. Afterwards, log entries determine the membership. The replica accepts no entry that
+    needs a newer data version than it supports (`knows`).
     """
 
     configuration: Configuration
@@ -87,10 +87,10 @@ class Founded(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Join(Message):
-    """Whoever has `disk`, at `address`, is to be a member, and to vote once it has kept up, if it `votes` at all.
+    """A request to add the node with `disk` at `address`. With `votes`, it becomes a voter once it has caught up.
 
-    The member that it `replaces` is to go then. The version of the data that it `knows` must be that of the cluster, or
-    newer. What comes of it is told as `Ruled`, with the same `number`; whoever wants to know how it goes on asks again.
+    The member that it `replaces` is then removed. The node's data version (`knows`) must be at least the cluster's. The
+    reply is a `Ruled` with the same `number`; repeat the request to poll its progress.
     """
 
     number: int
@@ -104,7 +104,7 @@ class Join(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Promote(Message):
-    """A learner is to vote, once it has kept up; likewise."""
+    """A request to make a learner a voter once it has caught up. The reply is a `Ruled` with the same `number`."""
 
     number: int
     node: NodeId
@@ -113,7 +113,7 @@ class Promote(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Remove(Message):
-    """A member is to go, and never to come back under its name; likewise."""
+    """A request to remove a member; its ID can never rejoin. The reply is a `Ruled` with the same `number`."""
 
     number: int
     node: NodeId
@@ -122,7 +122,7 @@ class Remove(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Move(Message):
-    """A member is found at another address now; likewise."""
+    """A request to change a member's address. The reply is a `Ruled` with the same `number`."""
 
     number: int
     node: NodeId
@@ -132,7 +132,7 @@ class Move(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Upgrade(Message):
-    """The cluster is to be at the newest version of the data that this replica knows; likewise."""
+    """A request to raise the cluster to the newest data version that this replica supports. The reply is a `Ruled`."""
 
     number: int
     at: Instant
@@ -143,7 +143,7 @@ ChangeMembers: TypeAlias = Join | Promote | Remove | Move
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Known(Message):
-    """Which version of the data each other node knows that can be reached now, as it has said itself."""
+    """The newest data version that each currently reachable peer supports, as reported by that peer."""
 
     versions: tuple[tuple[NodeId, int], ...]
     at: Instant
@@ -151,14 +151,18 @@ class Known(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Survey(Message):
-    """Say how far the other members are, as `Surveyed`; only a leader knows."""
+    """A request for the replication progress of the other members, which only a leader knows; the reply is
+    `Surveyed`.
+    """
 
     at: Instant
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Seen(Message):
-    """How far a member has the leader's log, and for how long nothing was heard of it."""
+    """A member's replication progress: its match index, and the milliseconds since the leader's last contact
+    with it.
+    """
 
     node: NodeId
     match_index: LogIndex
@@ -167,19 +171,21 @@ class Seen(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Surveyed(Message):
-    """The leader's log ends at `last_index`."""
+    """The reply to `Survey`: the last index of the leader's log, and the progress of the other members."""
 
     last_index: LogIndex
     others: tuple[Seen, ...]
 
 
 Ruling: TypeAlias = Literal["done", "waits", "refused", "elsewhere"]
-"""`elsewhere`: only the leader changes members."""
+"""The status of a membership change. `elsewhere` means that this replica is not the leader, which alone changes
+members.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Ruled(Message):
-    """What has come of the change `number` so far: committed, or waiting, or refused, with the reason."""
+    """The current status of membership change `number`: committed, waiting or refused, with the reason."""
 
     number: int
     ruling: Ruling
@@ -188,7 +194,7 @@ class Ruled(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Configured(Message):
-    """`configuration` counts for this replica from now on; `is_committed`: it will never be taken back."""
+    """A notice that this replica now uses `configuration`; with `is_committed`, it can no longer be rolled back."""
 
     configuration: Configuration
     is_committed: bool

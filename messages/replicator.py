@@ -1,4 +1,4 @@
-"""What the replicator of one peer is told. It is asleep unless its node leads."""
+"""Messages to a replicator, the actor that replicates the log to one peer. It is idle unless its node leads."""
 
 from dataclasses import dataclass
 from typing import TypeAlias
@@ -14,7 +14,7 @@ from messages.timer import Rang
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Lead(Message):
-    """This node leads `term` from now on; its log ends at `last_log_index`, in `last_log_term`."""
+    """A notice that this node now leads `term`; its log ends at `last_log_index`, of `last_log_term`."""
 
     term: Term
     last_log_index: LogIndex
@@ -25,15 +25,15 @@ class Lead(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StepDown(Message):
-    """This node leads no more."""
+    """A notice that this node is no longer the leader."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Replicate(Message):
-    """The log has grown by `entries`, from index `first` on; `sent` when Consensus has sent them to the peer itself.
+    """New log `entries`, starting at index `first`; `sent` means that Consensus has already sent them to the peer.
 
-    `is_urgent` where the network loses much: what is not answered as soon as usual is to be sent again at once. It is
-    not said elsewhere, as in trails of older releases.
+    `is_urgent` is set on a lossy network: entries not acknowledged in the usual time are resent at once. Otherwise it
+    is omitted, as in trails of older releases.
     """
 
     first: LogIndex
@@ -46,9 +46,9 @@ class Replicate(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Heartbeat(Message):
-    """Send an AppendEntries now: to be heard of, or to confirm leadership (Raft §5.2, §8).
+    """A request to send an AppendEntries now, as a heartbeat or to confirm leadership (Raft §5.2, §8).
 
-    It carries what the peer lacks of the log up to `last_log_index`, or nothing. `quiet`: it need not be answered.
+    It carries any entries up to `last_log_index` that the peer lacks. With `quiet`, the peer need not reply.
     """
 
     last_log_index: LogIndex
@@ -59,7 +59,7 @@ class Heartbeat(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Acknowledged(Message):
-    """The peer's log agrees up to `match_index`, which has `match_term`; `sent_at` is what the peer echoed."""
+    """A notice that the peer's log matches up to `match_index`, of `match_term`; `sent_at` is the echoed send time."""
 
     match_index: LogIndex
     match_term: Term
@@ -70,7 +70,9 @@ class Acknowledged(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Rejected(Message):
-    """The peer lacks the entry at `prev_log_index`; the best next try is behind `next_prev_index`."""
+    """A notice that the peer lacks the entry at `prev_log_index`; the next attempt should append after
+    `next_prev_index`.
+    """
 
     prev_log_index: LogIndex
     next_prev_index: LogIndex
@@ -81,14 +83,14 @@ class Rejected(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Heard(Message):
-    """The peer said something else: it lives, and can be reached again."""
+    """A notice that some other message arrived from the peer, so it is alive and reachable again."""
 
     at: Instant
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class EntriesRead(Message):
-    """What `ReadEntries` asked for: entries from `first` on."""
+    """The reply to `ReadEntries`: log entries starting at index `first`."""
 
     term: Term
     first: LogIndex
@@ -97,7 +99,7 @@ class EntriesRead(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ChunkRead(Message):
-    """What `ReadChunk` asked for, or what is sent instead of entries that are there no more (Raft §7)."""
+    """A snapshot chunk: the reply to `ReadChunk`, or to a `ReadEntries` whose entries were compacted (Raft §7)."""
 
     term: Term
     chunk: Chunk
@@ -105,7 +107,7 @@ class ChunkRead(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ChunkTaken(Message):
-    """The peer has the first `offset` records of the snapshot up to `last_included_index`."""
+    """A notice that the peer has received the first `offset` records of the snapshot at `last_included_index`."""
 
     last_included_index: LogIndex
     offset: int

@@ -1,4 +1,4 @@
-"""How much of a message entries and records take, and what tells records from others: without writing all of it."""
+"""Encoded sizes and checksums of entries and records, computed without encoding long strings in one piece."""
 
 import zlib
 from collections.abc import Collection, Iterator
@@ -14,29 +14,31 @@ from messages.framing import ENVELOPE_BYTES, UDP
 from messages.snapshot import Change, Record
 
 ENTRY_FRAME_BYTES: Final = 128
-"""More than everything in an entry, except key, value and MID, can take."""
+"""Upper bound, in bytes, on an encoded entry, not counting key, value and MID."""
 
 PART_BYTES_MAX: Final = 48_000_000
-"""What a client asks at once, changes or is answered takes no more: a frame between nodes has room for others, too."""
+"""Maximum bytes of one client request, of its changes, or of its reply; leaves space for others in a frame between
+nodes.
+"""
 
-_TEXT_FRAME_BYTES: Final = 4
-"""No less than what stands around a text."""
+_TEXT_OVERHEAD_BYTES: Final = 4
+"""Upper bound on the JSON punctuation around a string, in bytes."""
 
-_CHANGE_FRAME_BYTES: Final = 2 * _TEXT_FRAME_BYTES - len("[,]")
-"""What else stands around a name and a content that were made into JSON together."""
+_CHANGE_OVERHEAD_BYTES: Final = 2 * _TEXT_OVERHEAD_BYTES - len("[,]")
+"""Bytes to add to a JSON-encoded (name, content) pair, so that each string is counted with its full overhead."""
 
-_PLACE_BYTES: Final = 20
-"""More than what stands in the place of a text that is attached."""
+_PLACEHOLDER_BYTES: Final = 20
+"""Upper bound on the placeholder of an attached string, in bytes."""
 
-_CALL_FRAME_BYTES: Final = 96
-"""More than everything in a call, except its texts, can take."""
+_CALL_OVERHEAD_BYTES: Final = 96
+"""Upper bound, in bytes, on an encoded call, not counting its strings."""
 
 _PIECE_CHARACTERS: Final = 64 * 1024
 _encoder: Final = msgspec.json.Encoder()
 
 
 def entry_bytes(entry: Entry) -> int:
-    """How many bytes of a datagram `entry` takes."""
+    """Return the number of bytes that `entry` takes in a frame."""
     if entry.batch is UNSET:
         return len(_encoder.encode(entry)) + 1
     attached = attachments.Attached()
@@ -44,7 +46,7 @@ def entry_bytes(entry: Entry) -> int:
 
 
 def entry_bytes_bound(entry: Entry) -> int:
-    """No fewer than `entry_bytes`, without encoding: no character takes more than six bytes."""
+    """Return an upper bound on `entry_bytes` without encoding the strings: a character takes at most six bytes."""
     if entry.batch is not UNSET:
         return ENTRY_FRAME_BYTES + _batch_bytes_bound(entry.batch)
     if entry.configuration is not UNSET:
@@ -60,31 +62,31 @@ def _batch_bytes_bound(batch: Batch) -> int:
 
 
 def texts_bytes(texts: Collection[str]) -> int:
-    """How many bytes of a frame texts take that have a character for each byte; long ones are attached."""
+    """Return the number of bytes that Latin-1 strings take in a frame; long ones are counted as attachments."""
     short = [text for text in texts if len(text) < attachments.LONG]
-    size = len(_encoder.encode("".join(short))) + _TEXT_FRAME_BYTES * len(short)
+    size = len(_encoder.encode("".join(short))) + _TEXT_OVERHEAD_BYTES * len(short)
     if len(short) < len(texts):
-        size += sum(_PLACE_BYTES + len(text) for text in texts if len(text) >= attachments.LONG)
+        size += sum(_PLACEHOLDER_BYTES + len(text) for text in texts if len(text) >= attachments.LONG)
     return size
 
 
 def change_bytes(change: Change) -> int:
-    """The same for a change, whose name is never attached."""
+    """Return the number of bytes that `change` takes in a frame; its name is never attached."""
     name, content = change
     if content is None:
-        return len(_encoder.encode(name)) + 2 * _TEXT_FRAME_BYTES
+        return len(_encoder.encode(name)) + 2 * _TEXT_OVERHEAD_BYTES
     if len(content) < attachments.LONG:
-        return len(_encoder.encode(change)) + _CHANGE_FRAME_BYTES
-    return len(_encoder.encode(name)) + 2 * _TEXT_FRAME_BYTES + texts_bytes((content,))
+        return len(_encoder.encode(change)) + _CHANGE_OVERHEAD_BYTES
+    return len(_encoder.encode(name)) + 2 * _TEXT_OVERHEAD_BYTES + texts_bytes((content,))
 
 
 def call_bytes(arguments: tuple[str, ...]) -> int:
-    """The same for what a client asks, by itself or as a part of a transaction."""
-    return _CALL_FRAME_BYTES + texts_bytes(arguments)
+    """Return the number of bytes that a command takes in a frame, alone or as part of a transaction."""
+    return _CALL_OVERHEAD_BYTES + texts_bytes(arguments)
 
 
 def record_bytes(record: Record) -> int:
-    """How many bytes of a datagram a record of a snapshot takes; where it fits into none, about."""
+    """Return the number of bytes that a snapshot record takes in a datagram; approximate if it is too large for one."""
     name, content = record
     if len(content) >= UDP.frame_bytes_max:
         return len(name) + len(content)
@@ -94,7 +96,7 @@ def record_bytes(record: Record) -> int:
 
 
 def records_checksum(records: tuple[Record, ...], before: int) -> int:
-    """CRC-32 of the JSON of records, begun with the checksum of those before them, or with 0."""
+    """Return the CRC-32 of the JSON of `records`, continuing from `before`: the checksum of earlier records, or 0."""
     if not any(_is_bulky(content) for _, content in records):
         return zlib.crc32(_encoder.encode(records), before)
     checksum, start = before, b"["
@@ -107,16 +109,18 @@ def records_checksum(records: tuple[Record, ...], before: int) -> int:
 
 
 def _is_bulky(text: str) -> bool:
-    """Whether JSON is better made of it piece by piece.
+    """Return True if `text` should be encoded as JSON in pieces.
 
-    Of a text that is not ASCII, Python keeps the UTF-8 that it makes for JSON, as long as the text itself; and the
-    whole process stands still while JSON is made of a long one.
+    Python caches the UTF-8 form of a non-ASCII string for the string's lifetime, and encoding a long string blocks the
+    whole process.
     """
     return len(text) >= attachments.LONG and not text.isascii()
 
 
 def _json_pieces(text: str) -> Iterator[memoryview]:
-    """The JSON of a text, without its quotes, in two pieces at least: a slice of all of it is the text itself."""
+    """Yield the JSON of `text` without quotes, in at least two pieces: a full slice would be `text` itself, not
+    a copy.
+    """
     size = max(min(_PIECE_CHARACTERS, len(text) - 1), 1)
     for start in range(0, len(text), size):
         yield memoryview(_encoder.encode(text[start : start + size]))[1:-1]

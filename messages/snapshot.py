@@ -1,4 +1,4 @@
-"""What a snapshot is made of (Raft §7): records, each of another name; and the parts in which it travels."""
+"""The contents of a snapshot (Raft §7): uniquely named records, and the chunks in which they are transferred."""
 
 from dataclasses import dataclass
 from typing import TypeAlias
@@ -7,17 +7,17 @@ from messages.ids import LogIndex, Term
 from messages.message import Message
 
 Record: TypeAlias = tuple[str, str]
-"""A name, which is never empty, and what it says. What records mean is the state machine's business."""
+"""A (name, content) pair. The name is never empty; only the state machine interprets records."""
 
 Change: TypeAlias = tuple[str, str | None]
-"""What a record says now; None when there is none of that name any more."""
+"""A record's name and its new content; None as content deletes the record."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Chunk(Message):
-    """A part of the snapshot that includes all entries up to `last_included_index`, of `last_included_term`.
+    """A chunk of the snapshot that covers all entries up to `last_included_index`, of `last_included_term`.
 
-    `records` follow the first `offset` ones of the snapshot, by name; `done` in the last part.
+    `records` follow the first `offset` records of the snapshot, in order of name. `done` marks the last chunk.
     """
 
     last_included_index: LogIndex

@@ -1,4 +1,4 @@
-"""What the socket reader is told."""
+"""Messages to the socket reader, the actor that decodes incoming datagrams."""
 
 from dataclasses import dataclass
 from typing import TypeAlias
@@ -10,10 +10,10 @@ from messages.message import Message
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Datagrams(Message):
-    """All that the socket held, in order of arrival, up to a bound; `at` is after the last of them came.
+    """A bounded batch of datagrams from the socket, in order of arrival; `at` is a time after the last one arrived.
 
-    `stamps` are the senders' logical clocks, 0 where there is none, or its checksum does not fit. Where it is None,
-    they were not looked for yet.
+    `stamps` are the senders' logical clocks, with 0 for a missing stamp or a wrong checksum; None if they have not been
+    extracted yet.
     """
 
     payloads: tuple[bytes, ...]

@@ -1,4 +1,4 @@
-"""What the state machine is told: committed entries, in order, and reads that may be served."""
+"""Messages to the state machine: committed entries in log order, and reads that are safe to serve."""
 
 from dataclasses import dataclass
 from typing import TypeAlias
@@ -12,7 +12,7 @@ from messages.wire import Get
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Apply(Message):
-    """Apply committed `entries`, of which the first has index `first`."""
+    """A request to apply committed `entries`, the first of which has index `first`."""
 
     first: LogIndex
     entries: tuple[Entry, ...]
@@ -20,9 +20,9 @@ class Apply(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Read(Message):
-    """Answer `requests` from what has been applied: leadership was confirmed after they came (Raft §8).
+    """A request to serve reads from the applied state; leadership was confirmed after they arrived (Raft §8).
 
-    `leader` is whom this replica believes to lead, for the answers.
+    `leader` is the leader as known to this replica, for the replies.
     """
 
     requests: tuple[Get, ...]
@@ -31,14 +31,14 @@ class Read(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TakeChunk(Message):
-    """A part of a snapshot, which takes the place of all that was applied when it is the last (Raft §7)."""
+    """A snapshot chunk to load; with the last chunk, the snapshot replaces the applied state (Raft §7)."""
 
     chunk: Chunk
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ForgetChunks(Message):
-    """Forget the parts of a snapshot that have come: the others will not."""
+    """A request to discard the received chunks of a snapshot whose transfer was abandoned."""
 
 
 StateMachineMessage: TypeAlias = Apply | Read | TakeChunk | ForgetChunks

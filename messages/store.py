@@ -1,4 +1,4 @@
-"""What the store is told: it applies what is committed, and works out what clients ask while its node leads."""
+"""Messages to the store, the actor that applies committed entries and, on the leader, executes client commands."""
 
 from dataclasses import dataclass
 from typing import Literal, TypeAlias
@@ -26,7 +26,7 @@ class TimeOfDay(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Forwarded(Message):
-    """Requests from a node, which may be this one, as they came at `at`."""
+    """Client requests forwarded by a node, possibly this one, that arrived at `at`."""
 
     forwards: tuple[Forward, ...]
     at: Instant
@@ -34,9 +34,9 @@ class Forwarded(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Look(Message):
-    """Work out the calls of one connection on what is applied here, if that is the log up to `applied` at least.
+    """A stale read: a request to execute `calls` on the local state, if the log is applied at least up to `applied`.
 
-    What is over by `unix_ms`, or by this node's clock at `at`, is for the leader to decide about.
+    A key that has expired by `unix_ms`, or by this node's clock at `at`, must be left to the leader.
     """
 
     connection: int
@@ -55,24 +55,24 @@ class Identified(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Cursor(Message):
-    """The part of a position in the change feed that the index does not say. An empty field is not checked."""
+    """The rest of a position in the change feed, besides the log index. An empty field is not checked."""
 
     cluster: str = ""
-    term: Term = Term(0)  # noqa: RUF009
-    """The term of the entry at the index."""
+    term: Term = Term(0)  # noqa: RUF009  # a NewType of int is immutable
+    """The term of the log entry at the position's index."""
     pending: tuple[tuple[int, int], ...] = ()
     """Half-open ranges of the `SCAN` order whose keys the client still lacks, in the order in which they are read."""
     member: int = 0
-    """The place of the first unread member of the key at the start of the first range."""
+    """The `SCAN` position of the first unread member of the key at the start of the first range."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Follow(Message):
-    """Report the changes after the entry `since` to keys that begin with `prefix`; None: from now on.
+    """A change feed request: report changes after entry `since` (None: from now on) to keys that begin with `prefix`.
 
     If there are none and the client `waits`, the request is held. The gateway sends it again with `is_update` when the
-    wait is over, when the leader has reported its commit index (`committed`), and when the time for getting and
-    reaching that index is over (`is_overdue`).
+    wait times out, when the leader has reported its commit index (`committed`), and when the time for fetching and
+    reaching that index has run out (`is_overdue`).
     """
 
     connection: int

@@ -1,4 +1,4 @@
-"""What a timer of the runtime tells its owner."""
+"""The message that a runtime timer sends to the actor that owns it."""
 
 from dataclasses import dataclass
 
@@ -8,7 +8,7 @@ from messages.message import Message
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Rang(Message):
-    """The timer set under `epoch` is due; `at` is when it was noticed, at or after the time it was set for."""
+    """Expiry of the timer that was set with `epoch`; `at` is when it fired, never before its due time."""
 
     epoch: int
     at: Instant

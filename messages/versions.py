@@ -1,18 +1,19 @@
-"""Versions of the data: which entries the log may have, and which records. Each includes all before it.
+"""Data versions, which define the permitted kinds of log entries and records. Each includes all earlier ones.
 
-A cluster is at one version, which its log says (`messages.members.Configuration`). It only grows, and never beyond what
-all members know; so nodes of several releases run together, and an older one can come back until something newer is
-used. Data directories bear the version of what is in them.
+A cluster has one version, recorded in its log (`messages.members.Configuration`). It only increases, and never beyond
+what all members support. So nodes of different releases can run together, and a node can be downgraded until a newer
+feature is used. A data directory is marked with the version of its contents.
 """
 
 from typing import Final
 
 FIRST: Final = 9
-"""At which a cluster is whose log says nothing of it; who does not say what he knows knows this one."""
+"""The data version assumed for a cluster whose log records none, and for a node that reports none."""
 
 NEWEST: Final = 10
-"""What this release knows. 10: the log says which version it is at."""
+"""The newest data version that this release supports. Version 10 records the cluster's version in the log."""
 
 GUARD: Final = "!"
-"""Behind JSON that says a version. Releases that know none pass over fields that are new to them; this they cannot read
-at all, and so never take it for what it would say without the version."""
+"""A suffix for JSON that contains a data version. Releases without versions would ignore the unknown field; the suffix
+makes them reject the JSON instead of misreading it.
+"""

@@ -1,6 +1,6 @@
-"""What crosses the network: one dataclass for each message of the contract, and for each between replicas.
+"""Network messages: one dataclass for each message of the simulator protocol, and for each between replicas.
 
-Field names are those of the JSON objects. `leader` is the replica that the sender believes to lead, or `FFFF`.
+Field names are the JSON keys. `leader` is the leader as known to the sender, or `FFFF` if unknown.
 """
 
 from dataclasses import dataclass
@@ -27,7 +27,7 @@ from messages.snapshot import Record
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FromClient(Message):
-    """The envelope of what clients send."""
+    """The common fields of client requests."""
 
     src: WireClientId
     dst: WireNodeId
@@ -36,7 +36,9 @@ class FromClient(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Get(FromClient):
-    """A client reads `key`. With `since`, which may be 0, the answer says the index up to which it saw the log."""
+    """A client's read of `key`. If `since` is given (it may be 0), the reply includes the log index that the
+    read saw.
+    """
 
     type: Literal["get"] = "get"
     MID: RequestId
@@ -46,10 +48,10 @@ class Get(FromClient):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Put(FromClient):
-    """A client writes `value` to `key`.
+    """A client's write of `value` to `key`.
 
-    With `since`, an index that it had heard of before it sent the write for the first time, it may send it again under
-    the same MID for as long as it likes: it is applied once, or refused (Raft §8).
+    `since` is a log index that the client knew before it first sent the write. With it, the client may retry under the
+    same MID indefinitely: the write is applied once, or refused (Raft §8).
     """
 
     type: Literal["put"] = "put"
@@ -61,7 +63,7 @@ class Put(FromClient):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Answer(Message):
-    """The envelope of what a client is answered; `MID` is its request's."""
+    """The common fields of replies to clients; `MID` is that of the request."""
 
     src: WireNodeId
     dst: WireClientId
@@ -71,7 +73,9 @@ class Answer(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class GetOk(Answer):
-    """The latest value; the empty string when the key was never written. `index`: who asks with `since` wants it."""
+    """The reply to a get: the latest value, or "" if the key was never written. `index` is set if the get had
+    `since`.
+    """
 
     type: Literal["ok"] = "ok"
     value: str
@@ -80,7 +84,7 @@ class GetOk(Answer):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PutOk(Answer):
-    """The write is committed, in the entry at `index`, or before; `index`: who asks with `since` wants it."""
+    """The reply to a put that is committed at or before `index`; `index` is set only if the put had `since`."""
 
     type: Literal["ok"] = "ok"
     index: WireIndex | UnsetType = UNSET
@@ -88,21 +92,23 @@ class PutOk(Answer):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Redirect(Answer):
-    """Not served here and never will be: ask `leader`."""
+    """The reply to a request that this replica has not executed and never will: retry at `leader`."""
 
     type: Literal["redirect"] = "redirect"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Fail(Answer):
-    """Refused, without effect: a bound was reached. A write that was sent again may have had one before."""
+    """The reply to a request refused without effect because of a limit. An earlier attempt of a write may have
+    executed.
+    """
 
     type: Literal["fail"] = "fail"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FromReplica(Message):
-    """The envelope of what replicas send to one another."""
+    """The common fields of messages between replicas."""
 
     src: WireNodeId
     dst: WireNodeId
@@ -111,14 +117,14 @@ class FromReplica(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Hello(FromReplica):
-    """The first thing that a replica says; it teaches a simulator the replica's port."""
+    """The first message that a replica sends; a simulator learns the replica's port from it."""
 
     type: Literal["hello"] = "hello"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PreVote(FromReplica):
-    """'Would you vote for me in the term after `term`?', which is the asker's own; it begins none (thesis §9.6)."""
+    """A poll for votes in the term after `term`, the sender's current one; it starts no new term (thesis §9.6)."""
 
     type: Literal["pre_vote"] = "pre_vote"
     term: WireTerm
@@ -128,7 +134,7 @@ class PreVote(FromReplica):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PreVoteReply(FromReplica):
-    """The answer to the PreVote for the term `proposed`; `term` is the voter's own, unchanged by having been asked."""
+    """The reply to a PreVote for the term `proposed`; `term` is the voter's own, which the PreVote did not change."""
 
     type: Literal["pre_vote_reply"] = "pre_vote_reply"
     term: WireTerm
@@ -138,9 +144,9 @@ class PreVoteReply(FromReplica):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RequestVote(FromReplica):
-    """A candidate asks for a vote in `term` (Raft §5.2, Figure 2).
+    """A candidate's request for a vote in `term` (Raft §5.2, Figure 2).
 
-    `transfer`, where it is said, means that the leader itself wants this election, and holds no lease (thesis §3.10).
+    `transfer` means that the leader asked for this election, and has given up its lease (thesis §3.10).
     """
 
     type: Literal["request_vote"] = "request_vote"
@@ -152,7 +158,7 @@ class RequestVote(FromReplica):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class VoteReply(FromReplica):
-    """The answer to a RequestVote; a vote that was granted is durable."""
+    """The reply to a RequestVote; a granted vote is durable before this is sent."""
 
     type: Literal["vote_reply"] = "vote_reply"
     term: WireTerm
@@ -161,11 +167,11 @@ class VoteReply(FromReplica):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AppendEntries(FromReplica):
-    """The leader of `term` replicates the entries after `prev_log_index`, or just shows that it lives (Raft §5.3).
+    """Entries after `prev_log_index` from the leader of `term`; without entries, a heartbeat (Raft §5.3).
 
-    `at` is an instant on the leader's clock at or before the sending; the follower echoes it, which proves to
-    the leader that it was still followed then. One that is `quiet` is not answered when it is accepted: nobody waits
-    for that.
+    `at` is a time on the leader's clock at or before sending. The follower echoes it, which proves that it still
+    followed the leader at that time. With `quiet`, the follower does not reply if it accepts, since the leader is not
+    waiting.
     """
 
     type: Literal["append"] = "append"
@@ -180,10 +186,11 @@ class AppendEntries(FromReplica):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AppendAccepted(FromReplica):
-    """The follower's log agrees with the leader's up to `match_index`, durably.
+    """A follower's reply that its log durably matches the leader's up to `match_index`.
 
-    `commit_index` is the follower's own, for whoever watches; `at` echoes the latest AppendEntries. `disk` is where the
-    log is, empty where disks are not told apart; one that was not `introduced` counts for no majority.
+    `commit_index` is the follower's own, for monitoring; `at` echoes the latest AppendEntries. `disk` is the ID of the
+    follower's disk, empty if disks have no IDs. A disk that is not registered with the peers (`introduced`) does not
+    count towards a majority.
     """
 
     type: Literal["append_accepted"] = "append_accepted"
@@ -197,10 +204,11 @@ class AppendAccepted(FromReplica):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AppendRejected(FromReplica):
-    """The follower's log does not have the entry `prev_log_index` of the leader's, or the leader's term is over.
+    """A follower's reply that it lacks the leader's entry at `prev_log_index`, or that the leader's term is stale.
 
-    `conflict_index` is the first index of the follower's term `conflict_term` at `prev_log_index`, or, with
-    `conflict_term` 0, the first index that the follower lacks (Raft §5.3, end). `disk` and `introduced` as above.
+    `conflict_term` is the follower's term at `prev_log_index`, and `conflict_index` the first index of that term. If
+    `conflict_term` is 0, `conflict_index` is the first index that the follower lacks (end of Raft §5.3). `disk` and
+    `introduced` are as in AppendAccepted.
     """
 
     type: Literal["append_rejected"] = "append_rejected"
@@ -215,10 +223,10 @@ class AppendRejected(FromReplica):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class InstallSnapshot(FromReplica):
-    """The leader of `term` sends its snapshot, part by part, to a follower that lags too far behind (Raft §7).
+    """A snapshot chunk from the leader of `term`, for a follower that needs entries already compacted (Raft §7).
 
-    The fields are the paper's (Figure 13), but that `offset` counts records; `checksum` is over all records up to the
-    last one here. `at` is as in AppendEntries.
+    The fields are those of Raft Figure 13, except that `offset` counts records. `checksum` covers all records up to the
+    end of this chunk. `at` is as in AppendEntries.
     """
 
     type: Literal["install_snapshot"] = "install_snapshot"
@@ -234,9 +242,9 @@ class InstallSnapshot(FromReplica):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SnapshotReply(FromReplica):
-    """The follower has the first `offset` records of that snapshot, and wants those behind; it is not installed yet.
+    """A follower's reply that it has the first `offset` records of a snapshot, and needs the rest to install it.
 
-    One that has it all, and durably, sends AppendAccepted. `disk` and `introduced` as there.
+    Once the whole snapshot is durable, it sends AppendAccepted instead. `disk` and `introduced` are as in that message.
     """
 
     type: Literal["snapshot_reply"] = "snapshot_reply"
@@ -250,7 +258,7 @@ class SnapshotReply(FromReplica):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LeaderCheck(FromReplica):
-    """A follower asks the leader of `term` for a sign of life, before it redirects clients to it."""
+    """A follower's request for a heartbeat from the leader of `term`, before it redirects clients there."""
 
     type: Literal["leader_check"] = "leader_check"
     term: WireTerm
@@ -258,7 +266,7 @@ class LeaderCheck(FromReplica):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TimeoutNow(FromReplica):
-    """The leader of `term` wants the receiver, which has its whole log, to campaign at once (thesis §3.10)."""
+    """The leader's request that an up-to-date follower start an election at once, to take over (thesis §3.10)."""
 
     type: Literal["timeout_now"] = "timeout_now"
     term: WireTerm
@@ -266,7 +274,7 @@ class TimeoutNow(FromReplica):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Introduce(FromReplica):
-    """'This is the disk on which I keep what I promise: take note of it, unless you know of another one.'"""
+    """A request that a peer register the sender's disk ID, unless it has already registered a different one."""
 
     type: Literal["introduce"] = "introduce"
     disk: WireDiskId
@@ -274,7 +282,7 @@ class Introduce(FromReplica):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Introduced(FromReplica):
-    """The answer: whether `disk` is the one that is known now, and durably; if not, there was another before."""
+    """The reply to Introduce: `known` is True if `disk` is now durably registered, False if another disk was before."""
 
     type: Literal["introduced"] = "introduced"
     disk: WireDiskId
@@ -283,11 +291,11 @@ class Introduced(FromReplica):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Forward(FromReplica):
-    """Requests for the leader of `term`, numbered from `first` on, without gaps within the term.
+    """Client requests forwarded to the leader of `term`, numbered from `first` on, without gaps within a term.
 
-    `asker` is the process that sends them: one that comes back under the same name is another. It needs no answer to
-    those up to `settled` any more, but to those among them that are `waiting` for something to take. Without requests,
-    it asks what the leader has taken.
+    `asker` identifies the sending process; a restarted node is a new asker. It needs no more replies to requests up to
+    `settled`, except the blocked ones listed in `waiting`. A Forward without requests asks for the highest number that
+    the leader has accepted.
     """
 
     type: Literal["forward"] = "forward"
@@ -301,9 +309,9 @@ class Forward(FromReplica):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Answers(FromReplica):
-    """The leader of `term` has taken requests up to `taken`, and answers some of them, by number.
+    """Replies, by request number, from the leader of `term`, which has accepted the requests up to `taken`.
 
-    What it answers is so in the log up to `applied`, or before; older versions do not say it.
+    The replies reflect the log up to `applied` at most; older releases omit that field.
     """
 
     type: Literal["answers"] = "answers"
@@ -327,14 +335,14 @@ TermMessage: TypeAlias = (
     | LeaderCheck
     | TimeoutNow
 )
-"""What is meant for one term: the receiver looks at that first (Raft §5.1)."""
+"""Messages that belong to one term, which the receiver checks first (Raft §5.1)."""
 
 FromAnybody: TypeAlias = PreVote | RequestVote | AppendEntries | InstallSnapshot | TimeoutNow
-"""Who says this may have become a member by an entry of the log that is not here yet (thesis §4.1)."""
+"""Messages also accepted from non-members: the entry that adds the sender may not have arrived yet (thesis §4.1)."""
 
 PeerMessage: TypeAlias = PreVote | PreVoteReply | Introduce | Introduced | TermMessage
 ForClients: TypeAlias = Forward | Answers
-"""What nodes say to one another for clients of the Redis protocol; Consensus has no part in it."""
+"""Messages between nodes that carry Redis requests and replies; they bypass Consensus."""
 
 Inbound: TypeAlias = ClientRequest | PeerMessage | ForClients | Hello
 Outbound: TypeAlias = ClientAnswer | PeerMessage | ForClients | Hello

@@ -16,7 +16,7 @@ def test_a_forward_hands_on_in_order_once_it_is_bound() -> None:
 
 
 def test_nothing_may_be_told_to_a_forward_before_it_is_bound() -> None:
-    with pytest.raises(AssertionError, match="told before it was bound"):
+    with pytest.raises(AssertionError, match="message sent before the address was bound"):
         Forward[str]().tell("a")
 
 

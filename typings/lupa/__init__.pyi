@@ -1,1 +1,1 @@
-"""What kvstore/lua/engine.py uses of lupa, which has no types of its own."""
+"""Type stubs for the parts of lupa that kvstore/lua/engine.py uses; lupa ships no types."""

@@ -1,4 +1,4 @@
-"""The runtime of Lua 5.1, for texts with a character for each byte."""
+"""The Lua 5.1 runtime, typed for Latin-1 strings (one character per byte)."""
 
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Protocol, TypeAlias
@@ -6,12 +6,12 @@ from typing import Any, Protocol, TypeAlias
 Value: TypeAlias = str | float | bool | None
 
 class Table(Protocol):
-    """A table of Lua; what is in it is whatever it is."""
+    """A Lua table, whose values are untyped."""
 
     def __getitem__(self, name: str, /) -> Any: ...
 
 class LuaRuntime:
-    """An interpreter with its own memory."""
+    """A Lua interpreter with its own heap and memory limit."""
 
     def __init__(
         self,

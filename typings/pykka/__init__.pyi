@@ -1,5 +1,5 @@
-# pykka as this project uses it: a message that an actor does not handle is a type error, and asking is one too.
-# Every public name must stand here: one that is missing would silently become Any inside pykka's own modules.
+# Stricter stubs for pykka: sending a message that the actor does not handle is a type error, and so is `ask`.
+# Every public name must be listed here: a missing one would silently become Any inside pykka's own modules.
 from pykka._actor import Actor
 from pykka._exceptions import ActorDeadError, Timeout
 from pykka._future import Future, get_all

@@ -1,4 +1,4 @@
-# `on_receive` takes Never here, so that each actor says what it takes; the rest is as in pykka 4.5.
+# `on_receive` takes Never here, so that each actor declares its own message type; the rest is as in pykka 4.5.
 import abc
 import threading
 from types import TracebackType
