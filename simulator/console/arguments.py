@@ -274,13 +274,13 @@ def _random(name: str, *, virtual: bool) -> _NamedConfig:
     """Build the entry for a scenario that is generated anew from each seed."""
     if not virtual:
         raise ConfigError(f"{name}: a random scenario requires virtual time: run it with --virtual.")
-    from simulator.explore.drawing.drawing import drawn  # noqa: PLC0415 (rarely needed)
+    from simulator.explore.generation.generator import generate_scenario  # noqa: PLC0415 (rarely needed)
 
     return _NamedConfig(
         scenario=name,
         place=name,
         loaded=Loaded(config=SCENARIOS["steady-writes"].config),
-        drawn=partial(drawn, amnesia=name == "random-amnesia"),
+        drawn=partial(generate_scenario, amnesia=name == "random-amnesia"),
     )
 
 

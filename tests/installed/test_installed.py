@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from benchmarks.support.nodes import Endpoint, Nodes, free_ports
-from simulator.explore.campaign.lots import code_digest
+from simulator.explore.campaign.batches import code_digest
 from tests import layout
 from tests.installed.environment import GENEROUS_S, ROOT, Environment, first_datagram
 from typed_raft import VERSION
@@ -138,7 +138,7 @@ def test_a_checkout_shows_the_same_state_of_the_actors(installed: Environment, t
 
 
 def test_a_checkout_computes_the_same_code_digest(installed: Environment) -> None:
-    program = "from typed_raft._internal.simulator.explore.campaign.lots import code_digest; print(code_digest())"
+    program = "from typed_raft._internal.simulator.explore.campaign.batches import code_digest; print(code_digest())"
     assert installed.run("python", "-c", program).stdout == f"{code_digest()}\n"
 
 

@@ -13,7 +13,7 @@ import pytest
 from lupa import lua51
 
 import tests.mutants
-from simulator.explore.drawing.drawing import SITUATIONS
+from simulator.explore.generation.generator import SITUATIONS
 from tests.mutants.mutant import Mutant, mutated
 from tests.mutants.remembered import remember, remembered
 from tests.mutants.table import MUTANTS

@@ -18,10 +18,10 @@ from typing import Final
 
 import msgspec
 
-from simulator.explore.drawing.drawing import SITUATIONS, drawn, situation
-from simulator.explore.drawing.members import changes_members
-from simulator.explore.drawing.redis import serves_redis
-from simulator.explore.shrinking.shrinking import shrunk
+from simulator.explore.generation.generator import SITUATIONS, generate_scenario, situation
+from simulator.explore.generation.membership import changes_members
+from simulator.explore.generation.redis import serves_redis
+from simulator.explore.shrinking.shrinking import shrink
 from simulator.scenarios.config import Config
 from simulator.virtual import Played, play
 
@@ -56,7 +56,7 @@ def tried(seeds: int, tries: int, seconds: float, first: int = 0, scenarios: str
     """Play so many seeds at most, and shrink what fails, in so many tries and for so long at most."""
     chosen = filter(_CHOSEN.get(scenarios) or partial(_has, scenarios), itertools.count(first))
     for count, seed in enumerate(itertools.islice(chosen, seeds), start=1):
-        played = play(drawn(seed), seed)
+        played = play(generate_scenario(seed), seed)
         if played.findings:
             return _found(played, count, tries, seconds)
     return Trial(seeds=seeds)
@@ -65,7 +65,7 @@ def tried(seeds: int, tries: int, seconds: float, first: int = 0, scenarios: str
 def _has(what: str, seed: int) -> bool:
     if what in SITUATIONS:
         return situation(seed) == what
-    return any(each.__struct_config__.tag == what for each in drawn(seed).all_events)
+    return any(each.__struct_config__.tag == what for each in generate_scenario(seed).all_events)
 
 
 def _found(played: Played, seeds: int, tries: int, seconds: float) -> Trial:
@@ -74,7 +74,7 @@ def _found(played: Played, seeds: int, tries: int, seconds: float) -> Trial:
     def left() -> float:
         return 1 - (time.monotonic() - begun_at) / seconds
 
-    small = shrunk(played.config, played.seed, play=play, tries=tries, left=left) if tries else None
+    small = shrink(played.config, played.seed, play=play, tries=tries, left=left) if tries else None
     return Trial(
         seeds=seeds,
         seed=played.seed,

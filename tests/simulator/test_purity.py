@@ -36,7 +36,7 @@ OUTER_SHELL = {
     "explore/campaign/arguments": {"os", "random"},
     "explore/campaign/campaign": {"queue"},
     "explore/campaign/command": {"sys", "time"},
-    "explore/campaign/lots": {"time"},
+    "explore/campaign/batches": {"time"},
     "explore/campaign/progress": {"sys"},
     "explore/shrinking/command": {"sys", "time"},
     "explore/campaign/workers": {"concurrent", "multiprocessing", "signal"},

@@ -10,8 +10,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from simulator.explore.campaign.batches import BATCH_SEEDS
 from simulator.explore.campaign.campaign import Plan
-from simulator.explore.campaign.lots import LOT_SEEDS
 from simulator.report.output_paths import check_directory, check_file
 from util.durations import seconds_of
 from util.installation import document
@@ -20,7 +20,7 @@ from util.program_name import command
 _SEEDS_DEFAULT: Final = 1000
 _SEEDS_MAX: Final = 10**9
 _FIRST_MAX: Final = 2**62
-_FIRST_DRAWN_MAX: Final = 2**31
+_RANDOM_FIRST_MAX: Final = 2**31
 _JOBS_MAX: Final = 256
 _DURATION_S_MAX: Final = 7 * 24 * 3600
 _EPILOG: Final = f"""\
@@ -56,11 +56,11 @@ def parse_arguments(arguments: Sequence[str]) -> Options:
     first: int | None = asked.seed
     return Options(
         plan=Plan(
-            first=random.SystemRandom().randrange(_FIRST_DRAWN_MAX) if first is None else first,
+            first=random.SystemRandom().randrange(_RANDOM_FIRST_MAX) if first is None else first,
             count=count,
             amnesia=asked.amnesia,
             stop_at_failure=asked.stop,
-            lot_seeds=_lot_seeds(count, jobs),
+            batch_seeds=_batch_seeds(count, jobs),
         ),
         seconds=asked.seconds,
         jobs=jobs,
@@ -71,9 +71,9 @@ def parse_arguments(arguments: Sequence[str]) -> Options:
     )
 
 
-def _lot_seeds(count: int | None, jobs: int) -> int:
+def _batch_seeds(count: int | None, jobs: int) -> int:
     """Smaller lots when there are so few seeds that some would go idle."""
-    return LOT_SEEDS if count is None else max(1, min(LOT_SEEDS, count // (2 * jobs)))
+    return BATCH_SEEDS if count is None else max(1, min(BATCH_SEEDS, count // (2 * jobs)))
 
 
 def _parser() -> argparse.ArgumentParser:
@@ -85,14 +85,16 @@ def _parser() -> argparse.ArgumentParser:
     )
     add = parser.add_argument
     until = parser.add_mutually_exclusive_group()
-    until.add_argument("--seeds", type=whole(1, _SEEDS_MAX), metavar="N", help="so many (default: 1000)")
+    until.add_argument("--seeds", type=integer_in(1, _SEEDS_MAX), metavar="N", help="so many (default: 1000)")
     until.add_argument(
         "--for", type=duration_s, dest="seconds", metavar="TIME", help="as many as fit: 90, 90s, 10m, 2h"
     )
     where = parser.add_mutually_exclusive_group()
-    where.add_argument("--jobs", type=whole(1, _JOBS_MAX), metavar="N", help="processes (default: one for each core)")
+    where.add_argument(
+        "--jobs", type=integer_in(1, _JOBS_MAX), metavar="N", help="processes (default: one for each core)"
+    )
     where.add_argument("--dask", metavar="ADDRESS", help="let the workers of this Dask scheduler play, not processes")
-    add("--seed", type=whole(0, _FIRST_MAX), metavar="N", help="the first seed (default: random, and shown)")
+    add("--seed", type=integer_in(0, _FIRST_MAX), metavar="N", help="the first seed (default: random, and shown)")
     add("--stop", action="store_true", help="end at the first failure (default: play on)")
     add("--amnesia", action="store_true", help="restart replicas that keep nothing on disk: it should find what breaks")
     add("--json", type=Path, metavar="OUT", help="write the whole report to this file")
@@ -101,7 +103,7 @@ def _parser() -> argparse.ArgumentParser:
     return parser
 
 
-def whole(low: int, high: int) -> Callable[[str], int]:
+def integer_in(low: int, high: int) -> Callable[[str], int]:
     """A reader of whole numbers between two bounds."""
 
     def read(text: str) -> int:

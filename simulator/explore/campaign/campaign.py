@@ -12,10 +12,10 @@ from collections.abc import Callable, Generator, Iterator
 from dataclasses import dataclass
 from typing import Final
 
-from simulator.explore.campaign.lots import LOT_SEEDS, Lot, Result
+from simulator.explore.campaign.batches import BATCH_SEEDS, Result, SeedBatch
 from simulator.explore.campaign.workers import Pending, Workers, WorkersError
 
-LOOK_EVERY_S: Final = 0.2
+POLL_INTERVAL_S: Final = 0.2
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -27,43 +27,43 @@ class Plan:
     """None: as many as there is time for."""
     amnesia: bool = False
     stop_at_failure: bool = False
-    lot_seeds: int = LOT_SEEDS
+    batch_seeds: int = BATCH_SEEDS
 
-    def lots(self) -> Iterator[Lot]:
+    def batches(self) -> Iterator[SeedBatch]:
         """All lots, in order."""
         end = None if self.count is None else self.first + self.count
-        for first in itertools.count(self.first, self.lot_seeds):
+        for first in itertools.count(self.first, self.batch_seeds):
             if end is not None and first >= end:
                 return
-            after = first + self.lot_seeds if end is None else min(first + self.lot_seeds, end)
-            yield Lot(seeds=range(first, after), amnesia=self.amnesia)
+            after = first + self.batch_seeds if end is None else min(first + self.batch_seeds, end)
+            yield SeedBatch(seeds=range(first, after), amnesia=self.amnesia)
 
 
 class Campaign:
-    """Hands lots to workers and takes the results; `look` is called now and then, and may end it by an exception.
+    """Hands lots to workers and takes the results; `poll` is called now and then, and may end it by an exception.
 
     `has_time` says whether another lot may be begun. `code` is what every worker is to have played.
     """
 
     def __init__(
-        self, plan: Plan, workers: Workers, *, code: str, look: Callable[[], None], has_time: Callable[[], bool]
+        self, plan: Plan, workers: Workers, *, code: str, poll: Callable[[], None], has_time: Callable[[], bool]
     ) -> None:
         self._plan: Final = plan
         self._workers: Final = workers
         self._code: Final = code
-        self._look: Final = look
+        self._poll: Final = poll
         self._has_time: Final = has_time
         self._over: Final[queue.SimpleQueue[tuple[int, Pending]]] = queue.SimpleQueue()
-        self._under_way = 0
+        self._in_flight = 0
 
     def results(self) -> Generator[Result, None, None]:
         """One for each seed, in order; raises WorkersError. Workers are let go of in any case."""
-        lots = enumerate(self._plan.lots())
+        batches = enumerate(self._plan.batches())
         early: dict[int, tuple[Result, ...]] = {}
         awaited = 0
         completed = False
         try:
-            while self._hand_out(lots):
+            while self._submit_batches(batches):
                 number, results = self._take()
                 early[number] = results
                 while awaited in early:
@@ -76,29 +76,29 @@ class Campaign:
         finally:
             self._workers.close(at_once=not completed)
 
-    def _hand_out(self, lots: Iterator[tuple[int, Lot]]) -> bool:
+    def _submit_batches(self, batches: Iterator[tuple[int, SeedBatch]]) -> bool:
         """Keep every worker busy; whether anything is under way."""
-        while self._under_way < self._workers.capacity and self._has_time():
-            following = next(lots, None)
+        while self._in_flight < self._workers.capacity and self._has_time():
+            following = next(batches, None)
             if following is None:
                 break
             self._begin(*following)
-        return self._under_way > 0
+        return self._in_flight > 0
 
-    def _begin(self, number: int, lot: Lot) -> None:
-        pending = self._workers.submit(lot)
-        self._under_way += 1
+    def _begin(self, number: int, batch: SeedBatch) -> None:
+        pending = self._workers.submit(batch)
+        self._in_flight += 1
         pending.add_done_callback(lambda done: self._over.put((number, done)))
 
     def _take(self) -> tuple[int, tuple[Result, ...]]:
         """Wait for a lot to be over, whichever it is."""
         while True:
-            self._look()
+            self._poll()
             try:
-                number, pending = self._over.get(timeout=LOOK_EVERY_S)
+                number, pending = self._over.get(timeout=POLL_INTERVAL_S)
             except queue.Empty:
                 continue
-            self._under_way -= 1
+            self._in_flight -= 1
             return number, self._results_of(pending)
 
     def _results_of(self, pending: Pending) -> tuple[Result, ...]:
@@ -107,11 +107,11 @@ class Campaign:
         except Exception as error:
             raise self._workers.explain(error) from error
         if played.code != self._code:
-            raise other_code(played.code, self._code)
+            raise code_mismatch(played.code, self._code)
         return played.results
 
 
-def other_code(theirs: str, ours: str) -> WorkersError:
+def code_mismatch(theirs: str, ours: str) -> WorkersError:
     """A worker's results are worth nothing here: its seeds mean something else."""
     return WorkersError(
         f"A worker runs other code ({theirs}) than this command ({ours}): start the workers from the same checkout."

@@ -11,11 +11,11 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from simulator.explore.campaign.arguments import Options, parse_arguments
+from simulator.explore.campaign.batches import code_digest, run_seed
 from simulator.explore.campaign.campaign import Campaign
 from simulator.explore.campaign.coverage_source import branches
-from simulator.explore.campaign.lots import code_digest, play_seed
 from simulator.explore.campaign.progress import LiveProgress, PlainProgress, Progress
-from simulator.explore.campaign.summary import End, Explored, Failure, Summary, encode
+from simulator.explore.campaign.summary import CampaignReport, End, Failure, Summary, encode
 from simulator.explore.campaign.summary_text import closing_text
 from simulator.explore.campaign.workers import Processes, Workers, WorkersError
 from simulator.explore.campaign.workers_dask import Dask
@@ -30,21 +30,21 @@ Clock = Callable[[], float]
 def main(arguments: list[str]) -> int:
     """Do what the command line asks, and return the exit code."""
     try:
-        return exit_code_of(lambda: _do(parse_arguments(arguments)), ConfigError, WorkersError)
+        return exit_code_of(lambda: _run(parse_arguments(arguments)), ConfigError, WorkersError)
     except InterruptedRunError as error:  # before there was anything to report
         print(f"\nThe campaign was {error}.", file=sys.stderr)
         return error.exit_code
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Ended:
+class Outcome:
     """A campaign that is over, and the signal that ended it, if one did."""
 
-    explored: Explored
+    explored: CampaignReport
     interrupted: InterruptedRunError | None
 
 
-def explore(options: Options, workers: Workers, *, clock: Clock = time.monotonic) -> Ended:
+def explore(options: Options, workers: Workers, *, clock: Clock = time.monotonic) -> Outcome:
     """Play the campaign; raises WorkersError."""
     summary = Summary(options.plan)
     begun_at = clock()
@@ -58,11 +58,11 @@ def explore(options: Options, workers: Workers, *, clock: Clock = time.monotonic
     try:
         with Interruption() as interruption:
 
-            def look() -> None:
+            def poll() -> None:
                 interruption.check()
-                progress.look()
+                progress.poll()
 
-            campaign = Campaign(options.plan, workers, code=code_digest(), look=look, has_time=has_time)
+            campaign = Campaign(options.plan, workers, code=code_digest(), poll=poll, has_time=has_time)
             with closing(campaign.results()) as results:
                 for result in results:
                     kept = len(summary.failed)
@@ -75,13 +75,13 @@ def explore(options: Options, workers: Workers, *, clock: Clock = time.monotonic
         progress.close()
     end = _end(options, summary, interrupted)
     wall_s = clock() - begun_at
-    return Ended(
+    return Outcome(
         explored=summary.conclude(end, code=code_digest(), wall_s=wall_s, branches=branches()), interrupted=interrupted
     )
 
 
-def _do(options: Options) -> int:
-    print(f"Seeds from {options.plan.first} on, {_players(options)}.", flush=True)
+def _run(options: Options) -> int:
+    print(f"Seeds from {options.plan.first} on, {_describe_workers(options)}.", flush=True)
     workers = Dask(options.dask) if options.dask is not None else Processes(options.jobs)
     ended = explore(options, workers)
     print(closing_text(ended.explored), end="")
@@ -95,7 +95,7 @@ def _do(options: Options) -> int:
     return 0 if ended.explored.passed else 1
 
 
-def _players(options: Options) -> str:
+def _describe_workers(options: Options) -> str:
     if options.dask is not None:
         return f"by the workers of {options.dask}"
     return f"in {options.jobs} process{'' if options.jobs == 1 else 'es'}"
@@ -115,17 +115,17 @@ def _end(options: Options, summary: Summary, interrupted: InterruptedRunError | 
     return "all seeds played" if options.seconds is None else "time over"
 
 
-def _keep_trails(directory: Path, explored: Explored, *, amnesia: bool) -> None:
+def _keep_trails(directory: Path, explored: CampaignReport, *, amnesia: bool) -> None:
     """Play the first failure again, with trails; what is decided by its seed fails again."""
     failure = explored.failed[0]
     trails = _new_directory(directory, f"{explored.scenario}-{failure.seed}")
-    print(f"Trails of seed {failure.seed}: {trails}{_played_again(failure, trails, amnesia=amnesia)}")
+    print(f"Trails of seed {failure.seed}: {trails}{_rerun(failure, trails, amnesia=amnesia)}")
 
 
-def _played_again(failure: Failure, trails: Path, *, amnesia: bool) -> str:
+def _rerun(failure: Failure, trails: Path, *, amnesia: bool) -> str:
     """Play it, and say what is odd about it."""
     try:
-        played = play_seed(failure.seed, amnesia=amnesia, trails=trails)
+        played = run_seed(failure.seed, amnesia=amnesia, trails=trails)
     except Exception as error:  # noqa: BLE001 (what broke may be the simulator itself: its trails end there)
         return f"; as far as it came before {type(error).__name__}: {error}"
     return "" if played.findings else "; played again with trails, it held, so its seed does not decide it"

@@ -11,7 +11,7 @@ from simulator.explore.campaign.coverage_source import ANYTHING, Branch
 
 _PROTOCOL: Final = "only a replica that breaks the protocol says such a thing, sealed"
 
-OUT_OF_REACH: Final[Mapping[str, str]] = {
+UNREACHABLE: Final[Mapping[str, str]] = {
     "command.failed": "only a command with a bug says so, which is a finding",
     "datagram.rejected: oversize": "no socket gives so large a datagram",
     "datagram.unsent": "a port's own; the ports of virtual time are others",
@@ -64,7 +64,7 @@ def coverage(events: Mapping[str, int], branches: Iterable[Branch]) -> Coverage:
         if taken:
             exercised.append(Exercised(event=branch.event, count=sum(events[event] for event in taken)))
         else:
-            remark = OUT_OF_REACH.get(branch.event, "")
+            remark = UNREACHABLE.get(branch.event, "")
             never.append(Unexercised(event=branch.event, place=branch.place, remark=remark))
     unknown = tuple(Exercised(event=event, count=events[event]) for event in sorted(events) if event not in known)
     return Coverage(exercised=tuple(exercised), never=tuple(never), unknown=unknown)

@@ -21,9 +21,9 @@ from util.installation import package_directory
 
 _LEVELS: Final = frozenset({"info", "warning", "error", "critical"})
 _LOGS: Final = frozenset({"audit", "_audit"})
-_TELLING: Final = ("reason", "refusal", "answer")
+_REASON_FIELDS: Final = ("reason", "refusal", "answer")
 """The fields that tell kinds of an event apart; the first that it has."""
-_OTHERWISE: Final[Mapping[str, tuple[str, ...]]] = {"decoded.reason": get_args(Reason)}
+_EXTERNAL_VALUES: Final[Mapping[str, tuple[str, ...]]] = {"decoded.reason": get_args(Reason)}
 """Expressions whose values stand elsewhere than in the source of the actors."""
 ANYTHING: Final = "*"
 _PACKAGES: Final = (package_directory(Replica), package_directory(ServingActors))
@@ -64,7 +64,7 @@ class _Source:
         self._root: Final = root
         self._functions: Final[defaultdict[str, list[tuple[Path, _Function]]]] = defaultdict(list)
         self._calls: Final[defaultdict[str, list[_Call]]] = defaultdict(list)
-        self._said: Final[list[_Call]] = []
+        self._audit_calls: Final[list[_Call]] = []
         for path in sorted(root.rglob("*.py")):
             for node in ast.walk(ast.parse(path.read_text("utf-8"))):
                 if isinstance(node, ast.FunctionDef):
@@ -76,24 +76,24 @@ class _Source:
             if isinstance(node, ast.Call):
                 call = _Call(call=node, function=function, path=path)
                 self._calls[_name(node.func)].append(call)
-                if _is_said(node):
-                    self._said.append(call)
+                if _is_audit_call(node):
+                    self._audit_calls.append(call)
 
     def branches(self) -> Iterator[Branch]:
         """Each named event with each of its reasons."""
-        for said in self._said:
-            name = ast.literal_eval(said.call.args[0])
-            place = f"{said.path.relative_to(self._root.parent).as_posix()}:{said.call.lineno}"
-            for reason in self._reasons(said):
+        for audit_call in self._audit_calls:
+            name = ast.literal_eval(audit_call.call.args[0])
+            place = f"{audit_call.path.relative_to(self._root.parent).as_posix()}:{audit_call.call.lineno}"
+            for reason in self._reasons(audit_call):
                 yield Branch(event=name if reason is None else f"{name}: {reason}", place=place)
 
-    def _reasons(self, said: _Call) -> Iterator[str | None]:
-        keywords = {each.arg: each.value for each in said.call.keywords}
-        telling = next((keywords[field] for field in _TELLING if field in keywords), None)
+    def _reasons(self, audit_call: _Call) -> Iterator[str | None]:
+        keywords = {each.arg: each.value for each in audit_call.call.keywords}
+        telling = next((keywords[field] for field in _REASON_FIELDS if field in keywords), None)
         if telling is None:
             yield None
         else:
-            yield from self._values(telling, said.function, said.path)
+            yield from self._values(telling, audit_call.function, audit_call.path)
 
     def _values(self, value: ast.expr, function: _Function, path: Path) -> Iterator[str | None]:
         """What an expression in `function` may be."""
@@ -103,16 +103,16 @@ class _Source:
             case ast.JoinedStr():
                 yield _pattern(value)
             case ast.Name(id=name) if name in _parameters(function):
-                yield from self._handed(function, name, path)
+                yield from self._passed(function, name, path)
             case ast.Name(id=name):
                 for assigned in _assigned(function, name):
                     yield from self._values(assigned, function, path)
             case ast.Call(func=ast.Attribute(attr=name)) if self._functions_seen_from(path, name):
                 yield from self._returned(name, path)
             case _:
-                yield from _OTHERWISE.get(ast.unparse(value), (ANYTHING,))
+                yield from _EXTERNAL_VALUES.get(ast.unparse(value), (ANYTHING,))
 
-    def _handed(self, function: _Function, parameter: str, path: Path) -> Iterator[str | None]:
+    def _passed(self, function: _Function, parameter: str, path: Path) -> Iterator[str | None]:
         """What callers hand to `function` as `parameter`; one of its own file, if its name says that it is private."""
         for call in self._calls[function.name]:
             if function.name.startswith("_") and call.path != path:
@@ -133,7 +133,7 @@ class _Source:
         return [each for each in found if each[0] == path] if name.startswith("_") else found
 
 
-def _is_said(call: ast.Call) -> bool:
+def _is_audit_call(call: ast.Call) -> bool:
     """Whether it is `...audit.info("noun.past_tense", ...)`, or one of the other levels."""
     match call:
         case ast.Call(func=ast.Attribute(attr=level, value=log), args=[ast.Constant(value=str()), *_]):

@@ -14,7 +14,7 @@ from rich.table import Table
 from rich.text import Text
 
 from simulator.explore.campaign.summary import Failure, Summary
-from simulator.explore.campaign.summary_text import figures
+from simulator.explore.campaign.summary_text import status_line
 
 _DRAW_EVERY_S: Final = 0.25
 _LINE_EVERY_S: Final = 5.0
@@ -24,7 +24,7 @@ _FAULTS_IN_A_ROW: Final = 4
 class Progress(Protocol):
     """Shows a campaign to people."""
 
-    def look(self) -> None:
+    def poll(self) -> None:
         """Called often: show how it stands, if it is time."""
 
     def failed(self, failure: Failure) -> None:
@@ -48,7 +48,7 @@ class LiveProgress:
         self._live: Final = Live(console=console, auto_refresh=False, transient=True)
         self._live.start()
 
-    def look(self) -> None:
+    def poll(self) -> None:
         """Draw anew, some times a second at most."""
         now = self._clock()
         if now - self._drawn_at >= _DRAW_EVERY_S:
@@ -57,7 +57,7 @@ class LiveProgress:
 
     def failed(self, failure: Failure) -> None:
         """Print it above the picture."""
-        self._live.console.print(Text(_told(failure), style="red"))
+        self._live.console.print(Text(_failure_line(failure), style="red"))
 
     def close(self) -> None:
         """Clear the picture away."""
@@ -71,7 +71,9 @@ class LiveProgress:
         line.add_column(ratio=1)
         line.add_column(justify="right")
         line.add_row(ProgressBar(total=total, completed=min(done, total)), _done(summary, self._seconds, wall_s))
-        standing = figures(seeds=summary.seeds, wall_s=wall_s, virtual_s=summary.virtual_s, failures=summary.failures)
+        standing = status_line(
+            seeds=summary.seeds, wall_s=wall_s, virtual_s=summary.virtual_s, failures=summary.failures
+        )
         style = "bold red" if summary.failures else ""
         return Panel(Group(line, Text(standing, style=style), _faults(summary)), title="explore", border_style="dim")
 
@@ -89,20 +91,20 @@ class PlainProgress:
         self._begun_at: Final = clock()
         self._next_at = self._begun_at + _LINE_EVERY_S
 
-    def look(self) -> None:
+    def poll(self) -> None:
         """Print a line, if the last one is long ago."""
         now = self._clock()
         if now >= self._next_at:
             self._next_at = now + _LINE_EVERY_S
             summary, wall_s = self._summary, now - self._begun_at
-            standing = figures(
+            standing = status_line(
                 seeds=summary.seeds, wall_s=wall_s, virtual_s=summary.virtual_s, failures=summary.failures
             )
             self._print(f"{_done(summary, self._seconds, wall_s)}: {standing}")
 
     def failed(self, failure: Failure) -> None:
         """Print it."""
-        self._print(_told(failure))
+        self._print(_failure_line(failure))
 
     def close(self) -> None:
         """Have nothing to stop."""
@@ -112,7 +114,7 @@ class PlainProgress:
         self._out.flush()
 
 
-def _told(failure: Failure) -> str:
+def _failure_line(failure: Failure) -> str:
     return f"FAILED  seed {failure.seed}: {failure.rule}: {failure.sentence}"
 
 

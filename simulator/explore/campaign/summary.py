@@ -6,11 +6,11 @@ from collections import Counter
 from dataclasses import dataclass
 from typing import Final, Literal, TypeAlias
 
+from simulator.explore.campaign.batches import Result
 from simulator.explore.campaign.campaign import Plan
 from simulator.explore.campaign.coverage import Coverage, coverage
 from simulator.explore.campaign.coverage_source import Branch
-from simulator.explore.campaign.lots import Result
-from simulator.explore.drawing.drawing import scenario_name
+from simulator.explore.generation.generator import scenario_name
 from simulator.virtual import Finding
 from util.json_output import to_json
 from util.program_name import command
@@ -43,7 +43,7 @@ class Failure:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Explored:
+class CampaignReport:
     """A campaign that is over; the JSON file of `--json` is this object."""
 
     version: int
@@ -106,9 +106,9 @@ class Summary:
             if len(self.failed) < FAILURES_KEPT:
                 self.failed.append(self._failure(result))
 
-    def conclude(self, end: End, *, code: str, wall_s: float, branches: tuple[Branch, ...]) -> Explored:
+    def conclude(self, end: End, *, code: str, wall_s: float, branches: tuple[Branch, ...]) -> CampaignReport:
         """Everything, as plain data."""
-        return Explored(
+        return CampaignReport(
             version=SCHEMA_VERSION,
             passed=not self.failures,
             end=end,
@@ -145,6 +145,6 @@ class Summary:
         )
 
 
-def encode(explored: Explored) -> bytes:
+def encode(report: CampaignReport) -> bytes:
     """The JSON that `--json` promises."""
-    return to_json(explored, indent=2) + b"\n"
+    return to_json(report, indent=2) + b"\n"

@@ -6,19 +6,19 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 from simulator.explore.campaign.coverage import Coverage
-from simulator.explore.campaign.summary import Explored, Failure
+from simulator.explore.campaign.summary import CampaignReport, Failure
 
 FAILURES_SHOWN: Final = 10
 _INDENT: Final = "  "
 _HOUR_S: Final = 3600
 
 
-def closing_text(explored: Explored) -> str:
+def closing_text(report: CampaignReport) -> str:
     """All that there is to say."""
-    return "\n".join(_lines(explored)) + "\n"
+    return "\n".join(_lines(report)) + "\n"
 
 
-def figures(*, seeds: int, wall_s: float, virtual_s: float, failures: int) -> str:
+def status_line(*, seeds: int, wall_s: float, virtual_s: float, failures: int) -> str:
     """How a campaign stands, in a line."""
     rate = seeds / wall_s if wall_s else 0.0
     return f"{rate:.1f} seeds/s, {virtual_s / _HOUR_S:.2f} virtual hours, {counted(failures, 'failure')}"
@@ -29,41 +29,41 @@ def counted(count: int, noun: str) -> str:
     return f"{count:,} {noun}{'' if count == 1 else 's'}"
 
 
-def _lines(explored: Explored) -> Iterator[str]:
-    yield f"{_seeds(explored)}: {_verdict(explored)}"
-    yield from _section("Figures", _figures(explored))
-    yield from _section("Faults injected", _counts(explored.faults))
-    yield from _section("Clusters of so many replicas", _counts(explored.replicas))
-    yield from _coverage(explored.coverage)
-    yield from _section("Failures", _failures(explored))
-    yield f"Verdict: {_verdict(explored)}"
+def _lines(report: CampaignReport) -> Iterator[str]:
+    yield f"{_seeds(report)}: {_verdict(report)}"
+    yield from _section("Figures", _statistics(report))
+    yield from _section("Faults injected", _counts(report.faults))
+    yield from _section("Clusters of so many replicas", _counts(report.replicas))
+    yield from _coverage(report.coverage)
+    yield from _section("Failures", _failures(report))
+    yield f"Verdict: {_verdict(report)}"
 
 
-def _seeds(explored: Explored) -> str:
-    if not explored.seeds:
-        return f"{explored.scenario} ({explored.end})"
-    last = explored.first_seed + explored.seeds - 1
-    return f"{explored.scenario}, seeds {explored.first_seed} to {last} ({explored.end})"
+def _seeds(report: CampaignReport) -> str:
+    if not report.seeds:
+        return f"{report.scenario} ({report.end})"
+    last = report.first_seed + report.seeds - 1
+    return f"{report.scenario}, seeds {report.first_seed} to {last} ({report.end})"
 
 
-def _verdict(explored: Explored) -> str:
-    if explored.failures:
-        return f"DID NOT HOLD in {explored.failures:,} of {counted(explored.seeds, 'seed')}"
-    if not explored.seeds:
+def _verdict(report: CampaignReport) -> str:
+    if report.failures:
+        return f"DID NOT HOLD in {report.failures:,} of {counted(report.seeds, 'seed')}"
+    if not report.seeds:
         return "no seed was played"
-    return f"all held in {counted(explored.seeds, 'seed')}"
+    return f"all held in {counted(report.seeds, 'seed')}"
 
 
-def _figures(explored: Explored) -> Iterator[str]:
+def _statistics(report: CampaignReport) -> Iterator[str]:
     yield (
-        f"{explored.seeds:,} seeds in {explored.wall_s:.1f} s, {explored.seeds_per_s:.1f} a second; "
-        f"{counted(explored.failures, 'failure')}"
+        f"{report.seeds:,} seeds in {report.wall_s:.1f} s, {report.seeds_per_s:.1f} a second; "
+        f"{counted(report.failures, 'failure')}"
     )
     yield (
-        f"{explored.virtual_s / _HOUR_S:.2f} virtual hours in {explored.cpu_s:.1f} s of processor time: "
-        f"{explored.virtual_per_cpu:.1f} times faster than real time per core"
+        f"{report.virtual_s / _HOUR_S:.2f} virtual hours in {report.cpu_s:.1f} s of processor time: "
+        f"{report.virtual_per_cpu:.1f} times faster than real time per core"
     )
-    yield f"{explored.steps:,} messages taken by actors"
+    yield f"{report.steps:,} messages taken by actors"
 
 
 def _counts(counts: dict[str, int]) -> Iterator[str]:
@@ -83,12 +83,12 @@ def _coverage(found: Coverage) -> Iterator[str]:
     yield from _section("Said, and not found in the source", unknown)
 
 
-def _failures(explored: Explored) -> Iterator[str]:
-    for failure in explored.failed[:FAILURES_SHOWN]:
+def _failures(report: CampaignReport) -> Iterator[str]:
+    for failure in report.failed[:FAILURES_SHOWN]:
         yield from _failure(failure)
-    hidden = explored.failures - FAILURES_SHOWN
+    hidden = report.failures - FAILURES_SHOWN
     if hidden > 0:
-        yield f"and {hidden:,} more; --json has the first {len(explored.failed)}"
+        yield f"and {hidden:,} more; --json has the first {len(report.failed)}"
 
 
 def _failure(failure: Failure) -> Iterator[str]:

@@ -10,13 +10,13 @@ from concurrent.futures.process import BrokenProcessPool
 from contextlib import contextmanager
 from typing import Final, Protocol, TypeAlias
 
-from simulator.explore.campaign.lots import Lot, LotPlayed, play_lot
+from simulator.explore.campaign.batches import BatchResult, SeedBatch, run_batch
 from simulator.real.orphans import work_for_parent
 
-Work: TypeAlias = Callable[[Lot], LotPlayed]
+Work: TypeAlias = Callable[[SeedBatch], BatchResult]
 """A function of a module, which a worker can import."""
 
-_LOTS_PER_POOL: Final = 512
+_BATCHES_PER_POOL: Final = 512
 """After so many lots the processes are renewed, which bounds what a leak can cost."""
 
 
@@ -30,7 +30,7 @@ class Pending(Protocol):
     def add_done_callback(self, fn: Callable[[Pending], None], /) -> object:
         """Have `fn` called, in whatever thread, once it is over."""
 
-    def result(self) -> LotPlayed:
+    def result(self) -> BatchResult:
         """What came of it, once it is over; raises what ended it."""
 
 
@@ -41,7 +41,7 @@ class Workers(Protocol):
     def capacity(self) -> int:
         """So many lots keep all of them busy, with some in reserve."""
 
-    def submit(self, lot: Lot) -> Pending:
+    def submit(self, batch: SeedBatch) -> Pending:
         """Have a lot played."""
 
     def explain(self, error: Exception) -> WorkersError:
@@ -54,7 +54,7 @@ class Workers(Protocol):
 class Processes:
     """So many processes of this machine, which end with this one, and leave Ctrl-C to it."""
 
-    def __init__(self, jobs: int, work: Work = play_lot) -> None:
+    def __init__(self, jobs: int, work: Work = run_batch) -> None:
         self._jobs: Final = jobs
         self._work: Final = work
         self._others: Final = set(multiprocessing.active_children())
@@ -66,15 +66,15 @@ class Processes:
         """Two lots for each process, that none waits for the next."""
         return 2 * self._jobs
 
-    def submit(self, lot: Lot) -> Future[LotPlayed]:
+    def submit(self, batch: SeedBatch) -> Future[BatchResult]:
         """Have a lot played by the first process that is free."""
-        if self._given == _LOTS_PER_POOL:
+        if self._given == _BATCHES_PER_POOL:
             self._given = 0
             self._pool.shutdown(wait=False)
             self._pool = self._new_pool()
         self._given += 1
-        with _ctrl_c_withheld():
-            return self._pool.submit(self._work, lot)
+        with _sigint_blocked():
+            return self._pool.submit(self._work, batch)
 
     def explain(self, error: Exception) -> WorkersError:
         """What ended a process, or what it could not do."""
@@ -91,10 +91,10 @@ class Processes:
 
     def _new_pool(self) -> ProcessPoolExecutor:
         context = multiprocessing.get_context("spawn")
-        return ProcessPoolExecutor(self._jobs, mp_context=context, initializer=_begin)
+        return ProcessPoolExecutor(self._jobs, mp_context=context, initializer=_initialize_worker)
 
 
-def _begin() -> None:
+def _initialize_worker() -> None:
     """A worker's first steps."""
     work_for_parent(signal.SIGKILL)
     signal.signal(signal.SIGINT, signal.SIG_IGN)
@@ -102,7 +102,7 @@ def _begin() -> None:
 
 
 @contextmanager
-def _ctrl_c_withheld() -> Iterator[None]:
+def _sigint_blocked() -> Iterator[None]:
     """A process that is started meanwhile does not see Ctrl-C before it has said that it ignores it."""
     before = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
     try:

@@ -9,8 +9,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from simulator.explore.campaign.arguments import duration_s, whole
-from simulator.explore.drawing.drawing import drawn
+from simulator.explore.campaign.arguments import duration_s, integer_in
+from simulator.explore.generation.generator import generate_scenario
 from simulator.explore.shrinking.shrinking import SECONDS, TRIES
 from simulator.report.output_paths import check_file
 from simulator.scenarios.built_in import SCENARIOS
@@ -46,7 +46,7 @@ class Options:
 def parse_arguments(arguments: Sequence[str]) -> Options:
     """Understand the command line, or end the program with exit code 2 and what is wrong; may raise `ConfigError`."""
     asked = _parser().parse_args(arguments)
-    name, config, seed = _found(asked.scenario, asked.seed, amnesia=asked.amnesia)
+    name, config, seed = _resolve(asked.scenario, asked.seed, amnesia=asked.amnesia)
     out: Path = asked.out or Path(f"{name}.json")
     check_file(out, "the scenario")
     return Options(
@@ -61,10 +61,10 @@ def parse_arguments(arguments: Sequence[str]) -> Options:
     )
 
 
-def _found(scenario: str, seed: int | None, *, amnesia: bool) -> tuple[str, Config, int]:
+def _resolve(scenario: str, seed: int | None, *, amnesia: bool) -> tuple[str, Config, int]:
     """What the result is called, the scenario, and the seed with which it fails."""
     if scenario.isascii() and scenario.isdigit():
-        return _drawn(scenario, seed, amnesia=amnesia)
+        return _generated(scenario, seed, amnesia=amnesia)
     if amnesia:
         raise ConfigError(f"{scenario}: --amnesia is for the random scenario of a seed, and this is a name.")
     config = _named(scenario)
@@ -75,13 +75,13 @@ def _found(scenario: str, seed: int | None, *, amnesia: bool) -> tuple[str, Conf
     return f"shrunk-{stem.removeprefix('shrunk-')}-{seed}", config, seed
 
 
-def _drawn(text: str, seed: int | None, *, amnesia: bool) -> tuple[str, Config, int]:
+def _generated(text: str, seed: int | None, *, amnesia: bool) -> tuple[str, Config, int]:
     number = int(text) if len(text) <= len(str(_SEED_MAX)) else _SEED_MAX + 1
     if number > _SEED_MAX:
         raise ConfigError(f"{text}: a seed is a whole number from 0 to {_SEED_MAX}.")
     if seed is not None:
         raise ConfigError(f"{text}: this is the seed of a random scenario already; --seed is for a file or a name.")
-    return f"shrunk-{number}", drawn(number, amnesia=amnesia), number
+    return f"shrunk-{number}", generate_scenario(number, amnesia=amnesia), number
 
 
 def _named(scenario: str) -> Config:
@@ -118,11 +118,13 @@ def _parser() -> argparse.ArgumentParser:
     )
     add = parser.add_argument
     add("scenario", metavar="SEED_OR_FILE", help="a seed of 'explore', a configuration file, or a built-in scenario")
-    add("--seed", type=whole(0, _SEED_MAX), metavar="N", help="the seed with which a file fails (default: its own)")
+    add(
+        "--seed", type=integer_in(0, _SEED_MAX), metavar="N", help="the seed with which a file fails (default: its own)"
+    )
     add("--amnesia", action="store_true", help="the seed was found by 'explore --amnesia'")
     add("--out", type=Path, metavar="FILE", help="where to write the small scenario (default: shrunk-SEED.json)")
     add("--trails", type=Path, metavar="DIR", help="where to write its trail (default: runs/shrunk-SEED)")
-    add("--tries", type=whole(1, _TRIES_MAX), default=TRIES, metavar="N", help=f"so many runs (default: {TRIES})")
+    add("--tries", type=integer_in(1, _TRIES_MAX), default=TRIES, metavar="N", help=f"so many runs (default: {TRIES})")
     add("--for", type=duration_s, dest="seconds", default=SECONDS, metavar="TIME", help="so long (default: 3m)")
     add("--plain", action="store_true", help="plain lines instead of the live display")
     return parser

@@ -13,8 +13,8 @@ from rich.console import Console
 from rich.status import Status
 
 from simulator.explore.shrinking.arguments import Options, parse_arguments
-from simulator.explore.shrinking.shrinking import Shrunk, shrunk
-from simulator.explore.shrinking.size import tidied
+from simulator.explore.shrinking.shrinking import ShrinkResult, shrink
+from simulator.explore.shrinking.size import without_defaults
 from simulator.explore.shrinking.text import text_of
 from simulator.real.interruption import InterruptedRunError, Interruption
 from simulator.report.output_paths import reason_of, write_file
@@ -37,13 +37,13 @@ class Play(Protocol):
 def main(arguments: list[str], player: Play = play) -> int:
     """Do what the command line asks, and return the exit code."""
     try:
-        return exit_code_of(lambda: _do(parse_arguments(arguments), player), ConfigError)
+        return exit_code_of(lambda: _run(parse_arguments(arguments), player), ConfigError)
     except InterruptedRunError as error:
         print(f"\nShrinking was {error}; the smallest that was reached is written.", file=sys.stderr)
         return error.exit_code
 
 
-def _do(options: Options, player: Play) -> int:
+def _run(options: Options, player: Play) -> int:
     print(f"{options.name.removeprefix('shrunk-')}: at most {options.tries:,} tries in {options.seconds:.0f} s.")
     with Interruption() as interruption:
         found = _shrink(options, player, interruption)
@@ -55,7 +55,7 @@ def _do(options: Options, player: Play) -> int:
     return 0
 
 
-def _shrink(options: Options, player: Play, interruption: Interruption) -> Shrunk | None:
+def _shrink(options: Options, player: Play, interruption: Interruption) -> ShrinkResult | None:
     begun_at = time.monotonic()
 
     def left() -> float:
@@ -64,8 +64,8 @@ def _shrink(options: Options, player: Play, interruption: Interruption) -> Shrun
             return 0.0
         return 1 - (time.monotonic() - begun_at) / options.seconds
 
-    def work(tell: Callable[[str], None]) -> Shrunk | None:
-        return shrunk(options.config, options.seed, play=player, tries=options.tries, left=left, tell=tell)
+    def work(tell: Callable[[str], None]) -> ShrinkResult | None:
+        return shrink(options.config, options.seed, play=player, tries=options.tries, left=left, tell=tell)
 
     if not sys.stdout.isatty() or options.plain:
         return work(lambda line: print(line, flush=True))
@@ -73,12 +73,12 @@ def _shrink(options: Options, player: Play, interruption: Interruption) -> Shrun
         return work(status.update)
 
 
-def _write(out: Path, found: Shrunk) -> None:
-    config = replace(tidied(found.after.config), seed=found.after.seed)
+def _write(out: Path, found: ShrinkResult) -> None:
+    config = replace(without_defaults(found.after.config), seed=found.after.seed)
     write_file(out, Scenario(description="", config=config).as_file(), "the scenario")
 
 
-def _trails(options: Options, found: Shrunk, player: Play) -> Path | None:
+def _trails(options: Options, found: ShrinkResult, player: Play) -> Path | None:
     """Play it once more, with its trail; where that is, if there is one."""
     try:
         options.trails.mkdir(parents=True, exist_ok=True)

@@ -8,7 +8,7 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
-from simulator.explore.drawing.dice import milliseconds
+from simulator.explore.generation.sampling import milliseconds
 from simulator.explore.shrinking.search import Search
 from simulator.scenarios.events import AnyEvent, KillLeader, PartLeader, type_of
 
@@ -16,10 +16,10 @@ _SCALES: Final = (0.0, 0.1, 0.25, 0.5, 0.75, 0.9)
 _GAPS: Final = (0.0, 0.2, 0.5, 0.8)
 
 
-def whole_kinds(search: Search) -> None:
+def drop_fault_kinds(search: Search) -> None:
     """Nothing at all goes wrong, or nothing of one kind."""
     search.attempt_events(())
-    search.attempt_lasting(())
+    search.attempt_permanent(())
     for kind in dict.fromkeys(type_of(event) for event in search.events):
         search.attempt_events(tuple(event for event in search.events if type_of(event) != kind))
 
@@ -36,10 +36,10 @@ def fewer_events(search: Search) -> None:
         size //= 2
 
 
-def less_lasting(search: Search) -> None:
+def fewer_permanent_faults(search: Search) -> None:
     """Let less stay wrong."""
-    for number in reversed(range(len(search.lasting))):
-        search.attempt_lasting(search.lasting[:number] + search.lasting[number + 1 :])
+    for number in reversed(range(len(search.permanent))):
+        search.attempt_permanent(search.permanent[:number] + search.permanent[number + 1 :])
 
 
 def fewer_pairs(search: Search) -> None:
@@ -53,7 +53,7 @@ def fewer_pairs(search: Search) -> None:
                 start += 1
 
 
-def plainest_trouble(search: Search) -> None:
+def single_fault(search: Search) -> None:
     """Let one event do for all: the leader dies, or is cut off, at once or when the first or the last happened."""
     times = sorted({0.0, *(event.time for event in (*search.events[:1], *search.events[-1:]))})
     for kind in (KillLeader, PartLeader):
@@ -61,7 +61,7 @@ def plainest_trouble(search: Search) -> None:
             search.attempt(search.with_events((kind(time=time),)), 2 * search.seeds)
 
 
-def sooner(search: Search) -> None:
+def earlier_events(search: Search) -> None:
     """Bring all events nearer to the beginning, and to one another."""
     _scale(search)
     if search.events:
@@ -71,7 +71,7 @@ def sooner(search: Search) -> None:
         _close_gap(search, number)
 
 
-def alone(search: Search) -> None:
+def closer_events(search: Search) -> None:
     """Bring single events nearer to the one before or behind, whatever the others do; so their order may change."""
     for number in range(len(search.events)):
         for other in (number - 1, number + 1):
@@ -83,7 +83,7 @@ def alone(search: Search) -> None:
                         break
 
 
-def plainer_events(search: Search) -> None:
+def simpler_events(search: Search) -> None:
     """Give each event its default parameters, or rounder and smaller ones; and rounder times."""
     for number in range(len(search.events)):
         for _ in range(len(msgspec.structs.fields(search.events[number])) * 2):

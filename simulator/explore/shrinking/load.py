@@ -19,7 +19,7 @@ _SOON_S: Final = 0.1
 _FEW: Final = (1, 2, 3, 4, 6, 8)
 
 
-def cut_behind(search: Search) -> None:
+def cut_after_failure(search: Search) -> None:
     """Leave out all that comes behind the failure."""
     at = search.best.finding.at
     search.attempt_events(tuple(event for event in search.events if event.time <= at))
@@ -104,14 +104,14 @@ def _named(config: Config) -> Iterator[str]:
     """The replicas that are called by their names."""
     known = replica_ids(config.replicas)
     for event in config.all_events:
-        yield from (name for field in _WHO if (name := getattr(event, field, "")) in known)
+        yield from (name for field in _REPLICA_FIELDS if (name := getattr(event, field, "")) in known)
     if config.late_start is not None:
         yield config.late_start.replica
 
 
 def _renamed(event: AnyEvent, new: dict[str, str]) -> AnyEvent:
-    changed = {field: new[name] for field in _WHO if (name := getattr(event, field, "")) in new}
+    changed = {field: new[name] for field in _REPLICA_FIELDS if (name := getattr(event, field, "")) in new}
     return replace(event, **changed) if changed else event
 
 
-_WHO: Final = ("replica", "a", "b")
+_REPLICA_FIELDS: Final = ("replica", "a", "b")

@@ -9,15 +9,15 @@ from typing import Final, TypeAlias
 
 from msgspec.structs import replace
 
-from simulator.explore.shrinking.fit import allowed_from, is_safety
 from simulator.explore.shrinking.size import cost, size_of
 from simulator.explore.shrinking.trials import Failure, Trials
+from simulator.explore.shrinking.validity import allowed_from, is_safety
 from simulator.scenarios.config import Config
 from simulator.scenarios.events import AnyEvent, Heal, Resume
 
-Tell: TypeAlias = Callable[[str], None]
+Reporter: TypeAlias = Callable[[str], None]
 
-_ANY_NUMBER: Final = 10**12
+_UNLIMITED_STEPS: Final = 10**12
 """Of steps: where nobody has counted how many the best takes."""
 
 
@@ -28,10 +28,10 @@ class Search:
     is tried. `bound`, where there is one, lets a plainer scenario take more steps than the best, up to so many.
     """
 
-    def __init__(self, first: Failure, trials: Trials, tell: Tell) -> None:
+    def __init__(self, first: Failure, trials: Trials, tell: Reporter) -> None:
         self.first: Final = first
         self._trials: Final = trials
-        self._tell: Final = tell
+        self._report: Final = tell
         self._is_allowed: Final = allowed_from(first)
         self.keeps_end: Final = not is_safety(first)
         """Whether what ends all faults, when the lifetime is over, must stay."""
@@ -52,20 +52,20 @@ class Search:
         return self.body_of(self.config)
 
     @property
-    def lasting(self) -> tuple[AnyEvent, ...]:
+    def permanent(self) -> tuple[AnyEvent, ...]:
         """What stays wrong: the events behind the healing at its end."""
         return tuple(event for event in self._end_of(self.config) if not isinstance(event, Heal | Resume))
 
-    def attempt_lasting(self, lasting: tuple[AnyEvent, ...]) -> bool:
+    def attempt_permanent(self, permanent: tuple[AnyEvent, ...]) -> bool:
         """Offer the best with other events behind the healing."""
         heals = tuple(event for event in self._end_of(self.config) if isinstance(event, Heal | Resume))
-        return self.attempt(replace(self.config, events=(), extra_events=(*self.events, *heals, *lasting)))
+        return self.attempt(replace(self.config, events=(), extra_events=(*self.events, *heals, *permanent)))
 
     def attempt(self, config: Config, seeds: int | None = None) -> bool:
         """Whether `config` fails too, and is smaller: then it is the best from now on; raises SpentError."""
         if config == self.config or not self._is_allowed(config):
             return False
-        return self._take(config, itertools.islice(self._lucky(), seeds or self.seeds))
+        return self._take(config, itertools.islice(self._seeds_to_try(), seeds or self.seeds))
 
     def found(self, config: Config, seed: int, steps_max: int) -> Failure | None:
         """How `config` fails with a seed, within so many steps, if it does; raises SpentError."""
@@ -76,7 +76,7 @@ class Search:
         if not self._is_smaller(found):
             return False
         before, self.best = self.best, found
-        self._tell(f"{self.move}: {before.steps:,} -> {found.steps:,} steps (try {self._trials.count:,})")
+        self._report(f"{self.move}: {before.steps:,} -> {found.steps:,} steps (try {self._trials.count:,})")
         return True
 
     def attempt_events(self, events: tuple[AnyEvent, ...]) -> bool:
@@ -99,7 +99,7 @@ class Search:
         body = sorted(events, key=lambda event: event.time)
         return replace(config, events=(), extra_events=(*body, *end), lifetime=lifetime)
 
-    def hunt(self, seeds: int) -> None:
+    def search_seeds(self, seeds: int) -> None:
         """Look for the seed, of so many, with which the best fails soonest; raises SpentError."""
         self._take(self.config, iter(range(1, seeds + 1)))
 
@@ -110,7 +110,7 @@ class Search:
         is_before = partial(_is_before_the_end, config)
         return tuple(itertools.dropwhile(is_before, config.all_events))
 
-    def _lucky(self) -> Iterator[int]:
+    def _seeds_to_try(self) -> Iterator[int]:
         """Seeds to try, the most promising first."""
         promising = dict.fromkeys((self.best.seed, self.first.seed))
         yield from promising
@@ -118,7 +118,7 @@ class Search:
 
     def _take(self, config: Config, seeds: Iterator[int]) -> bool:
         best: Failure | None = None
-        steps_max = (self.best.steps if self.bound is None else self.bound) or _ANY_NUMBER
+        steps_max = (self.best.steps if self.bound is None else self.bound) or _UNLIMITED_STEPS
         for seed in seeds:
             found = self._trials.failure(config, seed, steps_max)
             if found is not None and (best is None or cost(found) < cost(best)):

@@ -37,7 +37,7 @@ _SETTLED_SOONER: Final[tuple[Mapping[str, str], ...]] = (
 Change: TypeAlias = Callable[[Config], Config]
 
 
-def all_plain(search: Search) -> None:
+def reset_all_settings(search: Search) -> None:
     """All of it as by default, at once."""
     config = search.config
     plain = replace(config, environment={}, virtual=Virtual(clocks="exact"), drops=0.0, late_start=None, repeats=0.0)
@@ -46,20 +46,20 @@ def all_plain(search: Search) -> None:
     search.attempt(replace(search.config, environment={}))
 
 
-def plain_one_by_one(search: Search) -> None:
+def reset_each_setting(search: Search) -> None:
     """Each by itself."""
     for change in _changes(search.config):
         search.attempt(change(search.config))
 
 
-def sooner_asked(search: Search) -> None:
+def earlier_requests(search: Search) -> None:
     """Begin with the first request as soon as there may be a leader."""
     for start_wait in _START_WAITS_S:
         if start_wait < search.config.start_wait and search.attempt(replace(search.config, start_wait=start_wait)):
             return
 
 
-def sooner_settled(search: Search) -> None:
+def shorter_liveness_bound(search: Search) -> None:
     """Let the time in which all has to settle be over after few heartbeats, where that is what fails."""
     for settings in _SETTLED_SOONER if search.keeps_end else ():
         kept = {name: value for name, value in search.config.environment.items() if not name.startswith(_ELECTION)}
@@ -69,10 +69,10 @@ def sooner_settled(search: Search) -> None:
 def _changes(config: Config) -> Iterator[Change]:
     """What can be made plainer, one thing at a time, in whatever the scenario is by then."""
     yield from (partial(_without, prefix=prefix) for prefix in (_ELECTION, _SNAPSHOT, *config.environment))
-    yield partial(_on, clocks="exact")
-    yield partial(_on, storage="memory")
-    yield partial(_on, haste=0.0)
-    yield partial(_on, latency_ms=Virtual().latency_ms)
+    yield partial(_with_virtual, clocks="exact")
+    yield partial(_with_virtual, storage="memory")
+    yield partial(_with_virtual, haste=0.0)
+    yield partial(_with_virtual, latency_ms=Virtual().latency_ms)
     yield partial(replace, drops=0.0)
     yield partial(replace, late_start=None)
     yield partial(replace, repeats=0.0)
@@ -82,7 +82,7 @@ def _changes(config: Config) -> Iterator[Change]:
     if config.redis is not None:
         yield partial(replace, redis=PLAIN_REDIS)
         for name in PLAIN_REDIS.__struct_fields__:
-            yield partial(_asked, **{name: getattr(PLAIN_REDIS, name)})
+            yield partial(_with_redis, **{name: getattr(PLAIN_REDIS, name)})
 
 
 def _without(config: Config, *, prefix: str) -> Config:
@@ -92,9 +92,9 @@ def _without(config: Config, *, prefix: str) -> Config:
     return replace(config, environment=kept)
 
 
-def _asked(config: Config, **wishes: object) -> Config:
+def _with_redis(config: Config, **wishes: object) -> Config:
     return config if config.redis is None else replace(config, redis=replace(config.redis, **wishes))
 
 
-def _on(config: Config, **machines: object) -> Config:
+def _with_virtual(config: Config, **machines: object) -> Config:
     return replace(config, virtual=replace(config.virtual, **machines))

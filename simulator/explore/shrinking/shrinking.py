@@ -15,68 +15,73 @@ from typing import Final, TypeAlias
 from msgspec.structs import replace
 
 from simulator.explore.shrinking.events import (
-    alone,
+    closer_events,
+    drop_fault_kinds,
+    earlier_events,
     fewer_events,
     fewer_pairs,
-    less_lasting,
-    plainer_events,
-    plainest_trouble,
-    sooner,
-    whole_kinds,
+    fewer_permanent_faults,
+    simpler_events,
+    single_fault,
 )
-from simulator.explore.shrinking.load import cut_behind, fewer_replicas, fewer_requests, other_pace
-from simulator.explore.shrinking.search import Search, Tell
-from simulator.explore.shrinking.settings import all_plain, plain_one_by_one, sooner_asked, sooner_settled
-from simulator.explore.shrinking.trials import Failure, Player, SpentError, Trials, failure_of
-from simulator.explore.shrinking.wander import wander
+from simulator.explore.shrinking.load import cut_after_failure, fewer_replicas, fewer_requests, other_pace
+from simulator.explore.shrinking.random_search import random_search
+from simulator.explore.shrinking.search import Reporter, Search
+from simulator.explore.shrinking.settings import (
+    earlier_requests,
+    reset_all_settings,
+    reset_each_setting,
+    shorter_liveness_bound,
+)
+from simulator.explore.shrinking.trials import BudgetExhaustedError, Failure, Runner, Trials, failure_of
 from simulator.scenarios.config import Config
 
 TRIES: Final = 20_000
 SECONDS: Final = 180.0
 """Unless the user has it otherwise, so many runs, and so long."""
-HUNTED_SEEDS: Final = 100
-_PATIENCE: Final = (1, 3, 10)
+FINAL_SEEDS: Final = 100
+_SEEDS_PER_ROUND: Final = (1, 3, 10)
 """With so many seeds a scenario is tried, round after round."""
-_VAIN_SHARE: Final = 0.075
+_FRUITLESS_SHARE: Final = 0.075
 """Changes at random that gain nothing, so large a share of all tries in a row, are enough of them."""
-_IMPATIENCE: Final = 8
+_EARLY_DIVISOR: Final = 8
 """In the beginning, so many times fewer."""
-_HUNT_SHARE: Final = 0.15
+_SEED_SEARCH_SHARE: Final = 0.15
 """Of tries and time, so much is kept for the hunt at the end."""
-_PLAINER_SHARE: Final = 0.2
+_SIMPLIFY_SHARE: Final = 0.2
 """... and of what is left, so much for making it plainer."""
-_PLAINER_STEPS: Final = 1.1
+_SIMPLIFY_STEPS_FACTOR: Final = 1.1
 """A scenario that is plainer may take so many times the steps, before the hunt."""
 
 Move: TypeAlias = Callable[[Search], None]
 
-BOLD: Final[Mapping[str, Move]] = {
-    "nothing behind the failure": cut_behind,
-    "no trouble of a kind": whole_kinds,
+COARSE_MOVES: Final[Mapping[str, Move]] = {
+    "nothing behind the failure": cut_after_failure,
+    "no trouble of a kind": drop_fault_kinds,
     "fewer replicas": fewer_replicas,
-    "plain machines and settings": all_plain,
-    "settled sooner": sooner_settled,
-    "less that stays wrong": less_lasting,
+    "plain machines and settings": reset_all_settings,
+    "settled sooner": shorter_liveness_bound,
+    "less that stays wrong": fewer_permanent_faults,
     "fewer events": fewer_events,
-    "one event for all": plainest_trouble,
+    "one event for all": single_fault,
     "fewer requests": fewer_requests,
-    "events sooner": sooner,
-    "requests sooner": sooner_asked,
+    "events sooner": earlier_events,
+    "requests sooner": earlier_requests,
     "another pace": other_pace,
 }
 """By what is told of them: those that are tried first, and gain most."""
 MOVES: Final[Mapping[str, Move]] = {
-    **BOLD,
+    **COARSE_MOVES,
     "fewer pairs of events": fewer_pairs,
-    "plainer settings": plain_one_by_one,
-    "plainer events": plainer_events,
-    "events closer together": alone,
+    "plainer settings": reset_each_setting,
+    "plainer events": simpler_events,
+    "events closer together": closer_events,
 }
 """All."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Shrunk:
+class ShrinkResult:
     """What came of it."""
 
     before: Failure
@@ -92,19 +97,19 @@ class Shrunk:
         return self.before.steps / max(self.after.steps, 1)
 
 
-def shrunk(
+def shrink(
     config: Config,
     seed: int,
     *,
-    play: Player,
+    play: Runner,
     tries: int = TRIES,
-    hunted: int = HUNTED_SEEDS,
+    final_seeds: int = FINAL_SEEDS,
     left: Callable[[], float] = lambda: 1.0,
-    tell: Tell = lambda _: None,
-) -> Shrunk | None:
+    tell: Reporter = lambda _: None,
+) -> ShrinkResult | None:
     """Reduce `config`, which fails with `seed`; None when it does not fail.
 
-    At most `tries` runs are played, of them at least `hunted` seeds at the end for a sooner failure. `left` is asked
+    At most `tries` runs are played, of them at least `final_seeds` seeds at the end for a sooner failure. `left` is asked
     which share of the time is left, and ends it at 0; apart from that, the result is the same whenever it is made.
     """
     before = failure_of(play, replace(config, seed=None), seed)
@@ -112,40 +117,43 @@ def shrunk(
         return None
     trials = Trials(play, before.finding.rule, limit=tries, left=left)
     search = Search(before, trials, tell)
-    hunted = min(hunted, round(tries * _HUNT_SHARE))
-    trials.limit, trials.reserve = round((tries - hunted) * (1 - _PLAINER_SHARE)), _HUNT_SHARE + _PLAINER_SHARE
-    is_done = _until_spent(lambda: _wandering(search, Random(f"{seed}/shrinking"), round(tries * _VAIN_SHARE)))
-    trials.limit, trials.reserve = tries - hunted, _HUNT_SHARE
-    is_done = _until_spent(lambda: _plainer(search)) and is_done
+    final_seeds = min(final_seeds, round(tries * _SEED_SEARCH_SHARE))
+    trials.limit, trials.reserve = (
+        round((tries - final_seeds) * (1 - _SIMPLIFY_SHARE)),
+        _SEED_SEARCH_SHARE + _SIMPLIFY_SHARE,
+    )
+    is_done = _within_budget(lambda: _reduce(search, Random(f"{seed}/shrinking"), round(tries * _FRUITLESS_SHARE)))
+    trials.limit, trials.reserve = tries - final_seeds, _SEED_SEARCH_SHARE
+    is_done = _within_budget(lambda: _simplify(search)) and is_done
     trials.limit, trials.reserve = tries, 0.0
-    is_done = _until_spent(lambda: _hunt(search, hunted)) and is_done
-    return Shrunk(before=before, after=search.best, tries=trials.count, is_done=is_done)
+    is_done = _within_budget(lambda: _find_best_seed(search, final_seeds)) and is_done
+    return ShrinkResult(before=before, after=search.best, tries=trials.count, is_done=is_done)
 
 
-def _until_spent(work: Callable[[], None]) -> bool:
+def _within_budget(work: Callable[[], None]) -> bool:
     """Whether it was done within what could be spent."""
     try:
         work()
-    except SpentError:
+    except BudgetExhaustedError:
         return False
     return True
 
 
-def _wandering(search: Search, rng: Random, patience: int) -> None:
+def _reduce(search: Search, rng: Random, fruitless_max: int) -> None:
     """In good order, and at random, by turns, until neither gains anything."""
-    for search.seeds in _PATIENCE:
-        _rounds(search, BOLD)
-        _wanders(search, rng, patience // _IMPATIENCE)
+    for search.seeds in _SEEDS_PER_ROUND:
+        _rounds(search, COARSE_MOVES)
+        _random_round(search, rng, fruitless_max // _EARLY_DIVISOR)
     search.seeds = 1
     _rounds(search, MOVES)
-    while _wanders(search, rng, patience):
+    while _random_round(search, rng, fruitless_max):
         _rounds(search, MOVES)
 
 
-def _wanders(search: Search, rng: Random, patience: int) -> bool:
+def _random_round(search: Search, rng: Random, fruitless_max: int) -> bool:
     """Whether any change at random gained anything."""
     before, search.move = search.best, "anything"
-    wander(search, rng, patience)
+    random_search(search, rng, fruitless_max)
     return search.best is not before
 
 
@@ -158,17 +166,17 @@ def _rounds(search: Search, moves: Mapping[str, Move]) -> None:
             move(search)
 
 
-def _plainer(search: Search) -> None:
+def _simplify(search: Search) -> None:
     """As plain as it can be, at hardly more steps."""
-    search.seeds = _PATIENCE[-1]
-    search.bound = round(search.best.steps * _PLAINER_STEPS)
+    search.seeds = _SEEDS_PER_ROUND[-1]
+    search.bound = round(search.best.steps * _SIMPLIFY_STEPS_FACTOR)
     _rounds(search, MOVES)
 
 
-def _hunt(search: Search, seeds: int) -> None:
+def _find_best_seed(search: Search, seeds: int) -> None:
     """The seed with which it fails soonest, and nothing behind that."""
     search.bound = None
     search.move = "another seed"
-    search.hunt(seeds)
+    search.search_seeds(seeds)
     search.move = "nothing behind the failure"
-    cut_behind(search)
+    cut_after_failure(search)

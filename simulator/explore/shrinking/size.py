@@ -50,7 +50,7 @@ def size_of(config: Config) -> Size:
     )
 
 
-def tidied(config: Config) -> Config:
+def without_defaults(config: Config) -> Config:
     """The same, so that a file does not name what is as by default: of numbers, that goes by identity."""
     defaults = {name: getattr(_DEFAULTS, name) for name in SETTINGS}
     return replace(config, **{name: value for name, value in defaults.items() if getattr(config, name) == value})

@@ -7,24 +7,24 @@ from pathlib import Path
 
 import msgspec
 
-from simulator.explore.shrinking.shrinking import Shrunk
+from simulator.explore.shrinking.shrinking import ShrinkResult
 from simulator.explore.shrinking.trials import Failure
 from simulator.scenarios.events import AnyEvent, type_of
 from util.program_name import command
 
 
-def text_of(shrunk: Shrunk, out: Path, trails: Path | None) -> str:
+def text_of(shrunk: ShrinkResult, out: Path, trails: Path | None) -> str:
     """The closing report; `out` is the scenario's file, `trails` the directory of its trails, if there is one."""
     return "\n".join([*_lines(shrunk), "", *_commands(out, trails)]) + "\n"
 
 
-def told(event: AnyEvent) -> str:
+def describe_event(event: AnyEvent) -> str:
     """An event in words: when, what, and its parameters."""
     parameters = [f"{name} {_shown(getattr(event, name))}" for name in event.__struct_fields__ if name != "time"]
     return f"{event.time:8.3f} s  {type_of(event)}" + (f": {', '.join(parameters)}" if parameters else "")
 
 
-def _lines(shrunk: Shrunk) -> Iterator[str]:
+def _lines(shrunk: ShrinkResult) -> Iterator[str]:
     before, after = shrunk.before, shrunk.after
     why = "nothing was left to try" if shrunk.is_done else "what may be spent was spent"
     yield f"{shrunk.tries:,} tries, until {why}: {shrunk.factor:.1f} times fewer steps."
@@ -36,7 +36,7 @@ def _lines(shrunk: Shrunk) -> Iterator[str]:
     yield ""
     yield "What happens (seconds from the first request):"
     events = after.config.all_events
-    yield from (told(event) for event in events)
+    yield from (describe_event(event) for event in events)
     if not events:
         yield "  nothing but requests"
     yield from (f"  {each}" for each in _circumstances(after))

@@ -8,19 +8,19 @@ from typing import Final, Protocol
 
 import msgspec
 
-from simulator.explore.campaign.lots import CRASHED
+from simulator.explore.campaign.batches import CRASHED
 from simulator.scenarios.config import Config
 from simulator.virtual.world.played import Finding, Played
 
 
-class Player(Protocol):
+class Runner(Protocol):
     """Plays a run in virtual time, as `simulator.virtual.play` does."""
 
     def __call__(self, config: Config, seed: int, /, *, steps_max: int | None = None) -> Played:
         """What comes of it; after `steps_max` steps, nothing more does."""
 
 
-class SpentError(Exception):
+class BudgetExhaustedError(Exception):
     """There may be no more tries: what was reached by now must do."""
 
 
@@ -43,7 +43,7 @@ class Trials:
     `left` says which share of the time is left; more than `reserve` of it must be.
     """
 
-    def __init__(self, play: Player, rule: str, *, limit: int, left: Callable[[], float]) -> None:
+    def __init__(self, play: Runner, rule: str, *, limit: int, left: Callable[[], float]) -> None:
         self._play: Final = play
         self._rule: Final = rule
         self._left: Final = left
@@ -59,7 +59,7 @@ class Trials:
         found, played = self._known.get(key, (None, 0))
         if found is None and played < steps_max:
             if self.count >= self.limit or self._left() <= self.reserve:
-                raise SpentError
+                raise BudgetExhaustedError
             self.count += 1
             found = failure_of(self._play, config, seed, steps_max)
             if found is not None and found.finding.rule != self._rule:
@@ -68,7 +68,7 @@ class Trials:
         return found
 
 
-def failure_of(play: Player, config: Config, seed: int, steps_max: int | None = None) -> Failure | None:
+def failure_of(play: Runner, config: Config, seed: int, steps_max: int | None = None) -> Failure | None:
     """Play once, so many steps at most: what is found first, or None; an exception is a finding too."""
     try:
         played = play(config, seed, steps_max=steps_max)

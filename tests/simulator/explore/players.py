@@ -9,7 +9,7 @@ from pathlib import Path
 from random import Random
 from typing import Final
 
-from simulator.explore.campaign.lots import Lot, LotPlayed, Result, code_digest
+from simulator.explore.campaign.batches import BatchResult, Result, SeedBatch, code_digest
 from simulator.explore.campaign.workers import Pending, Work, WorkersError
 from simulator.virtual import Finding
 
@@ -31,24 +31,24 @@ def result(seed: int, *, broken: bool = False) -> Result:
     )
 
 
-def pretend(lot: Lot) -> LotPlayed:
+def pretend(batch: SeedBatch) -> BatchResult:
     """Every seed that ends in 7 breaks something."""
-    return LotPlayed(code=code_digest(), results=tuple(result(seed, broken=seed % 10 == 7) for seed in lot.seeds))
+    return BatchResult(code=code_digest(), results=tuple(result(seed, broken=seed % 10 == 7) for seed in batch.seeds))
 
 
-def play_other_code(lot: Lot) -> LotPlayed:
-    return LotPlayed(code="other", results=pretend(lot).results)
+def play_other_code(batch: SeedBatch) -> BatchResult:
+    return BatchResult(code="other", results=pretend(batch).results)
 
 
-def end_the_process(_lot: Lot) -> LotPlayed:
+def end_the_process(_lot: SeedBatch) -> BatchResult:
     os._exit(3)
 
 
-def fail(_lot: Lot) -> LotPlayed:
+def fail(_lot: SeedBatch) -> BatchResult:
     raise ArithmeticError("seven is not lucky")
 
 
-def say_so_and_wait(_lot: Lot) -> LotPlayed:
+def say_so_and_wait(_lot: SeedBatch) -> BatchResult:
     """Hold the pipe of the environment open for as long as this process lives."""
     with Path(os.environ[FIFO_VARIABLE]).open("wb", buffering=0) as fifo:
         fifo.write(b"here")
@@ -59,16 +59,16 @@ def say_so_and_wait(_lot: Lot) -> LotPlayed:
 class Task:
     """A lot that a test lets be played when it likes."""
 
-    def __init__(self, work: Work, lot: Lot) -> None:
-        self.lot: Final = lot
+    def __init__(self, work: Work, batch: SeedBatch) -> None:
+        self.batch: Final = batch
         self._work: Final = work
         self._done: Callable[[Pending], None] | None = None
 
     def add_done_callback(self, fn: Callable[[Pending], None], /) -> None:
         self._done = fn
 
-    def result(self) -> LotPlayed:
-        return self._work(self.lot)
+    def result(self) -> BatchResult:
+        return self._work(self.batch)
 
     def finish(self) -> None:
         assert self._done is not None
@@ -83,15 +83,15 @@ class Handmade:
         self._random: Final = Random(order)
         self.capacity: Final = capacity
         self.under_way: Final[list[Task]] = []
-        self.given: Final[list[Lot]] = []
+        self.given: Final[list[SeedBatch]] = []
         self.closed: Final[list[bool]] = []
 
-    def submit(self, lot: Lot) -> Pending:
+    def submit(self, batch: SeedBatch) -> Pending:
         assert not self.closed
         assert len(self.under_way) < self.capacity
-        task = Task(self._work, lot)
+        task = Task(self._work, batch)
         self.under_way.append(task)
-        self.given.append(lot)
+        self.given.append(batch)
         return task
 
     def explain(self, error: Exception) -> WorkersError:

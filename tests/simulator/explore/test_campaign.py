@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from simulator.explore.campaign.batches import Result, code_digest
 from simulator.explore.campaign.campaign import Campaign, Plan
-from simulator.explore.campaign.lots import Result, code_digest
-from simulator.explore.campaign.summary import Explored, Summary
+from simulator.explore.campaign.summary import CampaignReport, Summary
 from simulator.explore.campaign.workers import WorkersError
 from tests.simulator.explore.players import Handmade, fail, play_other_code, pretend, result
 
@@ -14,14 +14,14 @@ WHOLE = Plan(first=100, count=50)
 
 
 def campaign(plan: Plan, workers: Handmade) -> Campaign:
-    return Campaign(plan, workers, code=code_digest(), look=workers.finish_one, has_time=lambda: True)
+    return Campaign(plan, workers, code=code_digest(), poll=workers.finish_one, has_time=lambda: True)
 
 
 def results_of(plan: Plan, workers: Handmade) -> list[Result]:
     return list(campaign(plan, workers).results())
 
 
-def summed_up(plan: Plan, workers: Handmade) -> Explored:
+def summed_up(plan: Plan, workers: Handmade) -> CampaignReport:
     summary = Summary(plan)
     for each in campaign(plan, workers).results():
         summary.add(each)
@@ -29,16 +29,16 @@ def summed_up(plan: Plan, workers: Handmade) -> Explored:
 
 
 def test_lots_divide_the_seeds() -> None:
-    assert [lot.seeds for lot in Plan(first=3, count=20).lots()] == [range(3, 11), range(11, 19), range(19, 23)]
+    assert [batch.seeds for batch in Plan(first=3, count=20).batches()] == [range(3, 11), range(11, 19), range(19, 23)]
 
 
 def test_lots_are_of_the_scenarios_that_were_asked_for() -> None:
-    assert [lot.amnesia for lot in Plan(first=0, count=9, amnesia=True).lots()] == [True, True]
+    assert [batch.amnesia for batch in Plan(first=0, count=9, amnesia=True).batches()] == [True, True]
 
 
 def test_without_a_count_there_is_always_another_lot() -> None:
-    lots = Plan(first=0, count=None).lots()
-    assert [next(lots).seeds for _ in range(100)][-1] == range(792, 800)
+    batches = Plan(first=0, count=None).batches()
+    assert [next(batches).seeds for _ in range(100)][-1] == range(792, 800)
 
 
 @pytest.mark.parametrize("order", range(10))
@@ -63,7 +63,7 @@ def test_workers_are_kept_busy_and_not_swamped() -> None:
 @pytest.mark.parametrize("order", range(10))
 def test_a_campaign_that_stops_at_the_first_failure_gives_no_seed_beyond_it(order: int) -> None:
     """The seed 117 may well be over before 107 is."""
-    plan = Plan(first=100, count=50, stop_at_failure=True, lot_seeds=2)
+    plan = Plan(first=100, count=50, stop_at_failure=True, batch_seeds=2)
     workers = Handmade(order=order)
     assert [each.seed for each in results_of(plan, workers)] == list(range(100, 108))
     assert workers.closed == [True]
@@ -73,7 +73,7 @@ def test_no_lot_is_begun_when_the_time_is_over_and_those_begun_are_waited_for() 
     workers = Handmade(capacity=2)
     plan = Plan(first=0, count=None)
     whole = Campaign(
-        plan, workers, code=code_digest(), look=workers.finish_one, has_time=lambda: len(workers.given) < 5
+        plan, workers, code=code_digest(), poll=workers.finish_one, has_time=lambda: len(workers.given) < 5
     )
     assert [each.seed for each in whole.results()] == list(range(40))
     assert workers.closed == [False]
@@ -88,10 +88,10 @@ def test_workers_are_let_go_in_peace_when_all_is_played() -> None:
 def test_workers_are_ended_at_once_when_the_campaign_is_broken_off() -> None:
     workers = Handmade()
 
-    def look() -> None:
+    def poll() -> None:
         raise KeyboardInterrupt
 
-    broken_off = Campaign(WHOLE, workers, code=code_digest(), look=look, has_time=lambda: True)
+    broken_off = Campaign(WHOLE, workers, code=code_digest(), poll=poll, has_time=lambda: True)
     with pytest.raises(KeyboardInterrupt):
         list(broken_off.results())
     assert workers.closed == [True]
@@ -112,5 +112,5 @@ def test_a_lot_that_fails_is_explained_by_the_workers() -> None:
 
 
 def test_pretended_seeds_break_where_the_tests_believe() -> None:
-    lot = next(Plan(first=0, count=20, lot_seeds=20).lots())
-    assert [each.seed for each in pretend(lot).results if each.findings] == [7, 17]
+    batch = next(Plan(first=0, count=20, batch_seeds=20).batches())
+    assert [each.seed for each in pretend(batch).results if each.findings] == [7, 17]

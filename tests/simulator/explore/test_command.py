@@ -15,11 +15,11 @@ from pathlib import Path
 import pytest
 
 from simulator.console.program import main
-from simulator.explore.campaign import command, lots
+from simulator.explore.campaign import batches, command
 from simulator.explore.campaign.arguments import Options, duration_s, parse_arguments
-from simulator.explore.campaign.lots import CRASHED, Lot, play_lot
+from simulator.explore.campaign.batches import CRASHED, SeedBatch, run_batch
 from simulator.explore.campaign.workers import Work
-from simulator.explore.drawing.drawing import drawn
+from simulator.explore.generation.generator import generate_scenario
 from simulator.scenarios.config import Config
 from simulator.virtual import Finding, Played, play
 from tests.layout import ROOT
@@ -35,7 +35,7 @@ class OneByOne(Handmade):
         super().__init__(work, capacity=1)
 
 
-def run(options: Options, workers: Handmade) -> command.Ended:
+def run(options: Options, workers: Handmade) -> command.Outcome:
     ticks = iter(range(10**6))
 
     def clock() -> float:
@@ -93,9 +93,9 @@ def test_without_options_a_thousand_seeds_are_played_from_a_random_one_on() -> N
 
 
 def test_few_seeds_are_divided_so_that_every_process_has_some() -> None:
-    assert parse_arguments(["--seeds", "16", "--jobs", "2"]).plan.lot_seeds == 4
-    assert parse_arguments(["--seeds", "1", "--jobs", "2"]).plan.lot_seeds == 1
-    assert parse_arguments(["--for", "1m", "--jobs", "2"]).plan.lot_seeds == 8
+    assert parse_arguments(["--seeds", "16", "--jobs", "2"]).plan.batch_seeds == 4
+    assert parse_arguments(["--seeds", "1", "--jobs", "2"]).plan.batch_seeds == 1
+    assert parse_arguments(["--for", "1m", "--jobs", "2"]).plan.batch_seeds == 8
 
 
 def test_help_names_every_option_that_is_documented(capsys: pytest.CaptureFixture[str]) -> None:
@@ -143,10 +143,10 @@ def test_a_campaign_that_is_interrupted_is_summed_up_as_far_as_it_came() -> None
     assert workers.closed == [True]
 
 
-def _interrupt_at_the_third_lot(lot: Lot) -> lots.LotPlayed:
-    if lot.seeds.start == 16:
+def _interrupt_at_the_third_lot(batch: SeedBatch) -> batches.BatchResult:
+    if batch.seeds.start == 16:
         signal.raise_signal(signal.SIGINT)
-    return pretend(lot)
+    return pretend(batch)
 
 
 def playing(findings: tuple[Finding, ...]) -> Callable[..., Played]:
@@ -165,8 +165,8 @@ def test_a_seed_for_which_the_simulator_itself_raises_is_a_failure(monkeypatch: 
     def raises(config: Config, seed: int, *, scenario: str = "", trails: Path | None = None) -> Played:
         raise ArithmeticError(f"{seed} is not lucky")
 
-    monkeypatch.setattr(lots, "play", raises)
-    played = play_lot(Lot(seeds=range(3, 5)))
+    monkeypatch.setattr(batches, "play", raises)
+    played = run_batch(SeedBatch(seeds=range(3, 5)))
     assert [each.findings[0].rule for each in played.results] == [CRASHED, CRASHED]
     assert played.results[0].findings[0].sentence.startswith("ArithmeticError: 3 is not lucky (test_command.py, line ")
 
@@ -174,8 +174,8 @@ def test_a_seed_for_which_the_simulator_itself_raises_is_a_failure(monkeypatch: 
 def test_the_first_failure_is_played_again_for_its_trails(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(lots, "play", playing((BROKEN,)))
-    monkeypatch.setattr(command, "Processes", lambda jobs: Quick(play_lot))
+    monkeypatch.setattr(batches, "play", playing((BROKEN,)))
+    monkeypatch.setattr(command, "Processes", lambda jobs: Quick(run_batch))
     trails = tmp_path / "runs"
     assert main([*EASY, "--trails", str(trails)]) == 1
     assert [path.name for path in trails.iterdir()] == ["random-1"]
@@ -188,20 +188,20 @@ def test_the_first_failure_is_played_again_for_its_trails(
 class Quick(Handmade):
     """Workers that play a lot the moment it is asked for."""
 
-    def submit(self, lot: Lot) -> Done:
-        return Done(self._work(lot))
+    def submit(self, batch: SeedBatch) -> Done:
+        return Done(self._work(batch))
 
 
 class Done:
     """A lot that is over."""
 
-    def __init__(self, played: lots.LotPlayed) -> None:
+    def __init__(self, played: batches.BatchResult) -> None:
         self._played = played
 
     def add_done_callback(self, fn: Callable[[Done], None], /) -> None:
         fn(self)
 
-    def result(self) -> lots.LotPlayed:
+    def result(self) -> batches.BatchResult:
         return self._played
 
 
@@ -217,8 +217,8 @@ def test_seeds_are_really_played_and_the_report_is_written(tmp_path: Path, capsy
 
 
 def test_a_seed_comes_to_the_same_wherever_it_is_played() -> None:
-    (here,) = play_lot(Lot(seeds=range(3, 4))).results
-    again = play(drawn(3), 3, scenario="random")
+    (here,) = run_batch(SeedBatch(seeds=range(3, 4))).results
+    again = play(generate_scenario(3), 3, scenario="random")
     assert (here.steps, here.virtual_s, here.events, here.faults, here.findings) == (
         again.steps,
         again.virtual_s,

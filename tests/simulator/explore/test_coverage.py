@@ -8,7 +8,7 @@ from typing import get_args
 import pytest
 
 from messages.codec import Reason
-from simulator.explore.campaign.coverage import OUT_OF_REACH, Exercised, Unexercised, coverage
+from simulator.explore.campaign.coverage import UNREACHABLE, Exercised, Unexercised, coverage
 from simulator.explore.campaign.coverage_source import ANYTHING, Branch, branches
 from tests.layout import ROOT
 
@@ -82,7 +82,7 @@ def test_branches_name_the_place_where_they_are() -> None:
 
 
 def test_what_cannot_be_reached_is_a_branch() -> None:
-    assert set(OUT_OF_REACH) <= EVENTS
+    assert set(UNREACHABLE) <= EVENTS
 
 
 def test_a_reason_is_sought_where_the_helper_is_called(tmp_path: Path) -> None:
@@ -142,6 +142,6 @@ def test_counts_are_held_against_the_branches() -> None:
     )
     assert found.never == (
         Unexercised(event="role.changed: elected", place="a.py:2"),
-        Unexercised(event="datagram.unsent", place="a.py:4", remark=OUT_OF_REACH["datagram.unsent"]),
+        Unexercised(event="datagram.unsent", place="a.py:4", remark=UNREACHABLE["datagram.unsent"]),
     )
     assert found.unknown == (Exercised(event="x.y", count=1),)

@@ -8,7 +8,7 @@ from typing import Final
 
 import pytest
 
-from simulator.explore.drawing.drawing import drawn
+from simulator.explore.generation.generator import generate_scenario
 from simulator.virtual import Finding, play
 
 SEEDS: Final = range(int(os.environ.get("EXPLORE_SEEDS", "200")))
@@ -18,7 +18,7 @@ EVENTS: Final[dict[int, Mapping[str, int]]] = {}
 
 def findings_of(seed: int) -> tuple[Finding, ...]:
     """Play the scenario of a seed; what is wrong."""
-    played = play(drawn(seed), seed)
+    played = play(generate_scenario(seed), seed)
     EVENTS[seed] = played.events
     return played.findings
 

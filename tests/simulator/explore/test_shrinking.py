@@ -8,10 +8,10 @@ from collections.abc import Callable
 import pytest
 from msgspec.structs import replace
 
-from simulator.explore.campaign.lots import CRASHED
-from simulator.explore.shrinking.fit import lacks
-from simulator.explore.shrinking.shrinking import Shrunk, shrunk
+from simulator.explore.campaign.batches import CRASHED
+from simulator.explore.shrinking.shrinking import ShrinkResult, shrink
 from simulator.explore.shrinking.size import PLAIN_REDIS
+from simulator.explore.shrinking.validity import liveness_obstacles
 from simulator.scenarios.config import Config, LateStart, Redis, Virtual
 from simulator.scenarios.events import CutLink, Heal, KillLeader, PartHard, PartOneway, Pause, Resume
 from simulator.scenarios.limits import problems
@@ -21,8 +21,8 @@ from tests.simulator.explore.shrinking_stage import LIVE, SAFE, Replayed, has, l
 SEED = 77
 
 
-def reduced(play: Replayed, config: Config | None = None, *, tries: int = 2000) -> Shrunk:
-    found = shrunk(config or lavish(), SEED, play=play, tries=tries)
+def reduced(play: Replayed, config: Config | None = None, *, tries: int = 2000) -> ShrinkResult:
+    found = shrink(config or lavish(), SEED, play=play, tries=tries)
     assert found is not None
     return found
 
@@ -115,7 +115,7 @@ def test_a_failure_of_liveness_is_not_made_of_what_may_not_settle() -> None:
     play = at_end(lambda _: True)
     reduced(play, lavish(KillLeader(time=1.0), KillLeader(time=2.0)))
     assert len(play.configs) > 20
-    assert {lack for config in play.configs for lack in lacks(config)} == set()
+    assert {lack for config in play.configs for lack in liveness_obstacles(config)} == set()
 
 
 def test_nobody_is_blamed_for_settings_that_do_not_fit_the_network() -> None:
@@ -173,7 +173,7 @@ def test_no_more_is_played_than_allowed(tries: int) -> None:
 
 def test_when_the_time_is_over_what_was_reached_is_the_result() -> None:
     shares = iter(1 - number / 50 for number in range(1000))
-    found = shrunk(lavish(), SEED, play=Replayed(killed_and_cut), left=lambda: next(shares))
+    found = shrink(lavish(), SEED, play=Replayed(killed_and_cut), left=lambda: next(shares))
     assert found is not None
     assert found.factor > 1
     assert (found.tries <= 50, found.is_done) == (True, False)
@@ -189,12 +189,12 @@ def test_the_same_failure_is_shrunk_to_the_same_scenario() -> None:
 
 
 def test_what_does_not_fail_is_not_shrunk() -> None:
-    assert shrunk(lavish(), SEED, play=Replayed(lambda *_: None)) is None
+    assert shrink(lavish(), SEED, play=Replayed(lambda *_: None)) is None
 
 
 def test_gains_are_told_with_the_steps_before_and_after() -> None:
     told: list[str] = []
-    shrunk(lavish(), SEED, play=Replayed(killed_and_cut), tell=told.append)
+    shrink(lavish(), SEED, play=Replayed(killed_and_cut), tell=told.append)
     assert told[0].startswith("nothing behind the failure: 1,628 -> ")
 
 
@@ -204,7 +204,7 @@ def test_an_exception_of_the_simulator_is_shrunk_too() -> None:
             raise KeyError("0005")
         return Replayed(lambda *_: None)(config, 1, steps_max=steps_max)
 
-    found = shrunk(lavish(), SEED, play=breaks)
+    found = shrink(lavish(), SEED, play=breaks)
     assert found is not None
     assert found.after.finding.rule == CRASHED
     assert [type(event) for event in found.after.config.all_events] == [Pause]
@@ -217,8 +217,8 @@ def lame(config: Config) -> bool:
 
 
 def test_what_stays_wrong_behind_the_healing_stays_there_as_far_as_it_is_needed() -> None:
-    lasting = (PartOneway(time=9.5, replica="follower"), CutLink(time=9.5, a="leader", b="follower"))
-    left = replace(lavish(), extra_events=(*lavish().extra_events, *lasting))
+    permanent = (PartOneway(time=9.5, replica="follower"), CutLink(time=9.5, a="leader", b="follower"))
+    left = replace(lavish(), extra_events=(*lavish().extra_events, *permanent))
     after = reduced(at_end(lame), left).after.config
     assert lame(after)
     assert [type(event) for event in after.all_events] == [Heal, Resume, PartOneway]

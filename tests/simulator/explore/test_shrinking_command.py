@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from simulator.explore.drawing.drawing import drawn
+from simulator.explore.generation.generator import generate_scenario
 from simulator.explore.shrinking.command import main
-from simulator.explore.shrinking.text import told
+from simulator.explore.shrinking.text import describe_event
 from simulator.scenarios.events import CutLink, Delay, KillLeader
 from simulator.scenarios.loading import load
 from simulator.scenarios.scenario import Scenario
@@ -65,13 +65,13 @@ def test_files_are_written_where_the_user_wants_them(directory: Path) -> None:
 def test_a_number_is_the_seed_of_a_random_scenario(directory: Path) -> None:
     play = Replayed(lambda *_: 0.5)
     assert main(["31"], play) == 0
-    assert play.configs[0] == drawn(31)
+    assert play.configs[0] == generate_scenario(31)
     assert (directory / "shrunk-31.json").exists()
 
 
 def test_with_amnesia_it_is_that_of_the_other_kind(directory: Path) -> None:
     main(["31", "--amnesia", "--tries", "1"], play := Replayed(lambda *_: 0.5))
-    assert play.configs[0] == drawn(31, amnesia=True)
+    assert play.configs[0] == generate_scenario(31, amnesia=True)
 
 
 def test_a_small_scenario_can_be_shrunk_again_with_its_own_seed(directory: Path) -> None:
@@ -131,6 +131,9 @@ def test_bad_options_are_refused_as_everywhere(directory: Path, arguments: list[
 
 
 def test_events_are_told_with_their_parameters() -> None:
-    assert told(KillLeader(time=1.25)) == "   1.250 s  kill_leader"
-    assert told(Delay(time=0, max_ms=50.0)) == "   0.000 s  delay: rate 1, min_ms 1, max_ms 50, tail no, only any"
-    assert told(CutLink(time=2)) == "   2.000 s  cut_link: a leader, b follower, both yes"
+    assert describe_event(KillLeader(time=1.25)) == "   1.250 s  kill_leader"
+    assert (
+        describe_event(Delay(time=0, max_ms=50.0))
+        == "   0.000 s  delay: rate 1, min_ms 1, max_ms 50, tail no, only any"
+    )
+    assert describe_event(CutLink(time=2)) == "   2.000 s  cut_link: a leader, b follower, both yes"

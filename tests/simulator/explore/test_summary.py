@@ -11,11 +11,11 @@ from typing import get_type_hints
 import pytest
 from rich.console import Console
 
+from simulator.explore.campaign.batches import Result
 from simulator.explore.campaign.campaign import Plan
 from simulator.explore.campaign.coverage_source import Branch
-from simulator.explore.campaign.lots import Result
 from simulator.explore.campaign.progress import LiveProgress, PlainProgress
-from simulator.explore.campaign.summary import FAILURES_KEPT, Explored, Failure, Summary, encode
+from simulator.explore.campaign.summary import FAILURES_KEPT, CampaignReport, Failure, Summary, encode
 from simulator.explore.campaign.summary_text import FAILURES_SHOWN, closing_text
 from simulator.virtual import Finding
 from tests.layout import ROOT
@@ -44,7 +44,7 @@ def summary_of(results: Iterable[Result], plan: Plan) -> Summary:
     return summary
 
 
-def explored(*results: Result, amnesia: bool = False) -> Explored:
+def explored(*results: Result, amnesia: bool = False) -> CampaignReport:
     plan = Plan(first=5, count=len(results), amnesia=amnesia)
     return summary_of(results, plan).conclude("all seeds played", code="abc", wall_s=2.0, branches=BRANCHES)
 
@@ -130,7 +130,7 @@ def test_the_json_report_says_the_same() -> None:
     ]
 
 
-@pytest.mark.parametrize("kind", [Explored, Failure])
+@pytest.mark.parametrize("kind", [CampaignReport, Failure])
 def test_every_field_of_the_json_report_is_documented(kind: type) -> None:
     document = (ROOT / "docs" / "exploring.md").read_text("utf-8")
     assert [name for name in get_type_hints(kind) if f"`{name}`" not in document] == []
@@ -142,7 +142,7 @@ def test_plain_progress_is_a_line_every_five_seconds() -> None:
     for seed in range(40):
         summary.add(result(seed))
         clock.now += 0.3
-        progress.look()
+        progress.poll()
     assert out.getvalue().splitlines() == [
         "17 of 100 seeds: 3.3 seeds/s, 0.01 virtual hours, 0 failures",
         "34 of 100 seeds: 3.3 seeds/s, 0.01 virtual hours, 0 failures",
@@ -161,7 +161,7 @@ def test_live_progress_shows_how_the_campaign_stands() -> None:
     summary = summary_of([result(6), result(7, broken=True)], Plan(first=6, count=100))
     progress = LiveProgress(summary, clock, None, console)
     clock.now += 4
-    progress.look()
+    progress.poll()
     progress.failed(summary.failed[0])
     progress.close()
     shown = screen.getvalue()
@@ -175,5 +175,5 @@ def test_progress_of_a_campaign_that_ends_by_time_is_in_seconds() -> None:
     out, clock, summary = io.StringIO(), Clock(), Summary(Plan(first=0, count=None))
     progress = PlainProgress(summary, clock, 600.0, out)
     clock.now += 60
-    progress.look()
+    progress.poll()
     assert out.getvalue().startswith("0 seeds in 60 of 600 s: ")

@@ -13,8 +13,8 @@ from pathlib import Path
 import pytest
 
 from simulator.explore.campaign import workers as workers_module
+from simulator.explore.campaign.batches import Result, code_digest
 from simulator.explore.campaign.campaign import Campaign, Plan
-from simulator.explore.campaign.lots import Result, code_digest
 from simulator.explore.campaign.workers import Processes, Work, WorkersError
 from tests.simulator.explore.players import FIFO_VARIABLE, end_the_process, fail, play_other_code, pretend, result
 
@@ -23,19 +23,19 @@ PATIENCE_S = 60
 
 
 def results_of(work: Work, plan: Plan, jobs: int = 2) -> list[Result]:
-    campaign = Campaign(plan, Processes(jobs, work), code=code_digest(), look=lambda: None, has_time=lambda: True)
+    campaign = Campaign(plan, Processes(jobs, work), code=code_digest(), poll=lambda: None, has_time=lambda: True)
     return list(campaign.results())
 
 
 def test_two_processes_play_what_one_would() -> None:
-    found = results_of(pretend, Plan(first=0, count=30, lot_seeds=2))
+    found = results_of(pretend, Plan(first=0, count=30, batch_seeds=2))
     assert found == [result(seed, broken=seed % 10 == 7) for seed in range(30)]
     assert multiprocessing.active_children() == []
 
 
 def test_processes_are_renewed_after_so_many_lots(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(workers_module, "_LOTS_PER_POOL", 3)
-    found = results_of(pretend, Plan(first=0, count=8, lot_seeds=1), jobs=1)
+    monkeypatch.setattr(workers_module, "_BATCHES_PER_POOL", 3)
+    found = results_of(pretend, Plan(first=0, count=8, batch_seeds=1), jobs=1)
     assert [each.seed for each in found] == list(range(8))
     assert multiprocessing.active_children() == []
 
@@ -59,7 +59,7 @@ def test_a_process_that_runs_other_code_is_an_error() -> None:
 
 def test_a_campaign_that_is_broken_off_leaves_no_process_behind() -> None:
     campaign = Campaign(
-        Plan(first=0, count=None), Processes(1, pretend), code=code_digest(), look=lambda: None, has_time=lambda: True
+        Plan(first=0, count=None), Processes(1, pretend), code=code_digest(), poll=lambda: None, has_time=lambda: True
     )
     results = campaign.results()
     next(results)
@@ -72,9 +72,9 @@ def test_a_process_that_plays_does_not_outlive_a_parent_that_is_killed(tmp_path:
     fifo = tmp_path / "fifo"
     os.mkfifo(fifo)
     script = (
-        "from simulator.explore.campaign.workers import Processes; from simulator.explore.campaign.lots import Lot; "
+        "from simulator.explore.campaign.workers import Processes; from simulator.explore.campaign.batches import SeedBatch; "
         "from tests.simulator.explore.players import say_so_and_wait; "
-        "Processes(1, say_so_and_wait).submit(Lot(seeds=range(1))).result()"
+        "Processes(1, say_so_and_wait).submit(SeedBatch(seeds=range(1))).result()"
     )
     guarded = f"if __name__ == '__main__':\n    {script}"
     (tmp_path / "parent.py").write_text(guarded)

@@ -11,15 +11,15 @@ from typing import Protocol
 
 import pytest
 
+from simulator.explore.campaign.batches import BatchResult, Result, SeedBatch, code_digest
 from simulator.explore.campaign.campaign import Campaign, Plan
-from simulator.explore.campaign.lots import Lot, LotPlayed, Result, code_digest
 from simulator.explore.campaign.workers import Pending, Processes, Work, Workers, WorkersError
 from simulator.explore.campaign.workers_dask import Client, Dask
 from tests.simulator.explore.players import Task, fail, play_other_code, pretend
 
 pytestmark = pytest.mark.filterwarnings("ignore")  # they are distributed's own affair
 
-PLAN = Plan(first=0, count=20, lot_seeds=3)
+PLAN = Plan(first=0, count=20, batch_seeds=3)
 
 
 class Cluster(Protocol):
@@ -43,7 +43,7 @@ def address() -> Iterator[str]:
 
 
 def results_of(workers: Workers, plan: Plan = PLAN) -> list[Result]:
-    campaign = Campaign(plan, workers, code=code_digest(), look=lambda: None, has_time=lambda: True)
+    campaign = Campaign(plan, workers, code=code_digest(), poll=lambda: None, has_time=lambda: True)
     return list(campaign.results())
 
 
@@ -52,7 +52,7 @@ def test_a_cluster_plays_what_processes_play(address: str) -> None:
 
 
 def test_a_cluster_comes_to_the_same_as_processes_when_seeds_are_really_played(address: str) -> None:
-    plan = Plan(first=1, count=4, lot_seeds=2)
+    plan = Plan(first=1, count=4, batch_seeds=2)
     there, here = (results_of(workers, plan) for workers in (Dask(address), Processes(1)))
     assert [replace(each, cpu_s=0.0) for each in there] == [replace(each, cpu_s=0.0) for each in here]
     assert all(each.steps > 0 for each in there)
@@ -60,7 +60,7 @@ def test_a_cluster_comes_to_the_same_as_processes_when_seeds_are_really_played(a
 
 def test_a_cluster_can_be_left_and_entered_again(address: str) -> None:
     results = Campaign(
-        PLAN, Dask(address, pretend), code=code_digest(), look=lambda: None, has_time=lambda: True
+        PLAN, Dask(address, pretend), code=code_digest(), poll=lambda: None, has_time=lambda: True
     ).results()
     next(results)
     results.close()
@@ -81,12 +81,12 @@ def test_a_scheduler_that_cannot_be_reached_is_an_error_in_one_sentence() -> Non
     with pytest.raises(
         WorkersError, match=r"^The Dask scheduler at tcp://127.0.0.1:9 cannot be reached within 0.2 s: .*\.$"
     ):
-        Dask("tcp://127.0.0.1:9", patience_s=0.2)
+        Dask("tcp://127.0.0.1:9", timeout_s=0.2)
 
 
 def test_what_is_no_address_is_an_error_in_one_sentence() -> None:
     with pytest.raises(WorkersError, match=r"^The Dask scheduler at no://where cannot be reached within .*\.$"):
-        Dask("no://where", patience_s=0.2)
+        Dask("no://where", timeout_s=0.2)
 
 
 def test_without_the_package_that_is_said(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -104,9 +104,9 @@ class Pretended:
         self._workers = workers
         self.closed = False
 
-    def submit(self, work: Work, lot: Lot, /, *, pure: bool) -> Pending:
+    def submit(self, work: Work, batch: SeedBatch, /, *, pure: bool) -> Pending:
         assert not pure, "a lot that is played again is played again"
-        return Task(work, lot)
+        return Task(work, batch)
 
     def run(self, function: Callable[[], str], /) -> Mapping[str, str]:
         assert function is code_digest
@@ -168,7 +168,7 @@ class Lost:
     def add_done_callback(self, fn: Callable[[Pending], None], /) -> None:
         fn(self)
 
-    def result(self) -> LotPlayed:
+    def result(self) -> BatchResult:
         self._found.wait(10)
         raise TimeoutError
 
@@ -181,7 +181,7 @@ class Deserted(Pretended):
         self.found = threading.Event()
         self._is_deserted = False
 
-    def submit(self, work: Work, lot: Lot, /, *, pure: bool) -> Pending:
+    def submit(self, work: Work, batch: SeedBatch, /, *, pure: bool) -> Pending:
         self._is_deserted = True
         return Lost(self.found)
 
@@ -197,13 +197,13 @@ def test_who_waits_for_a_result_whose_worker_has_left_can_be_interrupted() -> No
     cluster = Deserted()
     looks = iter(range(3))
 
-    def look() -> None:
+    def poll() -> None:
         if next(looks, None) is None:
             raise InterruptedLookError
 
     workers = Dask("tcp://there:1", connect=cluster.connect)
     with pytest.raises(InterruptedLookError):
-        list(Campaign(PLAN, workers, code=code_digest(), look=look, has_time=lambda: True).results())
+        list(Campaign(PLAN, workers, code=code_digest(), poll=poll, has_time=lambda: True).results())
     assert cluster.closed
     cluster.found.set()
 
@@ -211,5 +211,5 @@ def test_who_waits_for_a_result_whose_worker_has_left_can_be_interrupted() -> No
 def test_a_cluster_that_all_workers_have_left_is_an_error_in_one_sentence() -> None:
     cluster = Deserted()
     with pytest.raises(WorkersError, match=r"^The Dask scheduler at tcp://there:1 has had no workers for 0.1 s: .*\.$"):
-        results_of(Dask("tcp://there:1", patience_s=0.1, connect=cluster.connect))
+        results_of(Dask("tcp://there:1", timeout_s=0.1, connect=cluster.connect))
     cluster.found.set()

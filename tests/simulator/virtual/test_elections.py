@@ -5,14 +5,14 @@ from msgspec.structs import replace
 
 from actors.consensus.core import Core
 from actors.consensus.role import Role
-from simulator.explore.drawing.drawing import JUST_CORRECT
+from simulator.explore.generation.generator import CORRECTNESS_ONLY
 from simulator.scenarios.config import Config, Redis
 from simulator.scenarios.events import Flood, PartEnd, PartLeader
 from simulator.virtual.judging.elections import NO_ELECTION
 from simulator.virtual.playing import play
 
 THREE = Config(
-    lifetime=5, replicas=3, requests=50, mix=0.0, environment={"RAFT_PROFILE": "cluster"}, tests=JUST_CORRECT
+    lifetime=5, replicas=3, requests=50, mix=0.0, environment={"RAFT_PROFILE": "cluster"}, tests=CORRECTNESS_ONLY
 )
 
 

@@ -16,7 +16,7 @@ from audit.summary.collector import summary_of
 from kvstore.store.leader import LeaderState
 from messages.ids import LogIndex
 from messages.members import Configuration
-from simulator.explore.drawing.drawing import JUST_CORRECT
+from simulator.explore.generation.generator import CORRECTNESS_ONLY
 from simulator.scenarios.config import Config, Redis
 from simulator.scenarios.events import AnyEvent, ChangeMembers, Flood, PartEnd, PartLeader, Restart, RestartAll
 from simulator.virtual import play
@@ -44,7 +44,7 @@ def config(*events: AnyEvent, founders: int = 3, replicas: int = 6) -> Config:
         founders=founders,
         redis=Redis(),
         end_wait=20.0,
-        tests=JUST_CORRECT,
+        tests=CORRECTNESS_ONLY,
         extra_events=events,
     )
 

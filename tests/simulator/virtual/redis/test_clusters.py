@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from audit.reading.directory import read
 from audit.rules.verify import HELD, verify
 from kvstore.store.leader import LeaderState
-from simulator.explore.drawing.drawing import JUST_CORRECT
+from simulator.explore.generation.generator import CORRECTNESS_ONLY
 from simulator.scenarios.config import Config, Redis
 from simulator.scenarios.events import AnyEvent, KillLeader, PartEnd, PartLeader, Restart
 from simulator.virtual import Played, play
@@ -29,7 +29,7 @@ def config(*events: AnyEvent, **wishes: float) -> Config:
         durable=True,
         extra_events=events,
         environment={"RAFT_PROFILE": "cluster", "RAFT_SNAPSHOT_ENTRIES": "10", "RAFT_SNAPSHOT_MARGIN": "5"},
-        tests=JUST_CORRECT,
+        tests=CORRECTNESS_ONLY,
         redis=Redis(**wishes),
     )
 

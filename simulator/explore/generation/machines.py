@@ -12,7 +12,7 @@ from random import Random
 from typing import Final
 
 from actors.settings import PROFILES, Settings, settings_from
-from simulator.explore.drawing.dice import log_uniform, one_of
+from simulator.explore.generation.sampling import log_uniform, one_of
 from simulator.scenarios.config import Clocks, Virtual
 
 _PROFILES: Final = {"simulator": 3, "cluster": 2}

@@ -8,7 +8,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from simulator.explore.drawing.dice import log_uniform, milliseconds, one_of
+from simulator.explore.generation.sampling import log_uniform, milliseconds, one_of
 from simulator.scenarios.config import Config, Redis, Virtual
 from simulator.scenarios.events import AnyEvent, HandOver, Heal, PartEnd, PartLeader, Restart, RestartAll, Resume
 

@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from random import Random
 from typing import Final
 
-from simulator.explore.drawing.dice import log_uniform, milliseconds, one_of
-from simulator.explore.drawing.stage import Stage, gap_s, short_s, somebody
+from simulator.explore.generation.context import FaultContext, gap_s, pick_replica, short_s
+from simulator.explore.generation.sampling import log_uniform, milliseconds, one_of
 from simulator.scenarios.events import (
     AnyEvent,
     DiskError,
@@ -27,60 +27,60 @@ from simulator.scenarios.events import (
 )
 
 _AFTER_S: Final = (0.02, 2.0)
-_FAILING: Final = 0.4
+_FAILING_SHARE: Final = 0.4
 """In this share of scenarios, disks fail besides."""
 _KINDS: Final = {"full": 6, "hang": 6, "error": 2, "wipe": 3, "flip": 6, "misdirect": 4}
-_FOR_GOOD: Final = frozenset({"error", "wipe", "flip", "misdirect"})
+_PERMANENT: Final = frozenset({"error", "wipe", "flip", "misdirect"})
 _ROWS: Final[dict[DiskRow, int]] = {"any": 2, "entry": 3, "record": 4, "state": 1}
 
 
-def disks(rng: Random, stage: Stage, spare: int) -> Iterator[AnyEvent]:
+def disks(rng: Random, context: FaultContext, spare: int) -> Iterator[AnyEvent]:
     """Restarts, a few of them of all at once; sometimes disks that fail, so many of them as `spare` says for good."""
-    at = rng.uniform(0, stage.lifetime / 2)
+    at = rng.uniform(0, context.lifetime / 2)
     for _ in range(one_of(rng, {1: 1, 3: 2, 6: 3, 12: 2})):
-        yield _restart(rng, stage, milliseconds(at))
-        at += gap_s(rng, stage)
-    if rng.random() < _FAILING:
-        yield from _failing(rng, stage, spare)
+        yield _restart(rng, context, milliseconds(at))
+        at += gap_s(rng, context)
+    if rng.random() < _FAILING_SHARE:
+        yield from _failing(rng, context, spare)
 
 
-def _restart(rng: Random, stage: Stage, at: float) -> AnyEvent:
+def _restart(rng: Random, context: FaultContext, at: float) -> AnyEvent:
     after_s = milliseconds(log_uniform(rng, *_AFTER_S))
     if rng.random() < 0.25:
         return RestartAll(time=at, after_s=after_s)
-    return Restart(time=at, replica=somebody(rng, stage), after_s=after_s)
+    return Restart(time=at, replica=pick_replica(rng, context), after_s=after_s)
 
 
-def _lost(rng: Random, stage: Stage, at: float) -> Wipe:
-    return Wipe(time=at, replica=somebody(rng, stage), after_s=milliseconds(log_uniform(rng, *_AFTER_S)))
+def _lost(rng: Random, context: FaultContext, at: float) -> Wipe:
+    return Wipe(time=at, replica=pick_replica(rng, context), after_s=milliseconds(log_uniform(rng, *_AFTER_S)))
 
 
-def _failing(rng: Random, stage: Stage, spare: int) -> Iterator[AnyEvent]:
+def _failing(rng: Random, context: FaultContext, spare: int) -> Iterator[AnyEvent]:
     """Full disks and ones that hang get well again, all at once; others do not, or lose all that they held."""
     for _ in range(rng.randint(1, 3)):
-        at = milliseconds(rng.uniform(0, stage.lifetime))
+        at = milliseconds(rng.uniform(0, context.lifetime))
         kind = one_of(rng, _KINDS)
-        if kind in _FOR_GOOD:
+        if kind in _PERMANENT:
             spare -= 1
             if spare >= 0:
-                yield from _for_good(rng, stage, at, kind)
+                yield from _permanent_failure(rng, context, at, kind)
             continue
         failing = DiskFull if kind == "full" else DiskHang
-        yield failing(time=at, replica=somebody(rng, stage))
+        yield failing(time=at, replica=pick_replica(rng, context))
         if rng.random() < 0.5:
-            yield Heal(time=milliseconds(at + short_s(rng, stage)))
+            yield Heal(time=milliseconds(at + short_s(rng, context)))
 
 
-def _for_good(rng: Random, stage: Stage, at: float, kind: str) -> Iterator[AnyEvent]:
+def _permanent_failure(rng: Random, context: FaultContext, at: float, kind: str) -> Iterator[AnyEvent]:
     """A disk that nobody can count on any more; what is damaged is found out when somebody reads it, or starts."""
     match kind:
         case "wipe":
-            yield _lost(rng, stage, at)
+            yield _lost(rng, context, at)
         case "error":
-            yield DiskError(time=at, replica=somebody(rng, stage))
+            yield DiskError(time=at, replica=pick_replica(rng, context))
         case _:
             damage = DiskFlip if kind == "flip" else DiskMisdirect
-            who = somebody(rng, stage)
-            yield damage(time=at, replica=who, row=one_of(rng, _ROWS))
+            replica = pick_replica(rng, context)
+            yield damage(time=at, replica=replica, row=one_of(rng, _ROWS))
             if rng.random() < 0.5:
-                yield Restart(time=milliseconds(at + log_uniform(rng, 0.001, 0.5)), replica=who, after_s=0.05)
+                yield Restart(time=milliseconds(at + log_uniform(rng, 0.001, 0.5)), replica=replica, after_s=0.05)

@@ -16,9 +16,9 @@ import msgspec
 import pytest
 
 from actors.settings import known_variables, settings_from
-from simulator.explore.drawing.dice import log_uniform, milliseconds, one_of
-from simulator.explore.drawing.drawing import drawn, situation
-from simulator.explore.drawing.episodes import EPISODES
+from simulator.explore.generation.episodes import EPISODES
+from simulator.explore.generation.generator import generate_scenario, situation
+from simulator.explore.generation.sampling import log_uniform, milliseconds, one_of
 from simulator.scenarios.config import Config
 from simulator.scenarios.events import (
     AnyEvent,
@@ -64,7 +64,7 @@ hold by bytes is dropped by the same rule as what is too many entries."""
 
 @cache
 def scenarios(*, amnesia: bool = False) -> tuple[Config, ...]:
-    return tuple(drawn(seed, amnesia=amnesia) for seed in range(SEEDS))
+    return tuple(generate_scenario(seed, amnesia=amnesia) for seed in range(SEEDS))
 
 
 def of(rare: str | None, *, amnesia: bool = False) -> tuple[Config, ...]:
@@ -339,7 +339,7 @@ def test_a_typical_scenario_is_small() -> None:
 
 def test_a_seed_is_the_same_scenario_in_a_process_that_hashes_otherwise() -> None:
     script = (
-        "import hashlib, msgspec; from simulator.explore.drawing.drawing import drawn; "
+        "import hashlib, msgspec; from simulator.explore.generation.drawing import drawn; "
         "texts = [msgspec.json.encode(drawn(seed, amnesia=seed % 2 == 1)) for seed in range(200)]; "
         "print(hashlib.sha256(b''.join(texts)).hexdigest())"
     )

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from typing import Final
 
 from actors.settings import Settings, SettingsError, settings_from
-from simulator.explore.campaign.lots import CRASHED
+from simulator.explore.campaign.batches import CRASHED
 from simulator.explore.shrinking.trials import Failure
 from simulator.scenarios.config import Config
 from simulator.scenarios.events import (
@@ -71,14 +71,14 @@ def allowed_from(first: Failure) -> Callable[[Config], bool]:
 
     No safety can be asked of replicas that come back without what they had promised, unless that is what `first` shows.
     """
-    before = None if is_safety(first) else frozenset(lacks(first.config))
+    before = None if is_safety(first) else frozenset(liveness_obstacles(first.config))
 
     def is_allowed(config: Config) -> bool:
         if any(problems(config)) or _settings(config) is None or config.is_amnesiac > first.config.is_amnesiac:
             return False
         if _breaks_leases(config) > _breaks_leases(first.config):
             return False
-        return before is None or before.issuperset(lacks(config))
+        return before is None or before.issuperset(liveness_obstacles(config))
 
     return is_allowed
 
@@ -90,9 +90,9 @@ def _breaks_leases(config: Config) -> bool:
     return stops_clock and settings is not None and bool(settings.lease_reads)
 
 
-def lacks(config: Config) -> Iterator[str]:
+def liveness_obstacles(config: Config) -> Iterator[str]:
     """What the scenario denies to replicas that are to become well again, in words."""
-    if not _ends_whole(config):
+    if not _ends_healed(config):
         yield "something stays wrong"
     if not any(isinstance(event, Heal) and event.time == config.lifetime for event in config.all_events):
         yield "nothing heals when the lifetime is over"
@@ -102,7 +102,7 @@ def lacks(config: Config) -> Iterator[str]:
         yield "nothing is put"
     settings = _settings(config)
     if settings is not None:
-        yield from _misfits(config, settings)
+        yield from _unsuitable_settings(config, settings)
 
 
 def _settings(config: Config) -> Settings | None:
@@ -113,7 +113,7 @@ def _settings(config: Config) -> Settings | None:
         return None
 
 
-def _misfits(config: Config, settings: Settings) -> Iterator[str]:
+def _unsuitable_settings(config: Config, settings: Settings) -> Iterator[str]:
     """Settings that keep a cluster from ever being well on machines of this kind."""
     low_ms, high_ms = config.virtual.latency_ms
     least, most = settings.election_timeout_min_ms, settings.election_timeout_max_ms
@@ -137,7 +137,7 @@ def _silence_s(config: Config, settings: Settings) -> float:
     return (waited_ms + settings.election_timeout_min_ms) / 1000 / (1 + settings.clock_error_percent / 100)
 
 
-def _ends_whole(config: Config) -> bool:
+def _ends_healed(config: Config) -> bool:
     """Whether all that goes wrong is over once all events have happened."""
     wrong = {"drops"} if config.drops else set[str]()
     for event in config.all_events:

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from random import Random
 from typing import Final
 
-from simulator.explore.drawing.dice import log_uniform, milliseconds, one_of
+from simulator.explore.generation.sampling import log_uniform, milliseconds, one_of
 from simulator.scenarios.config import Config, Tests, Virtual
 from simulator.scenarios.events import (
     AnyEvent,
@@ -50,24 +50,24 @@ _SLOW: Final[dict[SlowActor, int]] = {"state_machine": 4, "log_store": 1, "any":
 
 
 @dataclass(slots=True, kw_only=True)
-class _Troupe:
+class _Cluster:
     """Who takes part, and how many of them may still be lost for good."""
 
     names: tuple[NodeId, ...]
     durable: bool
     spare: int
 
-    def afford(self) -> bool:
+    def take_spare(self) -> bool:
         """Whether one more may be lost."""
         self.spare -= 1
         return self.spare >= 0
 
 
-def laggards(rng: Random, *, start_wait: float, end_wait: float, max_packets: int, tests: Tests) -> Config:
+def lagging_followers(rng: Random, *, start_wait: float, end_wait: float, max_packets: int, tests: Tests) -> Config:
     """A scenario in which one follower after another is away for long, comes back, and is sent the snapshot."""
     replicas = one_of(rng, {3: 4, 5: 4, 4: 1})
-    troupe = _Troupe(names=replica_ids(replicas), durable=rng.random() < _DURABLE, spare=(replicas - 1) // 2)
-    events = (*_haunting(rng), *_rounds(rng, troupe))
+    cluster = _Cluster(names=replica_ids(replicas), durable=rng.random() < _DURABLE, spare=(replicas - 1) // 2)
+    events = (*_snapshot_faults(rng), *_rounds(rng, cluster))
     kept = sorted((event for event in events if event.time < _LIFETIME_S), key=lambda event: event.time)
     return Config(
         lifetime=_LIFETIME_S,
@@ -78,7 +78,7 @@ def laggards(rng: Random, *, start_wait: float, end_wait: float, max_packets: in
         start_wait=start_wait,
         end_wait=end_wait,
         max_packets=max_packets,
-        durable=troupe.durable,
+        durable=cluster.durable,
         environment=_settings(rng),
         virtual=Virtual(
             latency_ms=(0.1, round(log_uniform(rng, *_LATENCIES_MS), 1)),
@@ -109,7 +109,7 @@ def _settings(rng: Random) -> dict[str, str]:
     }
 
 
-def _haunting(rng: Random) -> Iterator[AnyEvent]:
+def _snapshot_faults(rng: Random) -> Iterator[AnyEvent]:
     """What parts of snapshots, and answers to them, suffer all the while."""
     only = rng.choice(_MESSAGES)
     late_ms = round(log_uniform(rng, 5, 500), 1)
@@ -126,57 +126,57 @@ def _haunting(rng: Random) -> Iterator[AnyEvent]:
         yield Slow(time=0.5, rate=rate, max_ms=max_ms, actor=one_of(rng, _SLOW))
 
 
-def _rounds(rng: Random, troupe: _Troupe) -> Iterator[AnyEvent]:
+def _rounds(rng: Random, cluster: _Cluster) -> Iterator[AnyEvent]:
     at = rng.uniform(0.3, 1.0)
     while at < _LIFETIME_S - 1:
-        who = str(rng.choice(troupe.names))
+        replica = str(rng.choice(cluster.names))
         back = at + log_uniform(rng, 0.3, 1.5)
         if rng.random() < 0.5:
             yield Flood(time=milliseconds(at - _SOON_S[0]), requests=rng.randint(8, 40))
-        yield from _away(rng, troupe, who, at, back)
+        yield from _outage(rng, cluster, replica, at, back)
         yield Flood(time=milliseconds(rng.uniform(at, back)), requests=rng.randint(8, 40))
         midst = back + log_uniform(rng, *_SOON_S)
         if rng.random() < 0.6:
             yield Flood(time=milliseconds(rng.uniform(back, midst)), requests=rng.randint(4, 30))
-        yield from _midst(rng, troupe, who, midst)
+        yield from _fault_during_transfer(rng, cluster, replica, midst)
         at = midst + log_uniform(rng, 0.1, 1.2)
         yield PartEnd(time=milliseconds(at))
         yield Resume(time=milliseconds(at))
         at += log_uniform(rng, 0.02, 0.5)
 
 
-def _away(rng: Random, troupe: _Troupe, who: str, at: float, back: float) -> Iterator[AnyEvent]:
+def _outage(rng: Random, cluster: _Cluster, replica: str, at: float, back: float) -> Iterator[AnyEvent]:
     """One replica, mostly a follower, hears nothing from `at` to `back`, or comes back with nothing."""
     at, back = milliseconds(at), milliseconds(back)
     after_s = milliseconds(back - at)
-    kind = one_of(rng, _AWAY_DURABLE if troupe.durable else _AWAY)
+    kind = one_of(rng, _AWAY_DURABLE if cluster.durable else _AWAY)
     if kind == "dead":
-        yield Restart(time=at, replica=who, after_s=after_s)
+        yield Restart(time=at, replica=replica, after_s=after_s)
     elif kind == "stopped":
-        yield Pause(time=at, replica=who)
-        yield Resume(time=back, replica=who)
-    elif kind == "wiped" and troupe.afford():
-        yield Wipe(time=at, replica=who, after_s=after_s)
+        yield Pause(time=at, replica=replica)
+        yield Resume(time=back, replica=replica)
+    elif kind == "wiped" and cluster.take_spare():
+        yield Wipe(time=at, replica=replica, after_s=after_s)
     else:
-        yield PartOneway(time=at, replica=who) if kind == "deaf" else PartLeader(time=at, replica=who)
+        yield PartOneway(time=at, replica=replica) if kind == "deaf" else PartLeader(time=at, replica=replica)
         yield PartEnd(time=back)
 
 
-def _midst(rng: Random, troupe: _Troupe, who: str, at: float) -> Iterator[AnyEvent]:
+def _fault_during_transfer(rng: Random, cluster: _Cluster, replica: str, at: float) -> Iterator[AnyEvent]:
     """Whoever sends, or takes, is not there any more; the next round's end gives back who can be."""
     at = milliseconds(at)
     after_s = milliseconds(log_uniform(rng, 0.01, 0.5))
-    match one_of(rng, _MIDST_DURABLE if troupe.durable else _MIDST):
+    match one_of(rng, _MIDST_DURABLE if cluster.durable else _MIDST):
         case "leader cut off":
             yield PartLeader(time=at)
         case "leader stands still":
             yield Pause(time=at)
         case "follower cut off":
-            yield PartLeader(time=at, replica=who)
-        case "leader dies" if troupe.afford():
+            yield PartLeader(time=at, replica=replica)
+        case "leader dies" if cluster.take_spare():
             yield KillLeader(time=at)
         case "follower restarts":
-            yield Restart(time=at, replica=who, after_s=after_s)
+            yield Restart(time=at, replica=replica, after_s=after_s)
         case "leader restarts":
             yield Restart(time=at, after_s=after_s)
         case _:

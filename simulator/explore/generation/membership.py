@@ -9,9 +9,9 @@ from typing import Final
 from msgspec.structs import replace
 
 from actors.settings import settings_from
-from simulator.explore.drawing.dice import log_uniform, one_of
-from simulator.explore.drawing.growth import befallen
-from simulator.explore.drawing.redis import redis_scenario
+from simulator.explore.generation.membership_situations import with_membership_situation
+from simulator.explore.generation.redis import redis_scenario
+from simulator.explore.generation.sampling import log_uniform, one_of
 from simulator.scenarios.config import Config
 from simulator.scenarios.events import (
     AnyEvent,
@@ -48,8 +48,8 @@ _CHANGES: Final[Mapping[MemberChange, int]] = {
     "move": 1,
     "transfer": 2,
 }
-_ABOUT: Final = {"leader": 3, "follower": 4, "random": 2}
-_STRUCK: Final = 0.5
+_TARGETS: Final = {"leader": 3, "follower": 4, "random": 2}
+_FAULT_PROBABILITY: Final = 0.5
 """How likely something happens in the middle of a change."""
 _UPGRADED: Final = 0.3
 """In this share, the cluster goes to a new release."""
@@ -70,12 +70,12 @@ def changes_members(seed: int) -> bool:
     return Random(f"{seed}/members").random() < _SHARE
 
 
-def members_scenario(seed: int, draw: Callable[[str], Config]) -> Config:
+def members_scenario(seed: int, generate: Callable[[str], Config]) -> Config:
     """The scenario of such a seed: that of nodes for Redis clients, of which some found the cluster."""
-    config = redis_scenario(seed, draw)
+    config = redis_scenario(seed, generate)
     rng = Random(f"{seed}/members come and go")
     founders = one_of(rng, _FOUNDERS)
-    kept = [_bearable(event) for event in config.extra_events]
+    kept = [_recoverable(event) for event in config.extra_events]
     if rng.random() < 0.4:  # changes meet only what they bring along
         kept = [event for event in kept if event.time == config.lifetime]
     latest = config.lifetime - _LAST_BEFORE_END_S
@@ -90,10 +90,10 @@ def members_scenario(seed: int, draw: Callable[[str], Config]) -> Config:
         virtual=replace(config.virtual, stale_notes=Random(f"{seed}/stale notes").random() < _STALE_NOTES),
         extra_events=tuple(sorted((*added, *kept), key=lambda event: event.time)),
     )
-    return befallen(seed, common)
+    return with_membership_situation(seed, common)
 
 
-def _bearable(event: AnyEvent) -> AnyEvent:
+def _recoverable(event: AnyEvent) -> AnyEvent:
     """Whoever would be gone for good comes back."""
     if isinstance(event, _FATAL):
         return Restart(time=event.time, replica="follower" if isinstance(event, KillNonLeader) else "leader")
@@ -109,10 +109,10 @@ def _changes(rng: Random, config: Config, founders: int) -> Iterator[AnyEvent]:
         if change == "replace" and not may_die:
             change = "join"
         may_die = may_die and change != "replace"
-        yield ChangeMembers(time=_exact(at), change=change, replica=one_of(rng, _ABOUT))
-        if rng.random() < _STRUCK:
+        yield ChangeMembers(time=_exact(at), change=change, replica=one_of(rng, _TARGETS))
+        if rng.random() < _FAULT_PROBABILITY:
             struck = at + log_uniform(rng, _SOONEST_S, _LATEST_S)
-            yield _strike(rng, _exact(struck), least_s)
+            yield _fault(rng, _exact(struck), least_s)
             healed = _exact(struck + log_uniform(rng, least_s / 10, 5 * least_s))
             yield PartEnd(time=healed)
             yield Resume(time=healed)
@@ -130,14 +130,14 @@ def _upgrades(rng: Random, config: Config) -> Iterator[AnyEvent]:
         if rng.random() < _ALL_AT_ONCE:
             yield RestartAll(time=_exact(at), after_s=after_s)
         else:
-            yield Restart(time=_exact(at), replica=one_of(rng, _ABOUT), after_s=after_s)
+            yield Restart(time=_exact(at), replica=one_of(rng, _TARGETS), after_s=after_s)
         asked = at + rng.uniform(0, config.lifetime / 5)
         yield ChangeMembers(time=_exact(asked), change="upgrade")
         if rng.random() < _NEWCOMERS:
             yield ChangeMembers(time=_exact(asked + log_uniform(rng, 0.01, 1)), change="join")
 
 
-def _strike(rng: Random, at: float, least_s: float) -> AnyEvent:
+def _fault(rng: Random, at: float, least_s: float) -> AnyEvent:
     """What befalls who decides, or all, while it is not known yet what was decided."""
     after_s = round(log_uniform(rng, 0.01, 2 * least_s), 3)
     ways: dict[AnyEvent, int] = {

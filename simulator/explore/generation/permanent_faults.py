@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping
 from random import Random
 from typing import Final
 
-from simulator.explore.drawing.dice import one_of
+from simulator.explore.generation.sampling import one_of
 from simulator.scenarios.events import (
     AnyEvent,
     CutLink,
@@ -28,7 +28,7 @@ _SPLITS: Final[Mapping[type[PartEasy | PartHard | PartLeader], int]] = {PartEasy
 _KILLS: Final[Mapping[type[KillLeader | KillNonLeader], int]] = {KillLeader: 3, KillNonLeader: 1}
 
 
-def lasting(rng: Random, at: float, spare: int) -> Iterator[AnyEvent]:
+def permanent_faults(rng: Random, at: float, spare: int) -> Iterator[AnyEvent]:
     """What happens at `at`, behind the healing, and stays; `spare` replicas more than a majority live."""
     kind = one_of(rng, _KINDS)
     if spare < 1 or kind == "nothing":

@@ -11,12 +11,12 @@ from collections.abc import Iterator
 from random import Random
 from typing import Final
 
-from simulator.explore.drawing.dice import log_uniform, milliseconds, one_of
-from simulator.explore.drawing.disks import disks
-from simulator.explore.drawing.episodes import EPISODES, UNSEATING
-from simulator.explore.drawing.lasting import lasting
-from simulator.explore.drawing.stage import Stage, gap_s, somebody
-from simulator.explore.drawing.unrest import finale, unrest
+from simulator.explore.generation.context import FaultContext, gap_s, pick_replica
+from simulator.explore.generation.disks import disks
+from simulator.explore.generation.episodes import EPISODES, LEADER_CHANGING
+from simulator.explore.generation.leader_churn import final_isolation, leader_churn
+from simulator.explore.generation.permanent_faults import permanent_faults
+from simulator.explore.generation.sampling import log_uniform, milliseconds, one_of
 from simulator.scenarios.events import (
     AnyEvent,
     DiskError,
@@ -31,88 +31,88 @@ from simulator.scenarios.events import (
     Wipe,
 )
 
-_FOR_GOOD: Final = (KillLeader, KillNonLeader, DiskError, DiskFlip, DiskMisdirect, Wipe)
+_PERMANENT: Final = (KillLeader, KillNonLeader, DiskError, DiskFlip, DiskMisdirect, Wipe)
 """What takes a replica away, or its vote."""
 _LAST_BEFORE_END_S: Final = 0.05
 _FLOODS: Final = 2
 _SMALL_FLOOD: Final = 12
 """So many requests at once are no flood that would have to be counted."""
-_UNREST: Final = 0.6
+_CHURN_SHARE: Final = 0.6
 """In this share of scenarios, one leader after another is taken away."""
-_ALONE: Final = 0.1
-_FINALE: Final = 0.15
+_SINGLE_KIND_SHARE: Final = 0.1
+_FINAL_ISOLATION_SHARE: Final = 0.15
 """... and in this one, one is when all is nearly over."""
 
 
-def faults(rng: Random, stage: Stage) -> tuple[AnyEvent, ...]:
+def faults(rng: Random, context: FaultContext) -> tuple[AnyEvent, ...]:
     """All that goes wrong, in the order of time; at the end everything is healed, but for a minority, sometimes."""
     events: list[AnyEvent] = []
-    is_unrest = rng.random() < _UNREST
-    kinds = _some_kinds(rng, is_unrest=is_unrest)
+    has_churn = rng.random() < _CHURN_SHARE
+    kinds = _some_kinds(rng, has_churn=has_churn)
     if kinds:
-        for at in _times(rng, stage):
-            events += EPISODES[_one_kind(rng, kinds)](rng, stage, at)
-    if is_unrest:
-        events += unrest(rng, stage)
-    if rng.random() < _FINALE:
-        events += finale(rng, stage)
-    if stage.amnesia:
-        events += _restarts(rng, stage)
-    if stage.durable:
+        for at in _times(rng, context):
+            events += EPISODES[_one_kind(rng, kinds)](rng, context, at)
+    if has_churn:
+        events += leader_churn(rng, context)
+    if rng.random() < _FINAL_ISOLATION_SHARE:
+        events += final_isolation(rng, context)
+    if context.amnesia:
+        events += _restarts(rng, context)
+    if context.durable:
         kills = sum(isinstance(event, KillLeader | KillNonLeader) for event in events)
-        events += disks(rng, stage, stage.kills - kills)
-    events = [event for event in events if 0 <= event.time <= stage.lifetime - _LAST_BEFORE_END_S]
+        events += disks(rng, context, context.kills - kills)
+    events = [event for event in events if 0 <= event.time <= context.lifetime - _LAST_BEFORE_END_S]
     events.sort(key=lambda event: event.time)
-    affordable = tuple(_affordable(events, stage))
-    end = (Heal(time=stage.lifetime), Resume(time=stage.lifetime))
-    spare = stage.kills - sum(isinstance(event, _FOR_GOOD) for event in affordable)
-    stays = () if stage.amnesia else tuple(lasting(rng, stage.lifetime, spare))
+    affordable = tuple(_within_budget(events, context))
+    end = (Heal(time=context.lifetime), Resume(time=context.lifetime))
+    spare = context.kills - sum(isinstance(event, _PERMANENT) for event in affordable)
+    stays = () if context.amnesia else tuple(permanent_faults(rng, context.lifetime, spare))
     return (*affordable, *end, *stays)
 
 
-def _some_kinds(rng: Random, *, is_unrest: bool) -> tuple[str, ...]:
+def _some_kinds(rng: Random, *, has_churn: bool) -> tuple[str, ...]:
     """The swarm: each kind is in or out; sometimes few are in, sometimes most; once in a while one, or none.
 
     Mostly one at least is in that changes who leads; where there is unrest, that is enough, and fewer are.
     """
-    if rng.random() < _ALONE:
+    if rng.random() < _SINGLE_KIND_SHARE:
         return (rng.choice(tuple(EPISODES)),)
-    shares = {0.0: 5, 0.1: 3, 0.25: 2, 0.9: 1} if is_unrest else {0.0: 2, 0.1: 3, 0.25: 3, 0.5: 2, 0.9: 1}
+    shares = {0.0: 5, 0.1: 3, 0.25: 2, 0.9: 1} if has_churn else {0.0: 2, 0.1: 3, 0.25: 3, 0.5: 2, 0.9: 1}
     share = one_of(rng, shares)
     kinds = tuple(kind for kind in EPISODES if rng.random() < share)
-    if not is_unrest and rng.random() < 0.75 and not any(kind in UNSEATING for kind in kinds):
-        return (*kinds, rng.choice(UNSEATING))
+    if not has_churn and rng.random() < 0.75 and not any(kind in LEADER_CHANGING for kind in kinds):
+        return (*kinds, rng.choice(LEADER_CHANGING))
     return kinds
 
 
 def _one_kind(rng: Random, kinds: tuple[str, ...]) -> str:
     """Half of the time one that changes who leads, if there is any."""
-    unseating = tuple(kind for kind in kinds if kind in UNSEATING)
+    unseating = tuple(kind for kind in kinds if kind in LEADER_CHANGING)
     return rng.choice(unseating if unseating and rng.random() < 0.5 else kinds)
 
 
-def _times(rng: Random, stage: Stage) -> Iterator[float]:
+def _times(rng: Random, context: FaultContext) -> Iterator[float]:
     """When episodes begin."""
-    at = rng.uniform(0, stage.lifetime / 3)
+    at = rng.uniform(0, context.lifetime / 3)
     for _ in range(one_of(rng, {1: 1, 3: 2, 6: 4, 12: 4, 20: 3, 40: 1})):
         yield milliseconds(at)
-        at += gap_s(rng, stage)
-        if at >= stage.lifetime:
-            at = rng.uniform(0, stage.lifetime)
+        at += gap_s(rng, context)
+        if at >= context.lifetime:
+            at = rng.uniform(0, context.lifetime)
 
 
-def _restarts(rng: Random, stage: Stage) -> Iterator[AnyEvent]:
+def _restarts(rng: Random, context: FaultContext) -> Iterator[AnyEvent]:
     """Several restarts, a few of them so close to one another that a majority may forget the same thing."""
-    at = rng.uniform(0, stage.lifetime / 2)
+    at = rng.uniform(0, context.lifetime / 2)
     for _ in range(rng.randint(2, 6)):
         after_s = milliseconds(log_uniform(rng, 0.02, 2))
-        yield Restart(time=milliseconds(at), replica=somebody(rng, stage), after_s=after_s)
-        at += gap_s(rng, stage)
+        yield Restart(time=milliseconds(at), replica=pick_replica(rng, context), after_s=after_s)
+        at += gap_s(rng, context)
 
 
-def _affordable(events: list[AnyEvent], stage: Stage) -> Iterator[AnyEvent]:
+def _within_budget(events: list[AnyEvent], context: FaultContext) -> Iterator[AnyEvent]:
     """The events, but for kills and floods beyond what the run can bear."""
-    kills, floods = stage.kills, _FLOODS
+    kills, floods = context.kills, _FLOODS
     for event in events:
         if isinstance(event, KillLeader | KillNonLeader):
             kills -= 1

@@ -11,7 +11,7 @@ from typing import Final, TypeAlias
 
 from msgspec.structs import replace
 
-from simulator.explore.drawing.dice import milliseconds
+from simulator.explore.generation.sampling import milliseconds
 from simulator.scenarios.config import Config, Redis, Virtual
 from simulator.scenarios.events import AnyEvent, Delay, Duplicate, Flood, Heal, PartEnd, PartLeader, Restart, Resume
 
@@ -64,12 +64,12 @@ _KINDS: Final[tuple[tuple[_Events, float, float], ...]] = (
 """Each with the share of reads, and the percentage of commands on keys that expire."""
 
 
-def has_latecomers(seed: int) -> bool:
+def has_late_messages(seed: int) -> bool:
     """Whether the scenario of a seed is one of those, if it is for Redis clients and its members stay."""
     return Random(f"{seed}/has latecomers").random() < _SHARE
 
 
-def latecomers(seed: int, common: Config) -> Config:
+def late_messages(seed: int, common: Config) -> Config:
     """The scenario of such a seed; of `common`, it has what all scenarios have."""
     rng = Random(f"{seed}/latecomers")
     events, mix, expiry = rng.choice(_KINDS)

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from random import Random
 from typing import Final
 
-from simulator.explore.drawing.dice import milliseconds, one_of
+from simulator.explore.generation.sampling import milliseconds, one_of
 from simulator.scenarios.config import Config, Tests, Virtual
 from simulator.scenarios.events import AnyEvent, CutLink, Flood, Heal, PartEnd, PartLeader, Restart, Resume
 
@@ -24,7 +24,7 @@ _WRONG_CLOCKS_PERCENT: Final = 30
 _FLOODS: Final = 5
 
 
-def usurpers(rng: Random, *, start_wait: float, end_wait: float, max_packets: int, tests: Tests) -> Config:
+def early_elections(rng: Random, *, start_wait: float, end_wait: float, max_packets: int, tests: Tests) -> Config:
     """A scenario of several such cuts: just behind a follower's restart, or with clocks that are as wrong as may be."""
     least = rng.randint(*_LEAST_MS)
     restarts = rng.random() < 0.5

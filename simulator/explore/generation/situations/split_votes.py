@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from random import Random
 from typing import Final
 
-from simulator.explore.drawing.dice import log_uniform, milliseconds, one_of
+from simulator.explore.generation.sampling import log_uniform, milliseconds, one_of
 from simulator.scenarios.config import Config, Tests, Virtual
 from simulator.scenarios.events import AnyEvent, Delay, Duplicate, Heal, PartEnd, PartLeader, Pause, Restart, Resume
 
@@ -21,7 +21,7 @@ _LIFETIME_S: Final = 9.0
 _BACK_S: Final = (0.001, 0.1)
 
 
-def ballots(rng: Random, *, start_wait: float, end_wait: float, max_packets: int, tests: Tests) -> Config:
+def split_votes(rng: Random, *, start_wait: float, end_wait: float, max_packets: int, tests: Tests) -> Config:
     """A scenario in which most elections have several candidates, and most voters are restarted behind them."""
     return Config(
         lifetime=_LIFETIME_S,

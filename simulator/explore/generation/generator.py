@@ -15,24 +15,24 @@ from typing import Final, Protocol
 
 from msgspec.structs import replace
 
-from simulator.explore.drawing.dice import log_uniform, milliseconds, one_of
-from simulator.explore.drawing.faults import faults
-from simulator.explore.drawing.machines import Machines, machines, snapshot_settings
-from simulator.explore.drawing.members import changes_members, members_scenario
-from simulator.explore.drawing.reads import with_read_mode
-from simulator.explore.drawing.redis import redis_scenario, serves_redis
-from simulator.explore.drawing.situations.ballots import ballots
-from simulator.explore.drawing.situations.feud import feud
-from simulator.explore.drawing.situations.laggards import laggards
-from simulator.explore.drawing.situations.latecomers import has_latecomers, latecomers
-from simulator.explore.drawing.situations.naps import naps
-from simulator.explore.drawing.situations.small_clusters import is_small_cluster, small_cluster
-from simulator.explore.drawing.situations.strangers import strangers
-from simulator.explore.drawing.situations.usurpers import usurpers
-from simulator.explore.drawing.situations.wrong_clocks import has_wrong_clocks, wrong_clocks
-from simulator.explore.drawing.stage import Stage
-from simulator.explore.drawing.transfers import with_transfers
-from simulator.explore.drawing.unrest import unheard
+from simulator.explore.generation.context import FaultContext
+from simulator.explore.generation.faults import faults
+from simulator.explore.generation.leader_churn import unreplicated_writes
+from simulator.explore.generation.machines import Machines, machines, snapshot_settings
+from simulator.explore.generation.membership import changes_members, members_scenario
+from simulator.explore.generation.reads import with_read_mode
+from simulator.explore.generation.redis import redis_scenario, serves_redis
+from simulator.explore.generation.sampling import log_uniform, milliseconds, one_of
+from simulator.explore.generation.situations.early_elections import early_elections
+from simulator.explore.generation.situations.flapping_leaders import flapping_leaders
+from simulator.explore.generation.situations.lagging_followers import lagging_followers
+from simulator.explore.generation.situations.late_messages import has_late_messages, late_messages
+from simulator.explore.generation.situations.lost_disks import lost_disks
+from simulator.explore.generation.situations.paused_leader import paused_leader
+from simulator.explore.generation.situations.small_clusters import is_small_cluster, small_cluster
+from simulator.explore.generation.situations.split_votes import split_votes
+from simulator.explore.generation.situations.wrong_clocks import has_wrong_clocks, wrong_clocks
+from simulator.explore.generation.transfers import with_transfers
 from simulator.scenarios.config import Config, LateStart, Tests
 from simulator.scenarios.ids import replica_ids
 
@@ -47,12 +47,12 @@ _END_WAIT_S: Final = 20.0
 """At most: a run ends by itself once all is settled."""
 _PACKETS: Final = 1_000_000
 _LATE_S_MAX: Final = 1.4
-_DURABLE: Final = 0.3
+_DURABLE_SHARE: Final = 0.3
 """In this share of the others, replicas keep all on disk, and are restarted."""
-_REPEATING: Final = 0.25
+_REPEATING_SHARE: Final = 0.25
 """In this share of scenarios, clients send some requests twice."""
 _REQUESTS_MIN: Final = 10
-JUST_CORRECT: Final = Tests(
+CORRECTNESS_ONLY: Final = Tests(
     maximum_get_fail_fraction=1.0,
     maximum_put_fail_fraction=1.0,
     maximum_get_generation_fail_fraction=1.0,
@@ -61,7 +61,7 @@ JUST_CORRECT: Final = Tests(
 """Through such trouble, figures are nothing to be judged by."""
 
 
-class Rare(Protocol):
+class SituationGenerator(Protocol):
     """Draws a scenario that is made of one situation."""
 
     def __call__(self, rng: Random, /, *, start_wait: float, end_wait: float, max_packets: int, tests: Tests) -> Config:
@@ -86,44 +86,44 @@ def scenario_name(*, amnesia: bool) -> str:
     return SCENARIO_AMNESIA if amnesia else SCENARIO
 
 
-def drawn(seed: int, *, amnesia: bool = False) -> Config:
+def generate_scenario(seed: int, *, amnesia: bool = False) -> Config:
     """The scenario of a seed: the same one wherever, and in whatever process, it is drawn.
 
     With `amnesia`, replicas that keep nothing on disk are restarted under their old names, which breaks promises.
     """
     if is_small_cluster(seed) and not amnesia:
         small = small_cluster(
-            seed, start_wait=_START_WAIT_S, end_wait=_END_WAIT_S, max_packets=_PACKETS, tests=JUST_CORRECT
+            seed, start_wait=_START_WAIT_S, end_wait=_END_WAIT_S, max_packets=_PACKETS, tests=CORRECTNESS_ONLY
         )
         return with_read_mode(seed, small)
     if changes_members(seed) and not amnesia:
-        return with_read_mode(seed, members_scenario(seed, _of_replicas))
+        return with_read_mode(seed, members_scenario(seed, _replica_scenario))
     if serves_redis(seed) and not amnesia:
-        common = redis_scenario(seed, _of_replicas)
-        if has_latecomers(seed):
-            return latecomers(seed, common)
+        common = redis_scenario(seed, _replica_scenario)
+        if has_late_messages(seed):
+            return late_messages(seed, common)
         return wrong_clocks(seed, common) if has_wrong_clocks(seed) else with_read_mode(seed, common)
-    return _of_replicas(str(seed), amnesia=amnesia)
+    return _replica_scenario(str(seed), amnesia=amnesia)
 
 
-def _of_replicas(seed: str, *, amnesia: bool = False) -> Config:
+def _replica_scenario(seed: str, *, amnesia: bool = False) -> Config:
     """What happens to replicas, and what the contract's clients ask of them."""
     rng = Random(f"{seed}/scenario")
     rare = _rare(rng.random())
     repeats = _repeats(Random(f"{seed}/repeats"))
     snapshots = dict(snapshot_settings(Random(f"{seed}/snapshots")))
     if rare is None or amnesia:
-        common, stage = _common(rng, repeats, snapshots, amnesia=amnesia)
-        events = with_transfers(Random(f"{seed}/transfers"), stage, common.extra_events)
+        common, context = _common(rng, repeats, snapshots, amnesia=amnesia)
+        events = with_transfers(Random(f"{seed}/transfers"), context, common.extra_events)
         return common if amnesia else replace(common, extra_events=events)
-    config = rare(rng, start_wait=_START_WAIT_S, end_wait=_END_WAIT_S, max_packets=_PACKETS, tests=JUST_CORRECT)
+    config = rare(rng, start_wait=_START_WAIT_S, end_wait=_END_WAIT_S, max_packets=_PACKETS, tests=CORRECTNESS_ONLY)
     return replace(config, repeats=repeats, environment={**snapshots, **config.environment})
 
 
 def situation(seed: int) -> str | None:
     """Which rare situation the scenario of a seed is made of, by the name of what draws it; mostly it is none.
 
-    What is drawn for nodes that serve Redis clients is called `redis`, but for `members`, `latecomers` and
+    What is drawn for nodes that serve Redis clients is called `redis`, but for `members`, `late_messages` and
     `wrong_clocks`.
     """
     if is_small_cluster(seed):
@@ -131,12 +131,12 @@ def situation(seed: int) -> str | None:
     if changes_members(seed):
         return "members"
     if serves_redis(seed):
-        return "latecomers" if has_latecomers(seed) else "wrong_clocks" if has_wrong_clocks(seed) else "redis"
+        return "latecomers" if has_late_messages(seed) else "wrong_clocks" if has_wrong_clocks(seed) else "redis"
     rare = _rare(Random(f"{seed}/scenario").random())
-    return next((name for name, (_, draw) in _RARE.items() if draw is rare), None)
+    return next((name for name, (_, generate) in _RARE.items() if generate is rare), None)
 
 
-def _rare(kind: float) -> Rare | None:
+def _rare(kind: float) -> SituationGenerator | None:
     """What is drawn for what hardly ever happens otherwise."""
     for share, rare in _RARE.values():
         if kind < share:
@@ -145,14 +145,14 @@ def _rare(kind: float) -> Rare | None:
     return None
 
 
-_RARE: Final[Mapping[str, tuple[float, Rare]]] = {
-    "feud": (0.1, feud),
-    "naps": (0.04, naps),
-    "laggards": (0.1, laggards),
-    "usurpers": (0.08, usurpers),
-    "ballots": (0.06, ballots),
-    "strangers": (0.06, strangers),
-    "unheard": (0.02, unheard),
+_RARE: Final[Mapping[str, tuple[float, SituationGenerator]]] = {
+    "feud": (0.1, flapping_leaders),
+    "naps": (0.04, paused_leader),
+    "laggards": (0.1, lagging_followers),
+    "usurpers": (0.08, early_elections),
+    "ballots": (0.06, split_votes),
+    "strangers": (0.06, lost_disks),
+    "unheard": (0.02, unreplicated_writes),
 }
 """In which share of scenarios what is rarest is all there is."""
 
@@ -161,21 +161,21 @@ SITUATIONS: Final = frozenset({*_RARE, "small_clusters", "latecomers", "wrong_cl
 
 def _repeats(rng: Random) -> float:
     """How much of what clients send they send twice, in percent."""
-    return one_of(rng, {5.0: 1, 30.0: 2, 100.0: 1}) if rng.random() < _REPEATING else 0.0
+    return one_of(rng, {5.0: 1, 30.0: 2, 100.0: 1}) if rng.random() < _REPEATING_SHARE else 0.0
 
 
-def _common(rng: Random, repeats: float, snapshots: Mapping[str, str], *, amnesia: bool) -> tuple[Config, Stage]:
+def _common(rng: Random, repeats: float, snapshots: Mapping[str, str], *, amnesia: bool) -> tuple[Config, FaultContext]:
     """What most scenarios are, and where it happens."""
     replicas = one_of(rng, {3: 32, 5: 43, 4: 8, 7: 9, 6: 6, 9: 2})
     lifetime = round(5 + 10 * rng.random() ** 3, 1)
-    inside = machines(rng)
-    load = _load(rng, inside, times=2 if repeats else 1)
-    durable = rng.random() < _DURABLE and not amnesia
-    stage = Stage(
+    hardware = machines(rng)
+    load = _load(rng, hardware, times=2 if repeats else 1)
+    durable = rng.random() < _DURABLE_SHARE and not amnesia
+    context = FaultContext(
         names=replica_ids(replicas),
         lifetime=lifetime,
-        election_s=inside.election_s,
-        flood_max=0 if inside.refuses else (inside.backlog_max(load.value_size) - load.requests) // 2 // load.times,
+        election_s=hardware.election_s,
+        flood_max=0 if hardware.refuses else (hardware.backlog_max(load.value_size) - load.requests) // 2 // load.times,
         amnesia=amnesia,
         durable=durable,
     )
@@ -188,33 +188,33 @@ def _common(rng: Random, repeats: float, snapshots: Mapping[str, str], *, amnesi
         start_wait=_START_WAIT_S,
         end_wait=_END_WAIT_S,
         max_packets=_PACKETS,
-        late_start=_late_start(rng, stage, inside),
+        late_start=_late_start(rng, context, hardware),
         value_size=load.value_size,
         shared_keys=load.shared_keys,
         burst=load.burst,
         repeats=repeats,
         durable=durable,
-        environment={**inside.environment, **snapshots},
-        virtual=inside.virtual,
-        extra_events=faults(rng, stage),
-        tests=JUST_CORRECT,
+        environment={**hardware.environment, **snapshots},
+        virtual=hardware.virtual,
+        extra_events=faults(rng, context),
+        tests=CORRECTNESS_ONLY,
     )
-    return config, stage
+    return config, context
 
 
-def _load(rng: Random, inside: Machines, times: int) -> _Load:
+def _load(rng: Random, hardware: Machines, times: int) -> _Load:
     """A hundred requests or so, most of them for few keys; large values are rare, and refusals cost.
 
     A burst is all of them at once: a slower one might not be through by the end of the lifetime.
     """
     value_size = one_of(rng, {32: 90, 2000: 6, 30_000: 4})
-    few = value_size > 32 or inside.refuses
+    few = value_size > 32 or hardware.refuses
     requests = (
         rng.randint(_REQUESTS_MIN, 40)
         if few
         else round(log_uniform(rng, _REQUESTS_MIN * one_of(rng, {1: 1, 5: 2}), 250))
     )
-    requests = max(_REQUESTS_MIN, min(requests, inside.backlog_max(value_size) // times))
+    requests = max(_REQUESTS_MIN, min(requests, hardware.backlog_max(value_size) // times))
     return _Load(
         requests=requests,
         mix=round(rng.uniform(0.1, 0.9 if requests >= 40 else 0.6), 2),
@@ -225,10 +225,10 @@ def _load(rng: Random, inside: Machines, times: int) -> _Load:
     )
 
 
-def _late_start(rng: Random, stage: Stage, inside: Machines) -> LateStart | None:
+def _late_start(rng: Random, context: FaultContext, hardware: Machines) -> LateStart | None:
     """Sometimes one replica starts later, but before any other may talk to it, by the fastest clock."""
     if rng.random() >= 0.2:
         return None
-    safe_s = inside.silence_s(len(stage.names)) - _STARTS_WITHIN_S
+    safe_s = hardware.silence_s(len(context.names)) - _STARTS_WITHIN_S
     delay = milliseconds(rng.uniform(0.1, min(_LATE_S_MAX, safe_s)))
-    return LateStart(replica=rng.choice(stage.names), delay=delay)
+    return LateStart(replica=rng.choice(context.names), delay=delay)

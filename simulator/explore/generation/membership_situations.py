@@ -9,7 +9,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from actors.settings import settings_from
-from simulator.explore.drawing.dice import log_uniform, one_of
+from simulator.explore.generation.sampling import log_uniform, one_of
 from simulator.scenarios.config import Config
 from simulator.scenarios.events import (
     AnyEvent,
@@ -25,11 +25,11 @@ from simulator.scenarios.events import (
 )
 
 _BEFORE_S: Final = 0.02
-_BEHIND_S: Final = 0.3
+_AFTER_S: Final = 0.3
 """Whoever asks for a change that cannot be made at once asks again within this."""
-_AT_ONCE: Final = 12
+_PIPELINE: Final = 12
 """So many commands a client may send together."""
-_ASKED_EACH: Final = 30
+_REQUESTS_PER_KEY: Final = 30
 """Where much is asked, it is asked of more keys: else nobody could tell whether the answers can be."""
 _GROWN: Final = (2.5, 4.0)
 """So many of the longest election timeouts it takes until two newcomers vote, from - to."""
@@ -42,24 +42,24 @@ _LOST: Final[Mapping[MemberChange, int]] = {"join": 2, "learn": 1, "remove": 2}
 """Those that a leader puts into its log at once."""
 
 
-def crowded(rng: Random, config: Config) -> Config:
+def changes_under_load(rng: Random, config: Config) -> Config:
     """Clients ask much at once around each change, so that it takes the place in the log that a batch was for."""
     events = (*config.extra_events, *_floods(rng, config.extra_events))
-    return _asked(config, events)
+    return _with_events(config, events)
 
 
-def calm(rng: Random, config: Config) -> Config:
+def changes_without_faults(rng: Random, config: Config) -> Config:
     """The same, and nothing goes wrong: then nobody is to notice any of it."""
     changes = [event for event in config.extra_events if isinstance(event, ChangeMembers)]
-    return _asked(_still(config), (*_last(config), *changes, *_floods(rng, changes)))
+    return _with_events(_without_background_faults(config), (*_final_events(config), *changes, *_floods(rng, changes)))
 
 
-def outgrown(rng: Random, config: Config) -> Config:
+def partition_after_growth(rng: Random, config: Config) -> Config:
     """Two join three. Then the leader is cut off with one of those that it led before, and clients go on asking it."""
     longest_ms = settings_from(config.environment).election_timeout_max_ms
     first = log_uniform(rng, 0.001, 0.5)
     cut = Unseat(
-        time=round(first + rng.uniform(*_GROWN) * longest_ms / 1000 + _BEHIND_S, 3),
+        time=round(first + rng.uniform(*_GROWN) * longest_ms / 1000 + _AFTER_S, 3),
         way="split",
         after_ms=round(log_uniform(rng, 1, 200), 1),
         lasts_ms=round(rng.uniform(5, 20) * longest_ms, 1),
@@ -67,19 +67,22 @@ def outgrown(rng: Random, config: Config) -> Config:
         flood=rng.randint(20, 60),
     )
     joining = [ChangeMembers(time=round(first * part, 4), change="join") for part in (0.5, 1)]
-    events = (*_last(config), *joining, *((cut,) if cut.time < config.lifetime else ()))
-    return replace(_asked(_still(config), events), founders=3, replicas=5)
+    events = (*_final_events(config), *joining, *((cut,) if cut.time < config.lifetime else ()))
+    return replace(_with_events(_without_background_faults(config), events), founders=3, replicas=5)
 
 
-def overruled(rng: Random, config: Config) -> Config:
+def lost_change(rng: Random, config: Config) -> Config:
     """A leader commits what was written before a change of members, and is not heard any more when it comes to that."""
     longest_s = settings_from(config.environment).election_timeout_max_ms / 1000
     late_s = longest_s * rng.uniform(*_LATE)
     late = Delay(time=0.0, min_ms=round(late_s * 500, 1), max_ms=round(late_s * 1000, 1), only="append")
-    return _asked(_still(config), (*_last(config), late, *_overruled(rng, config, longest_s, late_s)))
+    return _with_events(
+        _without_background_faults(config),
+        (*_final_events(config), late, *_lost_change_events(rng, config, longest_s, late_s)),
+    )
 
 
-def _overruled(rng: Random, config: Config, longest_s: float, late_s: float) -> Iterator[AnyEvent]:
+def _lost_change_events(rng: Random, config: Config, longest_s: float, late_s: float) -> Iterator[AnyEvent]:
     """Again and again: somebody writes, nobody hears the leader any more, and members are to change."""
     at = longest_s
     while at < config.lifetime - 8 * longest_s:
@@ -90,7 +93,7 @@ def _overruled(rng: Random, config: Config, longest_s: float, late_s: float) -> 
         at += rng.uniform(5, 8) * longest_s
 
 
-def deserted(rng: Random, config: Config) -> Config:
+def isolated_self_removal(rng: Random, config: Config) -> Config:
     """One of two is to remove itself, and cut off just then: the other cannot be elected, for it lacks that entry."""
     longest_s = settings_from(config.environment).election_timeout_max_ms / 1000
     at = rng.uniform(longest_s, config.lifetime / 2)
@@ -102,24 +105,26 @@ def deserted(rng: Random, config: Config) -> Config:
     ]
     if rng.random() < _RESTARTED:
         events.append(RestartAll(time=round(healed + rng.uniform(0, longest_s), 4), after_s=0.2))
-    return replace(_asked(_still(config), (*_last(config), *events)), founders=2, replicas=3)
+    return replace(
+        _with_events(_without_background_faults(config), (*_final_events(config), *events)), founders=2, replicas=3
+    )
 
 
 SITUATIONS: Final[Mapping[Callable[[Random, Config], Config] | None, int]] = {
     None: 6,
-    crowded: 2,
-    calm: 1,
-    outgrown: 1,
+    changes_under_load: 2,
+    changes_without_faults: 1,
+    partition_after_growth: 1,
 }
 """How likely each is; mostly it is none."""
 
 
-def _last(config: Config) -> Iterator[AnyEvent]:
+def _final_events(config: Config) -> Iterator[AnyEvent]:
     """What ends all that went wrong."""
     return (event for event in config.extra_events if event.time == config.lifetime)
 
 
-def _still(config: Config) -> Config:
+def _without_background_faults(config: Config) -> Config:
     """Without what disturbs all the time."""
     return replace(config, drops=0.0, virtual=replace(config.virtual, haste=0.0))
 
@@ -127,36 +132,36 @@ def _still(config: Config) -> Config:
 def _floods(rng: Random, events: Iterable[AnyEvent]) -> Iterator[AnyEvent]:
     for event in events:
         if isinstance(event, ChangeMembers):
-            at = max(0.0, event.time + rng.uniform(-_BEFORE_S, _BEHIND_S))
+            at = max(0.0, event.time + rng.uniform(-_BEFORE_S, _AFTER_S))
             yield Flood(time=round(at, 4), requests=rng.randint(5, 20))
 
 
-def _asked(config: Config, events: Iterable[AnyEvent]) -> Config:
+def _with_events(config: Config, events: Iterable[AnyEvent]) -> Config:
     """With these events, and as many keys as it takes."""
     assert config.redis is not None
     ordered = tuple(sorted((each for each in events if each.time <= config.lifetime), key=lambda event: event.time))
-    more = sum(event.requests for event in ordered if isinstance(event, Flood)) // _ASKED_EACH
+    more = sum(event.requests for event in ordered if isinstance(event, Flood)) // _REQUESTS_PER_KEY
     return replace(
         config,
         extra_events=ordered,
         shared_keys=config.shared_keys + more,
-        redis=replace(config.redis, pipeline=_AT_ONCE),
+        redis=replace(config.redis, pipeline=_PIPELINE),
     )
 
 
-_OVERRULED: Final = 0.2
-_DESERTED: Final = 0.1
+_LOST_CHANGE_SHARE: Final = 0.2
+_SELF_REMOVAL_SHARE: Final = 0.1
 """In such a part of all others, each has random numbers of its own."""
 
 
-def befallen(seed: int, config: Config) -> Config:
+def with_membership_situation(seed: int, config: Config) -> Config:
     """The scenario of such a seed, in one of these situations or in none."""
     rng = Random(f"{seed}/members and clients")
     situation = one_of(rng, SITUATIONS)
     if situation is None:
         alone = Random(f"{seed}/a leader that goes")
-        if alone.random() < _DESERTED:
-            return deserted(alone, config)
+        if alone.random() < _SELF_REMOVAL_SHARE:
+            return isolated_self_removal(alone, config)
         lost = Random(f"{seed}/a change that is lost")
-        return overruled(lost, config) if lost.random() < _OVERRULED else config
+        return lost_change(lost, config) if lost.random() < _LOST_CHANGE_SHARE else config
     return situation(rng, config)

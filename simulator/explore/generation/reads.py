@@ -9,7 +9,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from actors.settings import settings_from
-from simulator.explore.drawing.dice import milliseconds
+from simulator.explore.generation.sampling import milliseconds
 from simulator.scenarios.config import Config
 from simulator.scenarios.events import AnyEvent, Flood, PartEnd, PartLeader, Pause, Resume, Unseat
 

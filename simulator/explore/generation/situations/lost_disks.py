@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from random import Random
 from typing import Final
 
-from simulator.explore.drawing.dice import log_uniform, milliseconds, one_of
+from simulator.explore.generation.sampling import log_uniform, milliseconds, one_of
 from simulator.scenarios.config import Config, Tests, Virtual
 from simulator.scenarios.events import AnyEvent, CutLink, Drops, Flood, Heal, PartEnd, PartLeader, Restart, Resume, Wipe
 from simulator.scenarios.ids import NodeId, replica_ids
@@ -27,7 +27,7 @@ _SURELY_ALL: Final = 12
 _AGAIN_S: Final = (0.01, 0.5)
 
 
-def strangers(rng: Random, *, start_wait: float, end_wait: float, max_packets: int, tests: Tests) -> Config:
+def lost_disks(rng: Random, *, start_wait: float, end_wait: float, max_packets: int, tests: Tests) -> Config:
     """A scenario in which a minority of the replicas lose their disks, with links that carry less than all."""
     least, most = _ELECTION_MS
     unmet = rng.random() < _UNMET

@@ -11,8 +11,8 @@ from collections.abc import Iterator
 from random import Random
 from typing import Final
 
-from simulator.explore.drawing.dice import log_uniform, milliseconds, one_of
-from simulator.explore.drawing.stage import Stage, kind_of_message, slow
+from simulator.explore.generation.context import FaultContext, kind_of_message, slowdown
+from simulator.explore.generation.sampling import log_uniform, milliseconds, one_of
 from simulator.scenarios.config import Config, Tests, Virtual
 from simulator.scenarios.events import (
     AnyEvent,
@@ -37,26 +37,26 @@ _UNHEARD_FROM_S: Final = 3.5
 _UNHEARD_ELECTIONS: Final = 10
 
 
-def unrest(rng: Random, stage: Stage) -> Iterator[AnyEvent]:
+def leader_churn(rng: Random, context: FaultContext) -> Iterator[AnyEvent]:
     """Leaders are taken away from some time on, for a while: at times of the clock, as soon as they lead, or both."""
-    at = rng.uniform(0, stage.lifetime / 2)
-    yield from _haunting(rng, milliseconds(at), min(4 * stage.election_s[1], _LATE_S_MAX) * 1000)
+    at = rng.uniform(0, context.lifetime / 2)
+    yield from _message_faults(rng, milliseconds(at), min(4 * context.election_s[1], _LATE_S_MAX) * 1000)
     how = one_of(rng, {"by the clock": 3, "as they lead": 4, "both": 2})
     if how != "by the clock":
-        yield _unseat(rng, stage, milliseconds(at))
+        yield _unseat(rng, context, milliseconds(at))
     if how != "as they lead":
-        yield from _by_the_clock(rng, stage, at)
+        yield from _at_fixed_times(rng, context, at)
 
 
-def finale(rng: Random, stage: Stage) -> Iterator[AnyEvent]:
+def final_isolation(rng: Random, context: FaultContext) -> Iterator[AnyEvent]:
     """Just before all is healed, a leader takes what nobody else will ever see, and nothing is written behind that."""
-    at = stage.lifetime - log_uniform(rng, 0.1, min(3 * stage.election_s[1], stage.lifetime))
+    at = context.lifetime - log_uniform(rng, 0.1, min(3 * context.election_s[1], context.lifetime))
     yield PartOneway(time=milliseconds(at), direction="receive_only")
-    if stage.flood_max >= _WRITES_MIN_FLOOD:
+    if context.flood_max >= _WRITES_MIN_FLOOD:
         yield Flood(time=milliseconds(at + log_uniform(rng, 0.001, 0.05)), requests=rng.randint(2, 12))
 
 
-def unheard(rng: Random, *, start_wait: float, end_wait: float, max_packets: int, tests: Tests) -> Config:
+def unreplicated_writes(rng: Random, *, start_wait: float, end_wait: float, max_packets: int, tests: Tests) -> Config:
     """Leaders are elected one after another, and none is heard; one of them takes a few writes, and no other does.
 
     Once all is healed, the last of them has less in its log than that one had, and nobody writes any more.
@@ -89,25 +89,25 @@ def unheard(rng: Random, *, start_wait: float, end_wait: float, max_packets: int
     )
 
 
-def _unseat(rng: Random, stage: Stage, at: float) -> Unseat:
+def _unseat(rng: Random, context: FaultContext, at: float) -> Unseat:
     """Mostly within milliseconds of its election, before anybody else has heard of it; for any time."""
-    least_ms, most_ms = (1000 * each for each in stage.election_s)
+    least_ms, most_ms = (1000 * each for each in context.election_s)
     return Unseat(
         time=at,
         way=one_of(rng, {"split": 5, "hard": 2, "oneway": 3, "pause": 2}),
         after_ms=round(log_uniform(rng, 0.5, least_ms), 1),
         lasts_ms=round(log_uniform(rng, least_ms / 2, 5 * most_ms), 1),
         times=one_of(rng, {6: 2, 12: 3, 24: 2}),
-        flood=rng.randint(2, 12) if stage.flood_max >= _WRITES_MIN_FLOOD and rng.random() < 0.7 else 0,
+        flood=rng.randint(2, 12) if context.flood_max >= _WRITES_MIN_FLOOD and rng.random() < 0.7 else 0,
     )
 
 
-def _by_the_clock(rng: Random, stage: Stage, at: float) -> Iterator[AnyEvent]:
+def _at_fixed_times(rng: Random, context: FaultContext, at: float) -> Iterator[AnyEvent]:
     """Times that have nothing to do with what happens; all that was done is undone behind it."""
-    least_s, most_s = stage.election_s
+    least_s, most_s = context.election_s
     for _ in range(one_of(rng, {3: 2, 6: 3, 12: 2})):
-        yield _taken_away(rng, milliseconds(at))
-        if stage.flood_max >= _WRITES_MIN_FLOOD and rng.random() < 0.5:
+        yield _leader_fault(rng, milliseconds(at))
+        if context.flood_max >= _WRITES_MIN_FLOOD and rng.random() < 0.5:
             yield Flood(time=milliseconds(at + log_uniform(rng, 0.001, least_s)), requests=rng.randint(2, 12))
         at += log_uniform(rng, least_s / 3, 2 * most_s)
         if rng.random() < 0.85:
@@ -118,14 +118,14 @@ def _by_the_clock(rng: Random, stage: Stage, at: float) -> Iterator[AnyEvent]:
     yield Resume(time=milliseconds(at))
 
 
-def _haunting(rng: Random, at: float, longest_ms: float) -> Iterator[AnyEvent]:
+def _message_faults(rng: Random, at: float, longest_ms: float) -> Iterator[AnyEvent]:
     """What was said in one reign comes again, or only comes, in another; until everything is healed."""
     if rng.random() < 0.6:
         yield _duplicate(rng, at, longest_ms)
     if rng.random() < 0.4:
         yield _delay(rng, at, longest_ms)
     if rng.random() < 0.4:
-        yield slow(rng, at, longest_ms)
+        yield slowdown(rng, at, longest_ms)
     if rng.random() < 0.4:
         only = kind_of_message(rng)
         yield Drops(time=at, rate=round(log_uniform(rng, 0.02, 0.9 if only else 0.4), 2), only=only)
@@ -146,7 +146,7 @@ def _delay(rng: Random, at: float, longest_ms: float) -> Delay:
     return Delay(time=at, rate=rate, min_ms=0.0, max_ms=max_ms, tail=rng.random() < 0.5, only=only)
 
 
-def _taken_away(rng: Random, at: float) -> AnyEvent:
+def _leader_fault(rng: Random, at: float) -> AnyEvent:
     match one_of(rng, {"split": 4, "hard": 2, "oneway": 3, "pause": 2}):
         case "split":
             return PartLeader(time=at)

@@ -10,8 +10,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from simulator.explore.drawing.dice import one_of
-from simulator.explore.drawing.machines import machines, snapshot_settings
+from simulator.explore.generation.machines import machines, snapshot_settings
+from simulator.explore.generation.sampling import one_of
 from simulator.scenarios.config import Config, Redis, Tests
 from simulator.scenarios.events import Heal, Resume
 
@@ -29,7 +29,7 @@ def is_small_cluster(seed: int) -> bool:
 def small_cluster(seed: int, *, start_wait: float, end_wait: float, max_packets: int, tests: Tests) -> Config:
     """The scenario of such a seed. Many have only writes, because a read also tells Consensus the time."""
     rng = Random(f"{seed}/small cluster")
-    inside = machines(rng)
+    hardware = machines(rng)
     mix = one_of(rng, {0.0: 3, 0.1: 1, 0.5: 1})
     return Config(
         lifetime=_LIFETIME_S,
@@ -42,8 +42,8 @@ def small_cluster(seed: int, *, start_wait: float, end_wait: float, max_packets:
         max_packets=max_packets,
         shared_keys=20,
         durable=True,
-        environment={**inside.environment, **dict(snapshot_settings(rng))},
-        virtual=replace(inside.virtual, haste=0.0),
+        environment={**hardware.environment, **dict(snapshot_settings(rng))},
+        virtual=replace(hardware.virtual, haste=0.0),
         extra_events=(Heal(time=_LIFETIME_S), Resume(time=_LIFETIME_S)),
         redis=Redis(clients=one_of(rng, {2: 1, 6: 2}), pipeline=one_of(rng, {1: 2, 4: 1}), transactions=20 * mix),
         tests=tests,

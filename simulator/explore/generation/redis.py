@@ -9,7 +9,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from actors.settings import settings_from
-from simulator.explore.drawing.dice import log_uniform, milliseconds, one_of
+from simulator.explore.generation.sampling import log_uniform, milliseconds, one_of
 from simulator.scenarios.config import Config, Redis
 from simulator.scenarios.events import (
     AnyEvent,
@@ -28,24 +28,24 @@ from simulator.scenarios.events import (
 )
 
 _SHARE: Final = 0.15
-_TROUBLE: Final = 0.7
+_FAULT_PROBABILITY: Final = 0.7
 """How likely it is that something more befalls what nodes say for clients."""
-_SPEECHLESS: Final = 0.4
+_LOST_REPLIES_SHARE: Final = 0.4
 """In this share of them, leaders lose their leadership while they cannot answer."""
-_HIDDEN: Final = 0.25
+_SNAPSHOT_SHARE: Final = 0.25
 """... and in this share of the others, snapshots hide what was done."""
 _LONG: Final = 5000
 """An answer of so many characters is not kept in the log."""
-_OVERSLEPT: Final = 0.5
+_STALE_LEADER_SHARE: Final = 0.5
 """... and in this share of the rest, leaders that were away are asked as if nothing had been."""
-_QUIET: Final = 0.2
+_FAULT_FREE_SHARE: Final = 0.2
 """In this share of them, nothing else goes wrong: one node leads, and knows what time it is."""
 _LAST_BEFORE_END_S: Final = 0.05
 _TRIES: Final = 5
 """So often a scenario is drawn anew whose nodes are many, or have no disks: real ones always have."""
 _REPLICAS: Final = 5
 _KEYS: Final = 3
-_ASKED_EACH: Final = 30
+_REQUESTS_PER_KEY: Final = 30
 """Where much is asked, it is asked of more keys: else nobody could tell whether the answers can be."""
 _WAITING_REQUESTS: Final = 100
 """Where many wait, so many are asked at least, so that some are given something just when their time is over."""
@@ -56,13 +56,13 @@ def serves_redis(seed: int) -> bool:
     return Random(f"{seed}/serves redis").random() < _SHARE
 
 
-def redis_scenario(seed: int, draw: Callable[[str], Config]) -> Config:
-    """The scenario of such a seed, in which happens what `draw` gives, and more that only such nodes can be hurt by."""
-    drawn = (draw(f"{seed}/redis {number}") for number in range(_TRIES))
-    config = next((each for each in drawn if each.durable and each.replicas <= _REPLICAS), None)
-    config = config or draw(f"{seed}/redis")
+def redis_scenario(seed: int, generate: Callable[[str], Config]) -> Config:
+    """The scenario of such a seed, in which happens what `generate` gives, and more that only such nodes can be hurt by."""
+    generated = (generate(f"{seed}/redis {number}") for number in range(_TRIES))
+    config = next((each for each in generated if each.durable and each.replicas <= _REPLICAS), None)
+    config = config or generate(f"{seed}/redis")
     rng = Random(f"{seed}/redis clients")
-    wishes = replace(
+    workload = replace(
         _redis(rng),
         scripts=one_of(Random(f"{seed}/redis scripts"), {0.0: 5, 30.0: 3, 90.0: 2}),
         ranked=one_of(Random(f"{seed}/redis ranked"), {0.0: 4, 40.0: 3, 90.0: 3}),
@@ -70,45 +70,45 @@ def redis_scenario(seed: int, draw: Callable[[str], Config]) -> Config:
         rewrites=one_of(Random(f"{seed}/redis rewrites"), {0.0: 7, 80.0: 3}),
         logins=one_of(Random(f"{seed}/redis logins"), {0.0: 7, 10.0: 3}),
     )
-    is_quiet = rng.random() < _QUIET
+    is_quiet = rng.random() < _FAULT_FREE_SHARE
     kept = tuple(event for event in config.all_events if event.time == config.lifetime or not is_quiet)
-    more = [*_between_nodes(rng, config.lifetime)]
-    if wishes.waiting:
-        more.append(_answered_late(Random(f"{seed}/redis answers")))
-    requests = max(config.requests, _WAITING_REQUESTS) if wishes.waiting else config.requests
+    more = [*_forwarding_faults(rng, config.lifetime)]
+    if workload.waiting:
+        more.append(_late_replies(Random(f"{seed}/redis answers")))
+    requests = max(config.requests, _WAITING_REQUESTS) if workload.waiting else config.requests
     environment = config.environment
-    if not is_quiet and rng.random() < _SPEECHLESS:
-        more += _speechless(rng, config)
-    elif not is_quiet and rng.random() < _HIDDEN:
-        more += _hidden(rng, config)
+    if not is_quiet and rng.random() < _LOST_REPLIES_SHARE:
+        more += _lost_replies(rng, config)
+    elif not is_quiet and rng.random() < _SNAPSHOT_SHARE:
+        more += _hidden_by_snapshot(rng, config)
         environment = {**environment, "RAFT_SNAPSHOT_ENTRIES": str(rng.randint(1, 5)), "RAFT_SNAPSHOT_MARGIN": "0"}
-    elif not is_quiet and rng.random() < _OVERSLEPT:
-        more.append(_overslept(rng, config))
+    elif not is_quiet and rng.random() < _STALE_LEADER_SHARE:
+        more.append(_stale_leaders(rng, config))
     events = (*kept, *(event for event in more if event.time <= config.lifetime - _LAST_BEFORE_END_S))
     return replace(
         config,
         events=(),
-        extra_events=tuple(sorted(filter(_may_be, events), key=lambda event: event.time)),
+        extra_events=tuple(sorted(filter(_is_applicable, events), key=lambda event: event.time)),
         virtual=replace(config.virtual, haste=0.0) if is_quiet else config.virtual,
         value_size=one_of(rng, {32: 4, _LONG: 6} if is_quiet else {32: 13, _LONG: 6, 30_000: 1}),
         requests=requests,
         burst=requests if config.burst else 0,
-        shared_keys=_KEYS + sum(event.requests for event in events if isinstance(event, Flood)) // _ASKED_EACH,
+        shared_keys=_KEYS + sum(event.requests for event in events if isinstance(event, Flood)) // _REQUESTS_PER_KEY,
         drops=0.0 if is_quiet else config.drops or one_of(rng, {0.0: 7, 0.1: 2, 0.3: 1}),
         repeats=0.0,
         environment=environment,
-        redis=wishes,
+        redis=workload,
     )
 
 
-def _may_be(event: AnyEvent) -> bool:
+def _is_applicable(event: AnyEvent) -> bool:
     """Datagrams of strangers do not come to nodes that speak over connections."""
     return not isinstance(event, Hostile)
 
 
-def _between_nodes(rng: Random, lifetime: float) -> Iterator[AnyEvent]:
+def _forwarding_faults(rng: Random, lifetime: float) -> Iterator[AnyEvent]:
     """What nodes say to one another for clients gets lost, comes twice, or late, and maybe in another reign."""
-    while rng.random() < _TROUBLE:
+    while rng.random() < _FAULT_PROBABILITY:
         at, only = milliseconds(rng.uniform(0, lifetime / 2)), one_of(rng, {"forward": 1, "answers": 1})
         max_ms = round(log_uniform(rng, 10, 3000), 1)
         match one_of(rng, {"lost": 2, "twice": 1, "late": 1}):
@@ -120,12 +120,12 @@ def _between_nodes(rng: Random, lifetime: float) -> Iterator[AnyEvent]:
                 yield Delay(time=at, rate=round(rng.uniform(0.2, 1.0), 2), min_ms=0.0, max_ms=max_ms, only=only)
 
 
-def _answered_late(rng: Random) -> AnyEvent:
+def _late_replies(rng: Random) -> AnyEvent:
     """Whoever waits is given something, and his time is over before he hears of it."""
     return Delay(time=0.0, rate=0.5, min_ms=0.0, max_ms=round(log_uniform(rng, 100, 1500), 1), only="answers")
 
 
-def _speechless(rng: Random, config: Config) -> Iterator[AnyEvent]:
+def _lost_replies(rng: Random, config: Config) -> Iterator[AnyEvent]:
     """Again and again, a leader does what it is asked, and nobody hears of it before another one leads.
 
     What becomes of each request then depends on what its node can learn from the log.
@@ -137,7 +137,7 @@ def _speechless(rng: Random, config: Config) -> Iterator[AnyEvent]:
         yield Drops(time=milliseconds(at), rate=1.0, only=lost)
         yield Flood(time=milliseconds(at + log_uniform(rng, 0.001, 0.05)), requests=rng.randint(4, 12))
         at += log_uniform(rng, 0.02, 0.5)
-        yield _dethroned(rng, milliseconds(at))
+        yield _leader_change(rng, milliseconds(at))
         yield Drops(time=milliseconds(at + log_uniform(rng, 0.001, longest_s)), rate=0.0)
         at += rng.uniform(0.5, 2) * longest_s
         yield PartEnd(time=milliseconds(at))
@@ -145,7 +145,7 @@ def _speechless(rng: Random, config: Config) -> Iterator[AnyEvent]:
         at += rng.uniform(0.1, 2)
 
 
-def _hidden(rng: Random, config: Config) -> Iterator[AnyEvent]:
+def _hidden_by_snapshot(rng: Random, config: Config) -> Iterator[AnyEvent]:
     """Again and again, a node is heard, hears nothing, and gets a snapshot of another leader for all that it missed.
 
     What its clients have asked for was done, and it never sees the entries that say so.
@@ -159,14 +159,14 @@ def _hidden(rng: Random, config: Config) -> Iterator[AnyEvent]:
             yield Flood(time=milliseconds(at), requests=rng.randint(4, 12))
         at += log_uniform(rng, 0.05, 1)
         yield PartEnd(time=milliseconds(at))
-        yield _dethroned(rng, milliseconds(at + log_uniform(rng, 0.001, 0.02)))
+        yield _leader_change(rng, milliseconds(at + log_uniform(rng, 0.001, 0.02)))
         at += rng.uniform(0.5, 2) * longest_s
         yield PartEnd(time=milliseconds(at))
         yield Resume(time=milliseconds(at))
         at += rng.uniform(0.1, 2)
 
 
-def _overslept(rng: Random, config: Config) -> AnyEvent:
+def _stale_leaders(rng: Random, config: Config) -> AnyEvent:
     """Leaders stand still, or are cut off, until others have led for a while, and clients ask all of them."""
     longest_ms = settings_from(config.environment).election_timeout_max_ms
     return Unseat(
@@ -179,7 +179,7 @@ def _overslept(rng: Random, config: Config) -> AnyEvent:
     )
 
 
-def _dethroned(rng: Random, at: float) -> AnyEvent:
+def _leader_change(rng: Random, at: float) -> AnyEvent:
     match one_of(rng, {"cut off": 3, "told": 2, "paused": 1}):
         case "cut off":
             return PartLeader(time=at)

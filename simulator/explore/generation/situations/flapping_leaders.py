@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from random import Random
 from typing import Final
 
-from simulator.explore.drawing.dice import log_uniform, milliseconds, one_of
+from simulator.explore.generation.sampling import log_uniform, milliseconds, one_of
 from simulator.scenarios.config import Config, Tests, Virtual
 from simulator.scenarios.events import AnyEvent, Delay, Drops, Duplicate, Heal, Restart, Resume, Slow, Unseat
 
@@ -24,7 +24,7 @@ _SMALL: Final = 3
 """Among three, a leader's minority is itself: what may be counted too soon is its own log, on a slow disk."""
 
 
-def feud(rng: Random, *, start_wait: float, end_wait: float, max_packets: int, tests: Tests) -> Config:
+def flapping_leaders(rng: Random, *, start_wait: float, end_wait: float, max_packets: int, tests: Tests) -> Config:
     """A scenario in which leaders that return are deposed again within milliseconds, with what they had just begun."""
     least, most = _ELECTION_MS
     environment = {
@@ -36,7 +36,7 @@ def feud(rng: Random, *, start_wait: float, end_wait: float, max_packets: int, t
     replicas = one_of(rng, {3: 4, 5: 5, 6: 1})
     durable = rng.random() < _DURABLE
     restarts = _restarts(rng) if durable else ()
-    events = (*_begin(rng, is_small=replicas == _SMALL), *restarts, Heal(time=_LIFETIME_S), Resume(time=_LIFETIME_S))
+    events = (*_faults(rng, is_small=replicas == _SMALL), *restarts, Heal(time=_LIFETIME_S), Resume(time=_LIFETIME_S))
     return Config(
         lifetime=_LIFETIME_S,
         replicas=replicas,
@@ -61,12 +61,12 @@ def feud(rng: Random, *, start_wait: float, end_wait: float, max_packets: int, t
 def _restarts(rng: Random) -> Iterator[AnyEvent]:
     """Whoever has just voted, or been elected, comes back within the same term."""
     for _ in range(rng.randint(4, 16)):
-        who = one_of(rng, {"random": 3, "follower": 2, "leader": 1})
+        replica = one_of(rng, {"random": 3, "follower": 2, "leader": 1})
         at, after_s = milliseconds(rng.uniform(1.0, _LIFETIME_S)), milliseconds(log_uniform(rng, 0.005, 0.2))
-        yield Restart(time=at, replica=who, after_s=after_s)
+        yield Restart(time=at, replica=replica, after_s=after_s)
 
 
-def _begin(rng: Random, *, is_small: bool) -> Iterator[AnyEvent]:
+def _faults(rng: Random, *, is_small: bool) -> Iterator[AnyEvent]:
     """All of it goes on from a second behind the first request until everything is healed."""
     at = 1.0
     yield Unseat(

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from random import Random
 from typing import Final
 
-from simulator.explore.drawing.dice import one_of
+from simulator.explore.generation.sampling import one_of
 from simulator.scenarios.config import Config, Tests, Virtual
 from simulator.scenarios.events import AnyEvent, Flood, Heal, PartEnd, PartHard, Pause, Resume
 
@@ -20,7 +20,7 @@ _MOST_MS: Final = 1500
 _LIFETIME_S: Final = 8.0
 
 
-def naps(rng: Random, *, start_wait: float, end_wait: float, max_packets: int, tests: Tests) -> Config:
+def paused_leader(rng: Random, *, start_wait: float, end_wait: float, max_packets: int, tests: Tests) -> Config:
     """A scenario of several pairs of naps; election timeouts are wide, for a leader must survive the first one."""
     end = (Heal(time=_LIFETIME_S), Resume(time=_LIFETIME_S))
     return Config(
@@ -50,14 +50,14 @@ def _pairs(rng: Random) -> Iterator[AnyEvent]:
         first_s, second_s = rng.uniform(1, 3) * _LEAST_MS / 1000, rng.uniform(0.3, 1.0)
         again = at + first_s + rng.uniform(0.0005, 0.008)
         awake = again + second_s
-        yield from _nap(at, at + first_s, asked_at=at + first_s / 2, requests=6)
+        yield from _pause(at, at + first_s, asked_at=at + first_s / 2, requests=6)
         yield PartHard(time=round(again + 0.0001, 4))
-        yield from _nap(again, awake, asked_at=again + 0.8 * second_s, requests=8)
+        yield from _pause(again, awake, asked_at=again + 0.8 * second_s, requests=8)
         yield PartEnd(time=round(awake + rng.uniform(0.01, 0.05), 4))
         at = awake + rng.uniform(0.2, 0.6)
 
 
-def _nap(begin: float, end: float, *, asked_at: float, requests: int) -> Iterator[AnyEvent]:
+def _pause(begin: float, end: float, *, asked_at: float, requests: int) -> Iterator[AnyEvent]:
     yield Pause(time=round(begin, 4))
     yield Flood(time=round(asked_at, 4), requests=requests)
     yield Resume(time=round(end, 4))

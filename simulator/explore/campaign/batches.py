@@ -12,21 +12,21 @@ from typing import Final
 
 from recording import source_digest
 from recording.source import digest_of
-from simulator.explore.drawing.drawing import drawn, scenario_name
+from simulator.explore.generation.generator import generate_scenario, scenario_name
 from simulator.virtual import Finding, Played, play
 
-LOT_SEEDS: Final = 8
+BATCH_SEEDS: Final = 8
 """So many in a lot: enough that handing it over costs next to nothing, few enough that nobody waits for long."""
 
 CRASHED: Final = "the simulator plays every scenario to its end"
 """The rule that is broken when `play` raises an exception."""
 
-_JUDGES: Final = ("node.py", "simulator", "audit", "linearizability", "recording", "trail")
+_HARNESS_SOURCES: Final = ("node.py", "simulator", "audit", "linearizability", "recording", "trail")
 _DIGITS: Final = 8
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Lot:
+class SeedBatch:
     """Seeds that follow one another, to be played by one worker."""
 
     seeds: range
@@ -50,22 +50,22 @@ class Result:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class LotPlayed:
+class BatchResult:
     """The results of a lot, in the order of its seeds, and which code gave them."""
 
     code: str
     results: tuple[Result, ...]
 
 
-def play_lot(lot: Lot) -> LotPlayed:
+def run_batch(batch: SeedBatch) -> BatchResult:
     """Play all of them."""
-    results = tuple(_result(seed, amnesia=lot.amnesia) for seed in lot.seeds)
-    return LotPlayed(code=code_digest(), results=results)
+    results = tuple(_result(seed, amnesia=batch.amnesia) for seed in batch.seeds)
+    return BatchResult(code=code_digest(), results=results)
 
 
-def play_seed(seed: int, *, amnesia: bool, trails: Path | None = None) -> Played:
+def run_seed(seed: int, *, amnesia: bool, trails: Path | None = None) -> Played:
     """Play the random scenario of a seed, as `--virtual random --seed` does."""
-    return play(drawn(seed, amnesia=amnesia), seed, scenario=scenario_name(amnesia=amnesia), trails=trails)
+    return play(generate_scenario(seed, amnesia=amnesia), seed, scenario=scenario_name(amnesia=amnesia), trails=trails)
 
 
 @functools.cache
@@ -74,13 +74,13 @@ def code_digest() -> str:
 
     It is that of the first lot: what is changed later, a process that runs has not loaded.
     """
-    return f"{source_digest()}-{digest_of(_JUDGES)[:_DIGITS]}"
+    return f"{source_digest()}-{digest_of(_HARNESS_SOURCES)[:_DIGITS]}"
 
 
 def _result(seed: int, *, amnesia: bool) -> Result:
     begun_s = time.thread_time()
     try:
-        played = play_seed(seed, amnesia=amnesia)
+        played = run_seed(seed, amnesia=amnesia)
     except Exception as error:  # noqa: BLE001 (it is a finding; the others are still to be played)
         return _crashed(seed, error, time.thread_time() - begun_s)
     return Result(

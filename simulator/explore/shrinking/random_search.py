@@ -12,8 +12,8 @@ from typing import Final, TypeAlias
 
 from msgspec.structs import replace
 
-from simulator.explore.drawing.dice import milliseconds
-from simulator.explore.drawing.drawing import drawn
+from simulator.explore.generation.generator import generate_scenario
+from simulator.explore.generation.sampling import milliseconds
 from simulator.explore.shrinking.load import with_replicas
 from simulator.explore.shrinking.search import Search
 from simulator.scenarios.config import Clocks, Config
@@ -28,8 +28,8 @@ _SLACK: Final = 0.05
 _TURNS_BACK: Final = 0.01
 _NEAR_S: Final = 0.1
 _EARLIEST_S: Final = -1.0
-_BEHIND_S: Final = 0.5
-_ANY_TROUBLE: Final[tuple[AnyEvent, ...]] = tuple(
+_AFTER_S: Final = 0.5
+_GENERIC_FAULTS: Final[tuple[AnyEvent, ...]] = tuple(
     kind(time=0.0) for kind in (KillLeader, PartLeader, PartHard, PartEnd)
 )
 _SETTINGS: Final[Mapping[str, Sequence[int]]] = {
@@ -49,21 +49,21 @@ _DROPS: Final = (0.0, 0.0, 0.05, 0.15, 0.3, 0.5)
 _START_WAIT_S: Final = (1.8, 3.5)
 
 
-def wander(search: Search, rng: Random, patience: int) -> None:
+def random_search(search: Search, rng: Random, fruitless_max: int) -> None:
     """Change the best at random, until that was in vain so many times in a row; raises SpentError.
 
     What takes hardly more steps than the best is good enough to go on from, for a while: the way to what is smaller may
     lead through what is a little larger.
     """
-    in_vain, here = 0, search.best
-    while in_vain < patience:
+    fruitless, here = 0, search.best
+    while fruitless < fruitless_max:
         config = here.config
         for _ in range(rng.choice(_CHANGES_AT_ONCE)):
             config = rng.choice(_CHANGES)(search, config, rng)
         seed = here.seed if rng.random() < _KEEPS_SEED else rng.randrange(1, _SEEDS)
         found = search.found(config, seed, round(search.best.steps * (1 + _SLACK)))
-        in_vain = 0 if found is not None and search.keep(found) else in_vain + 1
-        here = search.best if in_vain == 0 or rng.random() < _TURNS_BACK else found or here
+        fruitless = 0 if found is not None and search.keep(found) else fruitless + 1
+        here = search.best if fruitless == 0 or rng.random() < _TURNS_BACK else found or here
 
 
 # --- events ----------------------------------------------------------------------------------------------------
@@ -98,8 +98,8 @@ def _half_left_out(search: Search, config: Config, rng: Random) -> Config:
 
 def _one_more(search: Search, config: Config, rng: Random) -> Config:
     """Trouble of a kind that there was in the beginning, or that is trouble for everybody."""
-    pool = search.body_of(search.first.config) or _ANY_TROUBLE
-    event = rng.choice(pool if rng.random() < 0.5 else _ANY_TROUBLE)
+    pool = search.body_of(search.first.config) or _GENERIC_FAULTS
+    event = rng.choice(pool if rng.random() < 0.5 else _GENERIC_FAULTS)
     event = replace(event, time=_within(search, _any_time(search, rng)))
     return search.with_body(config, (*search.body_of(config), event))
 
@@ -109,7 +109,7 @@ def _another_instead(search: Search, config: Config, rng: Random) -> Config:
 
 
 def _any_time(search: Search, rng: Random) -> float:
-    return rng.uniform(_EARLIEST_S, min(search.best.finding.at, search.config.lifetime) + _BEHIND_S)
+    return rng.uniform(_EARLIEST_S, min(search.best.finding.at, search.config.lifetime) + _AFTER_S)
 
 
 def _within(search: Search, time: float) -> float:
@@ -122,10 +122,10 @@ def _within(search: Search, time: float) -> float:
 
 def _machines_of_another(_: Search, config: Config, rng: Random) -> Config:
     """What the explorer drew for another scenario fits together, too."""
-    other = drawn(rng.randrange(_SEEDS))
+    other = generate_scenario(rng.randrange(_SEEDS))
     kept = {name: value for name, value in config.environment.items() if name.startswith("RAFT_SNAPSHOT")}
-    drawn_for_it = {name: value for name, value in other.environment.items() if not name.startswith("RAFT_SNAPSHOT")}
-    return replace(config, environment={**drawn_for_it, **kept}, virtual=other.virtual)
+    generated = {name: value for name, value in other.environment.items() if not name.startswith("RAFT_SNAPSHOT")}
+    return replace(config, environment={**generated, **kept}, virtual=other.virtual)
 
 
 def _setting_left_out(_: Search, config: Config, rng: Random) -> Config:

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from random import Random
 from typing import Final
 
-from simulator.explore.drawing.dice import log_uniform, milliseconds, one_of
+from simulator.explore.generation.sampling import log_uniform, milliseconds, one_of
 from simulator.scenarios.events import Slow
 from simulator.scenarios.ids import NodeId
 
@@ -27,7 +27,7 @@ _KINDS_OF_MESSAGES: Final = {
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Stage:
+class FaultContext:
     """What an episode has to know of the run in which it happens."""
 
     names: tuple[NodeId, ...]
@@ -46,27 +46,27 @@ class Stage:
         return (len(self.names) - 1) // 2
 
 
-def gap_s(rng: Random, stage: Stage) -> float:
+def gap_s(rng: Random, context: FaultContext) -> float:
     """From one episode to the next: hardly any, some election timeouts at most, or a good while."""
     how = one_of(rng, {"close": 4, "timeout": 4, "far": 2})
     if how == "close":
         return log_uniform(rng, 0.002, 0.1)
-    return short_s(rng, stage) if how == "timeout" else rng.uniform(0, stage.lifetime / 2)
+    return short_s(rng, context) if how == "timeout" else rng.uniform(0, context.lifetime / 2)
 
 
-def short_s(rng: Random, stage: Stage) -> float:
+def short_s(rng: Random, context: FaultContext) -> float:
     """From 50 ms to several election timeouts."""
-    return log_uniform(rng, 0.05, min(4 * stage.election_s[1], _SHORT_S_MAX))
+    return log_uniform(rng, 0.05, min(4 * context.election_s[1], _SHORT_S_MAX))
 
 
-def somebody(rng: Random, stage: Stage) -> str:
+def pick_replica(rng: Random, context: FaultContext) -> str:
     """Mostly the leader."""
-    return one_of(rng, {"leader": 5, "follower": 2, "random": 1, str(rng.choice(stage.names)): 1})
+    return one_of(rng, {"leader": 5, "follower": 2, "random": 1, str(rng.choice(context.names)): 1})
 
 
-def after(rng: Random, stage: Stage, at: float) -> float:
+def fault_end(rng: Random, context: FaultContext, at: float) -> float:
     """When a fault that was set at `at` ends."""
-    return milliseconds(at + log_uniform(rng, 0.1, stage.lifetime))
+    return milliseconds(at + log_uniform(rng, 0.1, context.lifetime))
 
 
 def kind_of_message(rng: Random) -> str:
@@ -77,7 +77,7 @@ def kind_of_message(rng: Random) -> str:
     return one_of(rng, _KINDS_OF_MESSAGES) if rng.random() < 0.5 else ""
 
 
-def slow(rng: Random, at: float, longest_ms: float) -> Slow:
+def slowdown(rng: Random, at: float, longest_ms: float) -> Slow:
     """Actors that are not scheduled for a while, now and then; or a disk that is slow for most of what it is told.
 
     Such a disk is slower than the network, and not so slow that nobody can be elected any more.

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from simulator.explore.shrinking.fit import allowed_from
-from simulator.explore.shrinking.shrinking import Shrunk, shrunk
+from simulator.explore.shrinking.shrinking import ShrinkResult, shrink
+from simulator.explore.shrinking.validity import allowed_from
 from simulator.scenarios.config import Config
 from simulator.scenarios.events import Heal, KillLeader, PartHard, PartLeader, Pause, Restart, Resume
 from tests.simulator.explore.shrinking_stage import LIVE, Replayed, Why, has, lavish
@@ -14,8 +14,8 @@ SEED = 77
 LATE_S = 9.0
 
 
-def reduced(play: Replayed, config: Config | None = None) -> Shrunk:
-    found = shrunk(config or lavish(), SEED, play=play, tries=4000)
+def reduced(play: Replayed, config: Config | None = None) -> ShrinkResult:
+    found = shrink(config or lavish(), SEED, play=play, tries=4000)
     assert found is not None
     return found
 
