@@ -12,7 +12,7 @@ from typing import Final
 
 from benchmarks.support.command_line import benchmark_parser
 from simulator.scenarios.built_in import SCENARIOS
-from simulator.virtual import play
+from simulator.virtual import simulate
 
 ROUNDS: Final = 9
 NAMES: Final = ("steady-writes", "steady-reads")
@@ -21,7 +21,7 @@ NAMES: Final = ("steady-writes", "steady-reads")
 def speed(name: str, seed: int) -> float:
     """Run a scenario once, and return the seconds of virtual time per second of CPU time."""
     began = time.process_time()
-    played = play(SCENARIOS[name].config, seed, scenario=name)
+    played = simulate(SCENARIOS[name].config, seed, scenario=name)
     took_s = time.process_time() - began
     if played.findings:
         raise AssertionError(played.findings[0])

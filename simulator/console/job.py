@@ -115,7 +115,7 @@ def _data_directory(job: Job, environment: dict[str, str]) -> Iterator[None]:
 
 def _run_in_virtual_time(job: Job) -> Report:
     """Execute a run in virtual time, and verify or render its trails if the job requests that."""
-    from simulator.virtual.session import play_with_trails  # noqa: PLC0415 (imports the replica's code)
+    from simulator.virtual.session import simulate_with_trails  # noqa: PLC0415 (imports the replica's code)
 
     made: list[Path] = []
 
@@ -125,7 +125,7 @@ def _run_in_virtual_time(job: Job) -> Report:
 
     try:
         always = job.trails is not None or job.verify or job.page is not None
-        report, trail = play_with_trails(
+        report, trail = simulate_with_trails(
             job.config, job.seed, scenario=job.scenario, always=always, new_trails=new_trails
         )
         report = _with_trail(replace(report, ignored=job.ignored), job, trail)

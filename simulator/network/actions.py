@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TypeAlias
 
-from simulator.scenarios.events import Buffers, LateTimers, MemberChange, Slow, Spoiling
+from simulator.scenarios.events import Buffers, DiskFault, LateTimers, MemberChange, Slow
 from simulator.scenarios.ids import NodeId
 
 
@@ -75,7 +75,7 @@ class FailDisk:
     """
 
     replica: NodeId
-    event: Spoiling
+    event: DiskFault
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -137,7 +137,7 @@ class Hub:
     def run_to_end(self) -> None:
         """Run the event loop until the run is over."""
         self._clock = RunClock(self._run)
-        self._run.lateness.processors = os.cpu_count() or 1
+        self._run.scheduling_delay.processors = os.cpu_count() or 1
         while not self._run.over:
             self._step()
         self._display.refresh(self._run, self._now(), idle=False)
@@ -319,7 +319,7 @@ class Hub:
         """Stop a replica and wait for its exit. One that has already exited is skipped: its exit is being reported."""
         if name in self._running:
             process = self._processes[name]
-            self._run.lateness.note(name, process.waited_s())
+            self._run.scheduling_delay.note(name, process.waited_s())
             if not self._run.is_ready(name):
                 self._run.note_silence(name, process.silence(self._sockets[name].port))
             how = process.crash() if by_force else process.terminate(process.drain, self._grace_s)
@@ -343,9 +343,9 @@ class Hub:
     def _measure(self) -> None:
         """Record how long the replicas and the simulator have waited for a CPU."""
         for name in self._running:
-            self._run.lateness.note(name, self._processes[name].waited_s())
+            self._run.scheduling_delay.note(name, self._processes[name].waited_s())
         own_s = waited_s(os.getpid())
-        self._run.lateness.note("the simulator", None if own_s is None else own_s - self._waited_before_s)
+        self._run.scheduling_delay.note("the simulator", None if own_s is None else own_s - self._waited_before_s)
 
     def _handle_exit(self, name: NodeId, how: Exit) -> None:
         """Deliver a replica's remaining datagrams, then report its exit to the run, which may restart it."""

@@ -131,7 +131,7 @@ def make_report(run: Run, scenario: str, program: str, ignored: tuple[str, ...] 
         seed=run.seed,
         ignored=ignored,
         passed=all(each.held for each in checks),
-        too_busy=run.lateness.excuse(
+        too_busy=run.scheduling_delay.excuse(
             [each.name for each in checks if not each.held],
             run.ended_at or 0.0,
             sum(each.cpu_s for each in replicas if each.cpu_s is not None),
@@ -155,7 +155,7 @@ def make_report(run: Run, scenario: str, program: str, ignored: tuple[str, ...] 
         ready_ms_max=max((each.ready_ms for each in replicas if each.ready_ms is not None), default=0.0),
         exit_ms_max=slowest_exit_ms(run),
         duration_s=run.ended_at or 0.0,
-        incorrect=tuple(run.breaches.incorrect_shown),
+        incorrect=tuple(run.violations.incorrect_shown),
         violation=violation,
         journal=tuple(run.journal.entries),
         trail="",

@@ -32,8 +32,8 @@ def run_checks(run: Run, figures: RequestStats, violation: Violation | None) -> 
 
 
 def _answers(run: Run, figures: RequestStats, violation: Violation | None) -> Iterator[Check]:
-    incorrect = run.breaches.incorrect
-    first = f"; the first: {run.breaches.incorrect_shown[0].text}" if incorrect else ""
+    incorrect = run.violations.incorrect
+    first = f"; the first: {run.violations.incorrect_shown[0].text}" if incorrect else ""
     yield Check(name="no incorrect response", held=incorrect == 0, detail=f"{incorrect}{first}")
     explanation = "every key behaves as one register" if violation is None else violation.explanation
     yield Check(name="history linearizable", held=violation is None, detail=explanation)
@@ -47,7 +47,7 @@ def _answers(run: Run, figures: RequestStats, violation: Violation | None) -> It
 
 
 def _replicas(run: Run) -> Iterator[Check]:
-    deaths = run.breaches.deaths
+    deaths = run.violations.deaths
     yield Check(
         name="no replica died by itself",
         held=not deaths,
@@ -60,7 +60,7 @@ def _replicas(run: Run) -> Iterator[Check]:
         held=not silent,
         detail=f"no hello from: {_with_reasons(run, silent)}" if silent else f"{len(replicas)} of {len(replicas)}",
     )
-    early = run.breaches.early
+    early = run.violations.early
     yield Check(
         name="nothing sent before hello",
         held=not early,
@@ -153,8 +153,8 @@ def _traffic(run: Run) -> Iterator[Check]:
     )
     yield Check(
         name="run went to its end",
-        held=not run.breaches.aborted,
-        detail=run.breaches.aborted or "yes",
+        held=not run.violations.aborted,
+        detail=run.violations.aborted or "yes",
     )
 
 

@@ -36,7 +36,7 @@ class RunClock:
         if self._has_begun or now < first:
             return now
         self._held_s += now - first
-        owed_s = min(_OWED * self._run.lateness.worst[1], _HOLD_MAX_S)
+        owed_s = min(_OWED * self._run.scheduling_delay.worst[1], _HOLD_MAX_S)
         self.is_held = not self._run.is_prepared and self._held_s < owed_s
         if self.is_held:
             return math.nextafter(first, 0.0)

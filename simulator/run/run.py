@@ -25,11 +25,11 @@ from simulator.network.router import Router
 from simulator.network.scheduler import Scheduler
 from simulator.network.selection import ReplicaSelector
 from simulator.network.wire import HELLO, Header, MalformedError, read_answer, read_header
-from simulator.run.breaches import Breaches
 from simulator.run.failover import Failovers
 from simulator.run.journal import Entry, Journal
-from simulator.run.lateness import Lateness
+from simulator.run.scheduling_delay import SchedulingDelay
 from simulator.run.script import Script
+from simulator.run.violations import ProtocolViolations
 from simulator.scenarios.config import Config
 from simulator.scenarios.events import AnyEvent
 from simulator.scenarios.ids import BROADCAST, NOBODY, NodeId, client_ids, outsider_ids
@@ -52,8 +52,8 @@ class Run:
         self.router = Router(self.cluster, self.network, self.scheduler, self._deliver, observer)
         self.journal = Journal(config.start_wait, observer)
         self.failovers = Failovers()
-        self.breaches = Breaches()
-        self.lateness = Lateness()
+        self.violations = ProtocolViolations()
+        self.scheduling_delay = SchedulingDelay()
         self.repeats = Repeats(config.repeats / 100, self._rng("repeats"), self.scheduler)
         self.clients = Clients(
             client_ids(config.replicas),
@@ -143,7 +143,7 @@ class Run:
         last_line = how.last_words.rpartition("\n")[2] or "it printed nothing"
         text = f"{name} died by itself (exit code {how.code}): {last_line}"
         self.journal.add(now, text)
-        self.breaches.deaths.append(Entry(at=now - self.config.start_wait, text=text))
+        self.violations.deaths.append(Entry(at=now - self.config.start_wait, text=text))
         self._abort_if_nobody_is_left(now)
 
     def end(self, now: float) -> list[Action]:
@@ -222,7 +222,7 @@ class Run:
         self._start_at(time_s, name)
 
     def _first_request(self, now: float) -> None:
-        self.lateness.serve()
+        self.scheduling_delay.serve()
         self.observer.requests_begin()
         if not self.cluster.living():
             self._abort(now, "no replica had said hello when the first request was due")
@@ -278,7 +278,7 @@ class Run:
     def _lose_unready(self, now: float, sender: NodeId, name: NodeId) -> None:
         """Mark a replica dead for good, for somebody sent it a message before its hello; a busy machine excuses it."""
         replica = self.cluster.replicas[name]
-        if self.lateness.of(name):
+        if self.scheduling_delay.of(name):
             if name not in self._excused:
                 self._excused.add(name)
                 self.journal.add(now, f"lost what others sent {name}, which the machine had not let say hello yet")
@@ -287,7 +287,7 @@ class Run:
         replica.state = State.LOST
         text = f"{sender} sent {name} a message before {name} had said hello, {now:.3f} s after the start"
         self.journal.add(now, text)
-        self.breaches.early.append(Entry(at=now - self.config.start_wait, text=text))
+        self.violations.early.append(Entry(at=now - self.config.start_wait, text=text))
         if started:
             self._act(Terminate(replica=name))
 
@@ -300,7 +300,7 @@ class Run:
         self.workload.answered(now)
 
     def _incorrect(self, now: float, text: str) -> None:
-        if self.breaches.note_incorrect(Entry(at=now - self.config.start_wait, text=text)):
+        if self.violations.note_incorrect(Entry(at=now - self.config.start_wait, text=text)):
             self.journal.add(now, f"incorrect: {text}")
 
     # The end.
@@ -311,7 +311,7 @@ class Run:
 
     def _abort(self, now: float, why: str) -> None:
         if not self.over:
-            self.breaches.aborted = why
+            self.violations.aborted = why
             self.journal.add(now, f"the run was ended: {why}")
             self._finish(now)
 

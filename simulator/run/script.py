@@ -16,11 +16,11 @@ from simulator.network.cluster import Cluster, State
 from simulator.network.network import Fault, Network
 from simulator.network.scheduler import Scheduler
 from simulator.network.selection import ReplicaSelector
+from simulator.run.event_descriptions import describe_disk_fault, describe_disturbance
 from simulator.run.failover import Failovers
 from simulator.run.journal import Journal
-from simulator.run.script_words import disturbance, spoilt
+from simulator.run.links import Change, Links
 from simulator.run.unseating import Unseating
-from simulator.run.ways import Change, Ways
 from simulator.scenarios.events import (
     AnyEvent,
     Buffers,
@@ -30,6 +30,7 @@ from simulator.scenarios.events import (
     CutLink,
     Delay,
     DiskError,
+    DiskFault,
     DiskFlip,
     DiskFull,
     DiskHang,
@@ -53,7 +54,6 @@ from simulator.scenarios.events import (
     Restart,
     RestartAll,
     Slow,
-    Spoiling,
     Unseat,
     Wipe,
     needs_leader,
@@ -105,7 +105,7 @@ class Script:
         self._durable: Final = durable
         self._rng: Final = rng
         self.unseating: Final = Unseating(scheduler, rng, happen=self.happen, leader=choice.leader, ask=ask)
-        self._ways: Final = Ways(
+        self._links: Final = Links(
             cluster=cluster,
             partition=network.partition,
             clients=clients,
@@ -151,16 +151,16 @@ class Script:
             ):
                 self._to_replicas(now, event)
             case DiskFull() | DiskError() | DiskHang() | DiskFlip() | DiskMisdirect():
-                self._spoil(now, event)
+                self._inject_disk_fault(now, event)
             case PartEasy() | PartHard() | PartLeader() | PartOneway() | PartStar() | CutLink() | PartEnd():
-                self._to_ways(now, event)
+                self._to_links(now, event)
             case Drops() | Duplicate() | Delay() | Reorder() | Corrupt() | Hostile() | Flood():
                 self._to_messages(now, event)
             case Unseat():
                 self._journal.add(now, f"{event.times} leaders, one after another, are taken away from now on")
                 self.unseating.set(now, event)
             case Slow() | LateTimers() | Buffers():
-                self._journal.add(now, disturbance(event))
+                self._journal.add(now, describe_disturbance(event))
                 self._act(Disturb(event=event))
             case Heal():
                 self._heal(now)
@@ -184,10 +184,10 @@ class Script:
                 kind = "" if isinstance(event, Reorder | Corrupt) or not event.only else f"{event.only} "
                 self._journal.add(now, f"{type_of(event)} of {event.rate:.0%} of the {kind}messages from now on")
 
-    def _to_ways(self, now: float, event: Change) -> None:
+    def _to_links(self, now: float, event: Change) -> None:
         if isinstance(event, PartEnd):
             self._give_up_partitions()
-        self._ways.change(now, event)
+        self._links.change(now, event)
 
     def _give_up_partitions(self) -> None:
         """What still waits for a leader, to cut somebody off, does not happen any more."""
@@ -196,7 +196,7 @@ class Script:
 
     def _heal(self, now: float) -> None:
         self._give_up_partitions()
-        self._ways.open_all()
+        self._links.open_all()
         self._network.heal()
         self._set_hostility(now, 0.0)
         self.unseating.end()
@@ -266,7 +266,7 @@ class Script:
         for number, name in enumerate(names, start=1):
             self._restart(now, name, after_s * number / len(names))
 
-    def _spoil(self, now: float, event: Spoiling) -> None:
+    def _inject_disk_fault(self, now: float, event: DiskFault) -> None:
         """A disk fails; of one that reports errors, or is damaged, its replica does right to end itself."""
         name = self._choice.of(event.replica)
         if name is None:
@@ -274,7 +274,7 @@ class Script:
             return
         if isinstance(event, DiskError | DiskFlip | DiskMisdirect):
             self._cluster.replicas[name].may_fail = True
-        self._journal.add(now, spoilt(name, event))
+        self._journal.add(now, describe_disk_fault(name, event))
         self._act(FailDisk(replica=name, event=event))
 
     def _pause(self, now: float, name: NodeId | None, *, stops_clock: bool) -> None:

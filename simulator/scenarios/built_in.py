@@ -21,8 +21,8 @@ from simulator.scenarios.events import (
     Reorder,
     Resume,
 )
-from simulator.scenarios.of_storage import DISKS, SNAPSHOTS
 from simulator.scenarios.scenario import Scenario, short, typical
+from simulator.scenarios.storage_scenarios import DISKS, SNAPSHOTS
 from simulator.scenarios.story import STORY
 
 _REPLICAS_MANY: Final = 21

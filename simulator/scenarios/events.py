@@ -289,7 +289,7 @@ class Caption(OwnEvent, frozen=True, kw_only=True, tag="caption"):
     text: str
 
 
-Spoiling: TypeAlias = DiskFull | DiskError | DiskHang | DiskFlip | DiskMisdirect
+DiskFault: TypeAlias = DiskFull | DiskError | DiskHang | DiskFlip | DiskMisdirect
 """What a disk can do to its replica."""
 
 AnyEvent: TypeAlias = (

@@ -15,6 +15,7 @@ from simulator.scenarios.events import (
     CutLink,
     Delay,
     DiskError,
+    DiskFault,
     DiskFlip,
     DiskFull,
     DiskHang,
@@ -34,7 +35,6 @@ from simulator.scenarios.events import (
     RestartAll,
     Resume,
     Slow,
-    Spoiling,
     Unseat,
     VirtualEvent,
     Wipe,
@@ -120,7 +120,7 @@ def problems(config: Config) -> Iterator[str]:
     for name, events in (("events", config.events), ("extra_events", config.extra_events)):
         for number, event in enumerate(events):
             yield from _event_problems(f"{name}[{number}]", event, config.lifetime, known)
-            if isinstance(event, Wipe | Spoiling) and not config.durable:
+            if isinstance(event, Wipe | DiskFault) and not config.durable:
                 yield f"`{name}[{number}]` is {type_of(event)}, and only `durable` replicas have disks."
 
 

@@ -15,8 +15,8 @@ import msgspec
 from simulator.scenarios.config import Clocks, Config
 from simulator.scenarios.events import CORRUPTIONS, EVENT_TYPES, DiskRow, SlowActor, UnseatWay
 from simulator.scenarios.fields import RepeatedKeyError, ignored_fields
+from simulator.scenarios.json_errors import cause_of
 from simulator.scenarios.limits import problems
-from simulator.scenarios.not_json import cause_of
 from util.text_files import text_of
 
 FILE_BYTES_MAX: Final = 1_000_000

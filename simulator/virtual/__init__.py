@@ -1,10 +1,10 @@
 """Runs in virtual time: the production actors on one thread, every interleaving, clock and fault decided by a seed.
 
-`play` plays a configuration; what comes of it is `Played`. Of all that the simulator consists of, only this package and
+`simulate` plays a configuration; what comes of it is `RunResult`. Of all that the simulator consists of, only this package and
 `simulator.explore` know the replica that they run.
 """
 
-from simulator.virtual.playing import check_environment, play
-from simulator.virtual.world.played import Checker, Finding, Played
+from simulator.virtual.runner import check_environment, simulate
+from simulator.virtual.world.result import Checker, Finding, RunResult
 
-__all__ = ["Checker", "Finding", "Played", "check_environment", "play"]
+__all__ = ["Checker", "Finding", "RunResult", "check_environment", "simulate"]

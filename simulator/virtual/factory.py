@@ -20,11 +20,11 @@ from messages.ids import NodeId
 from messages.members import Founded
 from recording import wire_recorded
 from simulator.virtual.process_trail import ProcessTrail
-from simulator.virtual.redis.serving import FRAMING, Serving, process_of
+from simulator.virtual.redis.serving import FRAMING, RedisNodeBuilder, process_of
 from simulator.virtual.world.disk_storage import DiskStorage
+from simulator.virtual.world.monitored_storage import MonitoredStorage
 from simulator.virtual.world.node import Node
-from simulator.virtual.world.operator import Ear, Operator
-from simulator.virtual.world.watched_storage import WatchedStorage
+from simulator.virtual.world.operator import Operator, OperatorAddress
 from trail import audit_log
 
 _OF_ROLES: Final = frozenset({"role.changed", "term.advanced"})
@@ -44,7 +44,7 @@ class WiredFactory:
     """
 
     def __init__(
-        self, names: tuple[NodeId, ...], settings: Settings, seed: int, serving: Serving | None = None
+        self, names: tuple[NodeId, ...], settings: Settings, seed: int, serving: RedisNodeBuilder | None = None
     ) -> None:
         self._serving: Final = serving
         self._names: Final = names
@@ -72,7 +72,7 @@ class WiredFactory:
             known = self.operator.noted_by(node.name)
             restored = (Founded(configuration=known, knows=self.operator.release_of(node)), *restored)
             peers = tuple(member.node for member in known.members if member.node != node.name)
-        node.world.watch.restored(node, restored)
+        node.world.monitor.restored(node, restored)
         audit = audit_log(write, node=node.name, clock=node.now, logical_clock=lambda: node.clock.value, level="events")
         replica = Replica(
             me=node.name,
@@ -81,11 +81,11 @@ class WiredFactory:
             seed=self.seed_of(node),
             audit=audit,
             datagrams=node,
-            storage=WatchedStorage(node, storage),
+            storage=MonitoredStorage(node, storage),
             restored=restored,
             storage_waits=disk is not None,
             framing=UDP if self._serving is None else FRAMING,
-            superior=None if self.operator is None else Ear(self.operator, node),
+            superior=None if self.operator is None else OperatorAddress(self.operator, node),
         )
         self.wire(node, replica)
 
@@ -106,12 +106,12 @@ class WiredFactory:
         event = record["event"]
         self._said[event, record.get("reason", record.get("refusal", record.get("answer")))] += 1
         if event in _OF_ROLES:
-            node.world.watch.said(node, event, record)
+            node.world.monitor.said(node, event, record)
         elif event == _IMPOSSIBLE:
             self._impossible(node, record)
         elif event == _FAILED:
             sentence = f"{record['command']} raises {record['error']} at {node.name}"
-            node.world.watch.report(COMMANDS_WORK, sentence, "assertions")
+            node.world.monitor.report(COMMANDS_WORK, sentence, "assertions")
         elif event in _HANDED_OVER:
             node.hands_over_until = 0.0
 
@@ -120,7 +120,7 @@ class WiredFactory:
         world = node.world
         if not world.run.config.has_forgers and record["reason"] != _ANSWERS_ANOTHER_TERM:
             sentence = f"{node.name} drops {record['type']} of {record['peer']}: {record['reason']}"
-            world.watch.report(HONEST, sentence, "assertions")
+            world.monitor.report(HONEST, sentence, "assertions")
 
     def events(self) -> dict[str, int]:
         """How often each event was said, by its name and what tells its kinds apart."""
@@ -149,7 +149,7 @@ class RecordedFactory(WiredFactory):
         settings: Settings,
         seed: int,
         directory: Path,
-        serving: Serving | None = None,
+        serving: RedisNodeBuilder | None = None,
     ) -> None:
         super().__init__(names, settings, seed, serving)
         self._directory: Final = directory

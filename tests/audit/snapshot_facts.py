@@ -15,7 +15,7 @@ from audit.rules.model.processes import ObservedProcesses
 from messages.entry import Entry, Write
 from messages.ids import ClientId, LogIndex, RequestId, Term
 from messages.snapshot import Change, Record
-from simulator.virtual.world.watch import Step
+from simulator.virtual.world.monitor import Step
 
 NAMES: Final = ("0000", "0001", "0002")
 ONE, OTHER = NAMES[0], NAMES[1]

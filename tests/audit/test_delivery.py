@@ -13,7 +13,7 @@ from audit.rules.invariants import Rule
 from audit.rules.verify import BROKEN, HELD, Verdict, verify
 from simulator.scenarios.config import Config, Virtual
 from simulator.scenarios.events import Buffers, Corrupt, Delay, Duplicate, KillLeader, Restart, Slow
-from simulator.virtual import play
+from simulator.virtual import simulate
 from trail.network.events import FILE
 
 TROUBLED = Config(
@@ -40,7 +40,7 @@ TROUBLED = Config(
 def run(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Messages were lost, damaged, doubled and late, sockets were full, and processes ended and came back."""
     directory = tmp_path_factory.mktemp("troubled")
-    play(TROUBLED, 4, trails=directory)
+    simulate(TROUBLED, 4, trails=directory)
     return directory
 
 
@@ -51,7 +51,7 @@ def test_whatever_happens_on_the_way_both_agree(run: Path) -> None:
 
 def test_what_was_delivered_and_never_read_is_explained(tmp_path: Path) -> None:
     slow = (Buffers(time=0.5, datagrams=1), Slow(time=0.5, rate=0.5, max_ms=50.0), KillLeader(time=3.0))
-    play(msgspec.structs.replace(TROUBLED, extra_events=slow), 1, trails=tmp_path)
+    simulate(msgspec.structs.replace(TROUBLED, extra_events=slow), 1, trails=tmp_path)
     verdict = verify(read(tmp_path))
     assert verdict.code == HELD
     assert any(remark.endswith("never read: its receive buffer was full") for remark in verdict.remarks)

@@ -12,7 +12,7 @@ from audit.rules.invariants.rules import Rules
 from audit.rules.invariants.violations import Rule, Violations
 from audit.rules.model.facts import Applied, HardState, LoggedEntry, Sent
 from audit.rules.model.processes import ObservedProcesses
-from simulator.virtual.world.watch import Step
+from simulator.virtual.world.monitor import Step
 from tests.audit.facts import Facts, entry
 
 NAMES: Final = ("0000", "0001", "0002")

@@ -18,7 +18,7 @@ from audit.reading.file_records import FileRecords
 from audit.summary.collector import summary_of
 from simulator.scenarios.config import Config, Virtual
 from simulator.scenarios.events import Duplicate, Heal, KillLeader, PartHard, PartStar, Restart
-from simulator.virtual import play
+from simulator.virtual import simulate
 
 LOSSY = Config(
     lifetime=4,
@@ -45,7 +45,7 @@ LOSSY = Config(
 def run(tmp_path_factory) -> Path:
     """The trails of a run in which much was lost, and one replica was started again."""
     directory = tmp_path_factory.mktemp("lossy")
-    play(LOSSY, 5, trails=directory)
+    simulate(LOSSY, 5, trails=directory)
     return directory
 
 

@@ -10,7 +10,7 @@ from audit.reading.directory import read
 from audit.reading.whole_run import whole_run
 from simulator.scenarios.config import Config, Virtual
 from simulator.scenarios.events import KillLeader, PartEnd, PartHard
-from simulator.virtual import play
+from simulator.virtual import simulate
 from trail.network.events import FILE, RequestSent
 from trail.network.reader import lines_of
 
@@ -29,7 +29,7 @@ LOSSY = Config(
 @pytest.fixture(scope="module")
 def run(tmp_path_factory: pytest.TempPathFactory) -> Path:
     directory = tmp_path_factory.mktemp("own")
-    play(LOSSY, 1, trails=directory)
+    simulate(LOSSY, 1, trails=directory)
     return directory
 
 

@@ -8,8 +8,8 @@ import hiredis
 import pytest
 
 from linearizability import ERROR, Lifetimes, Request, Unexplained, judge, with_draws, with_ends
-from simulator.virtual.redis.random_holdings import HOLDING, RandomHoldings
-from simulator.virtual.redis.random_ranked import RANKED, RandomRanked
+from simulator.virtual.redis.random_hashes_and_sets import HASH_AND_SET_KEYS, RandomHashesAndSets
+from simulator.virtual.redis.random_ordered import ORDERED_KEYS, RandomOrdered
 from simulator.virtual.redis.transcript import plain
 from tests.kvstore.commands.reference import Ours, request
 from tests.linearizability.test_judge import History, asked
@@ -144,7 +144,7 @@ def test_what_it_never_answers_is_found(history: History) -> None:
     assert "is not linearizable together with" in explanation or "no request invoked by then" in explanation
 
 
-def answered_in_turn(seed: int, protocol: str, some: type[RandomHoldings | RandomRanked]) -> list[Request]:
+def answered_in_turn(seed: int, protocol: str, some: type[RandomHashesAndSets | RandomOrdered]) -> list[Request]:
     """What a client asks one after the other, and is answered by the commands that nodes work out."""
     rng, ours, reader = Random(seed), Ours(), hiredis.Reader()
     holdings = some(rng, lambda: f"v{rng.random()}")
@@ -162,9 +162,9 @@ def answered_in_turn(seed: int, protocol: str, some: type[RandomHoldings | Rando
 
 @pytest.mark.parametrize("protocol", ["2", "3"])
 @pytest.mark.parametrize("seed", range(10))
-@pytest.mark.parametrize(("some", "keys"), [(RandomHoldings, HOLDING), (RandomRanked, RANKED)])
+@pytest.mark.parametrize(("some", "keys"), [(RandomHashesAndSets, HASH_AND_SET_KEYS), (RandomOrdered, ORDERED_KEYS)])
 def test_the_checker_and_the_store_know_the_same_commands(
-    seed: int, protocol: str, some: type[RandomHoldings | RandomRanked], keys: tuple[str, ...]
+    seed: int, protocol: str, some: type[RandomHashesAndSets | RandomOrdered], keys: tuple[str, ...]
 ) -> None:
     history = answered_in_turn(seed, protocol, some)
     assert judged(history) == ""

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from statistics import median
 from typing import Final, TypeAlias
 
-from simulator.virtual import play
+from simulator.virtual import simulate
 from tests.mutants.mutant import Mutant
 from tests.mutants.trial import Trial
 
@@ -60,7 +60,7 @@ def holds_on_the_right_code(trial: Trial) -> bool:
     """Whether what was left of the scenario, if it was shrunk, does not break that rule on the code as it is."""
     if trial.small is None:
         return True
-    return all(found.rule != trial.rule for found in play(trial.small, trial.small_seed).findings)
+    return all(found.rule != trial.rule for found in simulate(trial.small, trial.small_seed).findings)
 
 
 def _table(tried: Sequence[Tried]) -> Iterator[str]:

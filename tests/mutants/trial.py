@@ -23,7 +23,7 @@ from simulator.explore.generation.membership import changes_members
 from simulator.explore.generation.redis import serves_redis
 from simulator.explore.shrinking.shrinking import shrink
 from simulator.scenarios.config import Config
-from simulator.virtual import Played, play
+from simulator.virtual import RunResult, simulate
 
 _CHOSEN: Final[Mapping[str, Callable[[int], bool]]] = {
     "any": lambda _: True,
@@ -56,7 +56,7 @@ def tried(seeds: int, tries: int, seconds: float, first: int = 0, scenarios: str
     """Play so many seeds at most, and shrink what fails, in so many tries and for so long at most."""
     chosen = filter(_CHOSEN.get(scenarios) or partial(_has, scenarios), itertools.count(first))
     for count, seed in enumerate(itertools.islice(chosen, seeds), start=1):
-        played = play(generate_scenario(seed), seed)
+        played = simulate(generate_scenario(seed), seed)
         if played.findings:
             return _found(played, count, tries, seconds)
     return Trial(seeds=seeds)
@@ -68,13 +68,13 @@ def _has(what: str, seed: int) -> bool:
     return any(each.__struct_config__.tag == what for each in generate_scenario(seed).all_events)
 
 
-def _found(played: Played, seeds: int, tries: int, seconds: float) -> Trial:
+def _found(played: RunResult, seeds: int, tries: int, seconds: float) -> Trial:
     finding, begun_at = played.findings[0], time.monotonic()
 
     def left() -> float:
         return 1 - (time.monotonic() - begun_at) / seconds
 
-    small = shrink(played.config, played.seed, play=play, tries=tries, left=left) if tries else None
+    small = shrink(played.config, played.seed, play=simulate, tries=tries, left=left) if tries else None
     return Trial(
         seeds=seeds,
         seed=played.seed,

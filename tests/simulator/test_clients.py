@@ -132,7 +132,7 @@ def test_a_fail_is_counted_and_the_request_sent_anew() -> None:
     (again,) = requests_in(stage.answer(stage.first_request(), "fail", leader=LEADER))
     assert again["dst"] == LEADER
     assert stage.run.clients.answers.by_type == {"fail": 1}
-    assert stage.run.breaches.incorrect == 0
+    assert stage.run.violations.incorrect == 0
 
 
 def test_a_second_ok_to_a_mid_is_a_duplicate_and_not_incorrect() -> None:
@@ -141,7 +141,7 @@ def test_a_second_ok_to_a_mid_is_a_duplicate_and_not_incorrect() -> None:
     stage.answer(request)
     stage.answer(request)
     assert stage.run.clients.answers.duplicates == 1
-    assert stage.run.breaches.incorrect == 0
+    assert stage.run.violations.incorrect == 0
 
 
 @pytest.mark.parametrize("first", ["redirect", "fail"])
@@ -150,7 +150,7 @@ def test_an_answer_to_a_mid_that_is_no_longer_waited_for_is_incorrect(first: str
     request = stage.first_request()
     stage.answer(request, first)
     stage.answer(request)
-    assert stage.run.breaches.incorrect == 1
+    assert stage.run.violations.incorrect == 1
 
 
 def test_any_replica_may_answer() -> None:
@@ -159,12 +159,12 @@ def test_any_replica_may_answer() -> None:
     other = "0002" if request["dst"] != "0002" else "0001"
     stage.say(other, str(request["src"]), "ok", MID=request["MID"])
     assert stage.run.clients.requests[0].answered_at is not None
-    assert stage.run.breaches.incorrect == 0
+    assert stage.run.violations.incorrect == 0
 
 
 def incorrect_after(stage: Stage, actions: list[Action]) -> bool:
     assert actions == []
-    return stage.run.breaches.incorrect == 1
+    return stage.run.violations.incorrect == 1
 
 
 def test_an_answer_to_a_mid_that_was_never_sent_is_incorrect() -> None:
@@ -207,12 +207,12 @@ def read_after_write(value: str | None) -> Stage:
 
 
 def test_a_get_that_is_answered_with_the_last_value_is_correct() -> None:
-    assert read_after_write("right").run.breaches.incorrect == 0
+    assert read_after_write("right").run.violations.incorrect == 0
 
 
 @pytest.mark.parametrize("value", ["", "something else", None])
 def test_a_get_that_is_answered_otherwise_is_incorrect(value: str | None) -> None:
-    assert read_after_write(value).run.breaches.incorrect == 1
+    assert read_after_write(value).run.violations.incorrect == 1
 
 
 def test_with_shared_keys_all_clients_use_the_same_few() -> None:

@@ -129,7 +129,7 @@ def test_a_run_can_be_ended_before_its_time() -> None:
     run, names = ended(stage)
     assert run.over
     assert names == list(run.cluster.replicas)
-    assert (run.ended_at, run.next_time, run.breaches.aborted) == (1.5, None, "")
+    assert (run.ended_at, run.next_time, run.violations.aborted) == (1.5, None, "")
 
 
 def test_a_run_ends_once() -> None:

@@ -90,7 +90,7 @@ def test_a_process_that_is_gone_when_it_is_to_be_restarted_is_followed_by_one_th
     run = played(Restart(time=0.0, after_s=0.0), monkeypatch)
     replica = run.cluster.replicas[LEADER]
     assert Impostor.started == ["0000", "0001", "0002", "0000"]
-    assert (replica.incarnation, replica.state, run.breaches.deaths) == (2, State.ENDED, [])
+    assert (replica.incarnation, replica.state, run.violations.deaths) == (2, State.ENDED, [])
     assert replica.exit == Exit(code=0, took_ms=0.0)
 
 

@@ -27,14 +27,14 @@ def test_both_may_be_answered_and_it_is_no_duplicate() -> None:
     first, second = twice(stage)
     answers(stage, (first, "ok"), (second, "ok"))
     figures = count_requests(stage.run)
-    assert (figures.ok, figures.duplicates, stage.run.breaches.incorrect) == (1, 0, 0)
+    assert (figures.ok, figures.duplicates, stage.run.violations.incorrect) == (1, 0, 0)
 
 
 def test_a_third_answer_is_a_duplicate() -> None:
     stage = staged()
     first, second = twice(stage)
     answers(stage, (first, "ok"), (second, "ok"), (second, "ok"))
-    assert (count_requests(stage.run).duplicates, stage.run.breaches.incorrect) == (1, 0)
+    assert (count_requests(stage.run).duplicates, stage.run.violations.incorrect) == (1, 0)
 
 
 def test_a_second_answer_before_anything_was_repeated_is_a_duplicate() -> None:
@@ -59,7 +59,7 @@ def test_a_put_that_is_redirected_by_one_replica_may_be_done_by_the_other() -> N
     operation = attempt_of(stage, first).operation()
     assert operation is not None
     assert operation.returned_at is not None
-    assert stage.run.breaches.incorrect == 0
+    assert stage.run.violations.incorrect == 0
 
 
 def test_a_put_that_both_have_redirected_never_happens() -> None:
@@ -121,11 +121,11 @@ def right_and(value: str) -> Stage:
 
 def test_a_get_may_be_answered_twice_alike() -> None:
     stage = right_and("")
-    assert (stage.run.breaches.incorrect, count_requests(stage.run).duplicates) == (0, 0)
+    assert (stage.run.violations.incorrect, count_requests(stage.run).duplicates) == (0, 0)
 
 
 def test_a_second_answer_to_a_get_that_is_wrong_is_noticed() -> None:
-    assert right_and("something else").run.breaches.incorrect == 1
+    assert right_and("something else").run.violations.incorrect == 1
 
 
 # --- what is waited for ----------------------------------------------------------------------------------------
@@ -161,7 +161,7 @@ def test_a_replica_that_is_asked_twice_before_it_has_answered_owes_one_answer() 
     stage.answer(request)
     assert (waiting_at(stage, request), stage.run.clients.in_flight) == (0, 0)
     stage.answer(request)
-    assert (waiting_at(stage, request), stage.run.breaches.incorrect) == (0, 0)
+    assert (waiting_at(stage, request), stage.run.violations.incorrect) == (0, 0)
 
 
 def test_a_replica_may_have_to_hold_all_that_it_was_sent() -> None:

@@ -51,7 +51,7 @@ def test_a_restart_without_a_pause_waits_until_the_old_process_is_gone() -> None
     machine.ends = False
     assert on_processes(machine.until(2.0)) == [Terminate(replica=LEADER)]
     assert machine.run.exited(2.6, LEADER, Exit(code=0)) == [Start(replica=LEADER)]
-    assert (machine.state(), machine.run.breaches.deaths) == (State.STARTING, [])
+    assert (machine.state(), machine.run.violations.deaths) == (State.STARTING, [])
 
 
 def test_a_process_that_is_gone_before_its_time_is_not_started_early() -> None:
@@ -116,7 +116,7 @@ def test_a_new_process_that_dies_by_itself_fails_the_run() -> None:
     machine.until(1.6)
     machine.run.exited(machine.now, LEADER, Exit(code=1, last_words="ValueError: no"))
     assert machine.state() is State.DIED
-    assert [entry.text for entry in machine.run.breaches.deaths] == [
+    assert [entry.text for entry in machine.run.violations.deaths] == [
         "0000 died by itself (exit code 1): ValueError: no"
     ]
 
@@ -181,7 +181,7 @@ def test_what_comes_for_it_before_its_second_hello_is_lost_and_ends_nobody() -> 
         machine.until(time_s)
         assert delivered_to(machine.say(FOLLOWER, "FFFF", "vote")) == ["0002"]
     assert machine.state() is State.STARTING
-    assert machine.run.breaches.early == []
+    assert machine.run.violations.early == []
     assert machine.run.router.traffic.to_gone == 2
 
 
@@ -196,7 +196,7 @@ def test_a_message_of_its_own_before_its_second_hello_is_incorrect() -> None:
     machine = Machine(Restart(time=1, after_s=0.5))
     machine.until(1.6)
     machine.say(LEADER, "0001", "append")
-    assert machine.run.breaches.incorrect == 1
+    assert machine.run.violations.incorrect == 1
 
 
 def test_an_obedient_cluster_bears_the_restart_of_a_follower() -> None:

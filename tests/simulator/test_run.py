@@ -54,7 +54,7 @@ def test_a_message_for_a_replica_before_its_hello_marks_that_replica_dead_and_fa
     assert delivered_to(actions) == ["0001"]
     assert Terminate(replica=NodeId("0002")) in actions
     assert stage.run.cluster.replicas[NodeId("0002")].state is State.LOST
-    (entry,) = stage.run.breaches.early
+    (entry,) = stage.run.violations.early
     assert entry.text == "0000 sent 0002 a message before 0002 had said hello, 0.000 s after the start"
 
 
@@ -70,7 +70,7 @@ def test_a_replica_that_was_marked_dead_before_its_start_is_never_started() -> N
 def test_a_message_before_the_sender_said_hello_is_incorrect() -> None:
     stage = Stage(config(), hello=False)
     stage.say("0000", "0001", "append")
-    assert stage.run.breaches.incorrect == 1
+    assert stage.run.violations.incorrect == 1
 
 
 @pytest.mark.parametrize(
@@ -94,15 +94,15 @@ def test_a_message_before_the_sender_said_hello_is_incorrect() -> None:
 def test_a_datagram_that_breaks_the_contract_is_incorrect_and_goes_nowhere(payload: bytes) -> None:
     stage = Stage(config())
     assert stage.run.receive(0.1, LEADER, payload) == []
-    assert stage.run.breaches.incorrect == 1
-    assert stage.run.breaches.incorrect_shown[0].text.startswith("0000")
+    assert stage.run.violations.incorrect == 1
+    assert stage.run.violations.incorrect_shown[0].text.startswith("0000")
 
 
 def test_fields_of_the_replicas_own_are_free() -> None:
     stage = Stage(config())
     actions = stage.say("0000", "0001", "append", MID=5, value={"a": 1}, term="x", commit_index=[1], key=None)
     assert delivered_to(actions) == ["0001"]
-    assert stage.run.breaches.incorrect == 0
+    assert stage.run.violations.incorrect == 0
 
 
 def test_the_leader_is_read_off_every_message() -> None:
@@ -153,7 +153,7 @@ def test_too_many_messages_end_the_run() -> None:
     for _ in range(6):
         stage.say("0000", "FFFF", "flood")
     assert stage.run.over
-    assert "more than 10 messages" in stage.run.breaches.aborted
+    assert "more than 10 messages" in stage.run.violations.aborted
 
 
 def test_the_end_terminates_every_living_replica() -> None:
@@ -186,14 +186,14 @@ def test_without_a_replica_that_said_hello_the_run_ends_at_the_first_request() -
     stage = Stage(config(), hello=False)
     stage.until(0.0)
     assert stage.run.over
-    assert stage.run.breaches.aborted == "no replica had said hello when the first request was due"
+    assert stage.run.violations.aborted == "no replica had said hello when the first request was due"
 
 
 def test_the_run_ends_when_no_replica_is_left() -> None:
     stage = Stage(config())
     for name in tuple(stage.run.cluster.replicas):
         stage.run.exited(0.1, name, Exit(code=1))
-    assert stage.run.breaches.aborted == "no replica was left"
+    assert stage.run.violations.aborted == "no replica was left"
 
 
 def test_an_obedient_cluster_holds() -> None:

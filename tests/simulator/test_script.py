@@ -296,7 +296,7 @@ def test_an_answer_to_a_hostile_sender_is_counted_and_not_incorrect() -> None:
     stage.until(2.0)
     stage.say("0000", "BAD0", "fail", MID="x")
     assert stage.run.answers_to_outsiders == 1
-    assert stage.run.breaches.incorrect == 0
+    assert stage.run.violations.incorrect == 0
 
 
 def test_a_caption_is_shown_and_kept() -> None:

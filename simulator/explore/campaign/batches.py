@@ -13,13 +13,13 @@ from typing import Final
 from recording import source_digest
 from recording.source import digest_of
 from simulator.explore.generation.generator import generate_scenario, scenario_name
-from simulator.virtual import Finding, Played, play
+from simulator.virtual import Finding, RunResult, simulate
 
 BATCH_SEEDS: Final = 8
 """So many in a lot: enough that handing it over costs next to nothing, few enough that nobody waits for long."""
 
 CRASHED: Final = "the simulator plays every scenario to its end"
-"""The rule that is broken when `play` raises an exception."""
+"""The rule that is broken when `simulate` raises an exception."""
 
 _HARNESS_SOURCES: Final = ("node.py", "simulator", "audit", "linearizability", "recording", "trail")
 _DIGITS: Final = 8
@@ -63,9 +63,11 @@ def run_batch(batch: SeedBatch) -> BatchResult:
     return BatchResult(code=code_digest(), results=results)
 
 
-def run_seed(seed: int, *, amnesia: bool, trails: Path | None = None) -> Played:
+def run_seed(seed: int, *, amnesia: bool, trails: Path | None = None) -> RunResult:
     """Play the random scenario of a seed, as `--virtual random --seed` does."""
-    return play(generate_scenario(seed, amnesia=amnesia), seed, scenario=scenario_name(amnesia=amnesia), trails=trails)
+    return simulate(
+        generate_scenario(seed, amnesia=amnesia), seed, scenario=scenario_name(amnesia=amnesia), trails=trails
+    )
 
 
 @functools.cache

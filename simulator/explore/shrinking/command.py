@@ -21,20 +21,20 @@ from simulator.report.output_paths import reason_of, write_file
 from simulator.scenarios.config import Config
 from simulator.scenarios.loading import ConfigError
 from simulator.scenarios.scenario import Scenario
-from simulator.virtual import Played, play
+from simulator.virtual import RunResult, simulate
 from util.exit_codes import exit_code_of
 
 
 class Play(Protocol):
-    """Plays a run in virtual time, as `simulator.virtual.play` does."""
+    """Plays a run in virtual time, as `simulator.virtual.simulate` does."""
 
     def __call__(
         self, config: Config, seed: int, *, scenario: str = "", trails: Path | None = None, steps_max: int | None = None
-    ) -> Played:
+    ) -> RunResult:
         """What comes of it."""
 
 
-def main(arguments: list[str], player: Play = play) -> int:
+def main(arguments: list[str], player: Play = simulate) -> int:
     """Do what the command line asks, and return the exit code."""
     try:
         return exit_code_of(lambda: _run(parse_arguments(arguments), player), ConfigError)

@@ -10,13 +10,13 @@ import msgspec
 
 from simulator.explore.campaign.batches import CRASHED
 from simulator.scenarios.config import Config
-from simulator.virtual.world.played import Finding, Played
+from simulator.virtual.world.result import Finding, RunResult
 
 
 class Runner(Protocol):
-    """Plays a run in virtual time, as `simulator.virtual.play` does."""
+    """Plays a run in virtual time, as `simulator.virtual.simulate` does."""
 
-    def __call__(self, config: Config, seed: int, /, *, steps_max: int | None = None) -> Played:
+    def __call__(self, config: Config, seed: int, /, *, steps_max: int | None = None) -> RunResult:
         """What comes of it; after `steps_max` steps, nothing more does."""
 
 

@@ -15,7 +15,7 @@ from simulator.scenarios.config import Redis
 from simulator.virtual.redis.connections import Connection
 from simulator.virtual.redis.dialogues import Dialogue, greeting, once
 from simulator.virtual.redis.random_commands import Command
-from simulator.virtual.redis.random_ranked import waits_s
+from simulator.virtual.redis.random_ordered import waits_s
 from simulator.virtual.redis.transcript import Transcript
 from simulator.virtual.world.node import Node
 
@@ -31,7 +31,7 @@ _REPEATED: Final = frozenset({"GET", "MGET", "EXISTS", "INCR", "INCRBY", "DEL", 
 """What clients ask again by themselves; not what writes a text, for none is written twice."""
 
 
-class Company(Protocol):
+class ClientEnvironment(Protocol):
     """What a client needs of the run that it is in."""
 
     def answered_within_s(self, waits_s: float) -> float:
@@ -47,7 +47,9 @@ class Company(Protocol):
     def transcript(self, client: str, place: NodeId | None) -> Transcript:
         """What a new connection of it will ask that node, and hear."""
 
-    def connect(self, hear: Callable[[bytes | None], None], pause_s: float, wanted: NodeId | None) -> Connection | None:
+    def connect(
+        self, on_data: Callable[[bytes | None], None], pause_s: float, wanted: NodeId | None
+    ) -> Connection | None:
         """A connection to a node that lives, or to the one that is wanted; None if there is none."""
 
     def waits_for_long(self, client: str, node: Node, since: float, waits_for: str) -> None:
@@ -60,8 +62,8 @@ class Client:
     def __init__(
         self,
         name: str,
-        clients: Company,
-        wishes: Redis,
+        clients: ClientEnvironment,
+        options: Redis,
         rng: Random,
         wanted: NodeId | None = None,
         *,
@@ -72,15 +74,15 @@ class Client:
         self._roams: Final = roams
         self.name: Final = name
         self._clients: Final = clients
-        self._wishes: Final = wishes
+        self._options: Final = options
         self._rng: Final = rng
-        self._pause_s: Final = _SLOWLY_S if rng.random() * 100 < wishes.slow else 0.0
+        self._pause_s: Final = _SLOWLY_S if rng.random() * 100 < options.slow else 0.0
         self._connection: Connection | None = None
         self._reader = hiredis.Reader()
         self._transcript = clients.transcript(name, None)
         self._to_do: Final[deque[Dialogue]] = deque()
         self._dialogue: Dialogue | None = None
-        self._said: Sequence[Command] = ()
+        self._commands_sent: Sequence[Command] = ()
         self._due = 0
         self._answers: list[object] = []
         self._epoch = 0
@@ -89,7 +91,7 @@ class Client:
     @property
     def place(self) -> str | None:
         """The node that it is connected to."""
-        return None if self._connection is None else self._connection.door.node.name
+        return None if self._connection is None else self._connection.node_connections.node.name
 
     @property
     def waiting(self) -> int:
@@ -106,34 +108,34 @@ class Client:
         if self._dialogue is not None or not self._to_do:
             return
         if self._connection is None:
-            self._connection = self._clients.connect(self._hear, self._pause_s, self._wanted)
+            self._connection = self._clients.connect(self._on_data, self._pause_s, self._wanted)
             if self._roams:
                 self._wanted = None
             if self._connection is None:
                 self._clients.later(_TRIES_AGAIN_S, self._go_on)
                 return
-            place = self._connection.door.node.name
+            place = self._connection.node_connections.node.name
             self._reader, self._transcript = hiredis.Reader(), self._clients.transcript(self.name, place)
             if self._rng.random() < _NEWER_PROTOCOL:
                 self._to_do.appendleft(greeting())
         self._dialogue = self._to_do.popleft()
-        self._say(next(self._dialogue))
+        self._send_commands(next(self._dialogue))
 
     def leave(self) -> None:
         """Hear nothing more, and ask nothing."""
         self._to_do.clear()
-        self._said = ()
+        self._commands_sent = ()
         self._forget_connection()
 
     # --- asking ------------------------------------------------------------------------------------------------
 
-    def _say(self, commands: Sequence[Command]) -> None:
+    def _send_commands(self, commands: Sequence[Command]) -> None:
         """Send all of it at once; or lose the connection in the middle of it, or just after."""
         assert self._connection is not None
         data = b"".join(map(_encoded, commands))
-        self._said = commands
+        self._commands_sent = commands
         self._due, self._answers = len(commands), []
-        breaks = self._rng.random() * 100 < self._wishes.breaks
+        breaks = self._rng.random() * 100 < self._options.breaks
         whole = len(data)
         if breaks and self._rng.random() < 0.5:
             whole = self._rng.randrange(len(data))
@@ -160,7 +162,7 @@ class Client:
 
     # --- hearing -----------------------------------------------------------------------------------------------
 
-    def _hear(self, piece: bytes | None) -> None:
+    def _on_data(self, piece: bytes | None) -> None:
         if piece is None:
             self._forget_connection()
             return
@@ -177,7 +179,7 @@ class Client:
         """Go on with what depends on the answers, or with the next."""
         self._epoch += 1
         try:
-            self._say(talk.send(self._answers))
+            self._send_commands(talk.send(self._answers))
         except StopIteration:
             self._dialogue = None
             self._go_on()
@@ -188,9 +190,9 @@ class Client:
         """Look in time whether anything was heard, and give up some time."""
         self._epoch += 1
         epoch, since = self._epoch, self._clients.now
-        bound_s = self._clients.answered_within_s(sum(map(waits_s, self._said))) + self._pause_s
+        bound_s = self._clients.answered_within_s(sum(map(waits_s, self._commands_sent))) + self._pause_s
         assert self._connection is not None
-        node = self._connection.door.node
+        node = self._connection.node_connections.node
 
         def is_late() -> None:
             if epoch == self._epoch and self._transcript.is_waiting:
@@ -217,8 +219,12 @@ class Client:
         if self._dialogue is not None:
             self._dialogue.close()
             self._dialogue = None
-            if self._said and all(command[0] in _REPEATED for command in self._said) and self._rng.random() < _AGAIN:
-                self._to_do.appendleft(once(self._said))
+            if (
+                self._commands_sent
+                and all(command[0] in _REPEATED for command in self._commands_sent)
+                and self._rng.random() < _AGAIN
+            ):
+                self._to_do.appendleft(once(self._commands_sent))
         self._go_on()
 
 

@@ -18,20 +18,20 @@ from simulator.scenarios.ids import NodeId as RunId
 from simulator.virtual.redis.client import Client
 from simulator.virtual.redis.connections import Connection, NodeConnections
 from simulator.virtual.redis.dialogues import Dialogues
-from simulator.virtual.redis.listeners import Listener
 from simulator.virtual.redis.liveness import Liveness
 from simulator.virtual.redis.logins import Logins
 from simulator.virtual.redis.order import ProgramOrder
 from simulator.virtual.redis.random_commands import RandomCommands
 from simulator.virtual.redis.stable_leader import StableLeader
+from simulator.virtual.redis.subscribers import Subscriber
 from simulator.virtual.redis.transcript import Transcript
 from simulator.virtual.world.node import Node
 from simulator.virtual.world.world import World
 
 IN_TIME: Final = "a client whose node runs hears something within 4 s, whatever has happened (docs/cluster.md)"
 
-_LISTENERS: Final = 2
-_GUESTS: Final = 5
+_SUBSCRIBERS: Final = 2
+_CLIENTS_FACTOR_MAX: Final = 5
 """Where somebody is wanted at a certain node, more clients come, up to so many times as many."""
 _SLACK_S: Final = 0.4
 """Timers and clients need a little time, too: 4 s are allowed in all, by a clock that is right."""
@@ -40,35 +40,35 @@ _SLACK_S: Final = 0.4
 class RedisClients:
     """Takes the place of the contract's clients where a run asks for something."""
 
-    def __init__(self, config: Config, wishes: Redis, seed: int) -> None:
+    def __init__(self, config: Config, options: Redis, seed: int) -> None:
         rng = Random(f"{seed}/redis")
         self._rng: Final = rng
         self.random_commands: Final = RandomCommands(rng, registers=config.shared_keys, size=config.value_size)
-        self._dialogues: Final = Dialogues(wishes, self.random_commands, rng)
+        self._dialogues: Final = Dialogues(options, self.random_commands, rng)
         self.random_queues: Final = self._dialogues.random_queues
         self.followers: Final = self._dialogues.followers
-        self.listeners: Final = [Listener(self) for _ in range(_LISTENERS)] if wishes.ranked else []
-        self.logins: Final = Logins(self, wishes.logins, Random(f"{seed}/logins"))
+        self.subscribers: Final = [Subscriber(self) for _ in range(_SUBSCRIBERS)] if options.ranked else []
+        self.logins: Final = Logins(self, options.logins, Random(f"{seed}/logins"))
         self.history: Final[list[Request]] = []
         self._done_at: Final[dict[str, float]] = {}
         """When each text was known to be written."""
         self._known_scripts: Final[dict[str, float]] = {}
-        self._wishes: Final = wishes
+        self._options: Final = options
         self._liveness: Liveness | None = None
         self._visitors: Final[list[Client]] = []
-        self._doors: Final[dict[NodeId, NodeConnections]] = {}
+        self._node_connections: Final[dict[NodeId, NodeConnections]] = {}
         self._numbers: Final = count(1)
         self._world: World
         self._stable_leader: StableLeader
-        self._clients: Final = [Client(f"c{number}", self, wishes, rng) for number in range(wishes.clients)]
-        self._most: Final = _GUESTS * wishes.clients
+        self._clients: Final = [Client(f"c{number}", self, options, rng) for number in range(options.clients)]
+        self._most: Final = _CLIENTS_FACTOR_MAX * options.clients
 
     def enter(self, world: World) -> None:
         """Live in this world."""
         self._world = world
         self._stable_leader = StableLeader(world)
-        for listener in self.listeners:
-            self.later(world.run.config.start_wait, listener.begin)
+        for subscriber in self.subscribers:
+            self.later(world.run.config.start_wait, subscriber.begin)
         self.logins.begin(world)
 
     # --- what the run asks -------------------------------------------------------------------------------------
@@ -90,7 +90,7 @@ class RedisClients:
         there = [client for client in idle if not least and client.place == whom]
         if whom is not None and not there and len(self._clients) < self._most:
             self._clients.append(
-                Client(f"c{len(self._clients)}", self, self._wishes, self._rng, NodeId(whom), roams=True)
+                Client(f"c{len(self._clients)}", self, self._options, self._rng, NodeId(whom), roams=True)
             )
             there = self._clients[-1:]
         self._rng.choice(there or idle).ask(self._dialogues.next_one(kind))
@@ -99,8 +99,8 @@ class RedisClients:
         """Nobody hears anything any more."""
         for client in (*self._clients, *self._visitors):
             client.leave()
-        for listener in self.listeners:
-            listener.leave()
+        for subscriber in self.subscribers:
+            subscriber.leave()
         self.logins.leave()
 
     # --- what clients need -------------------------------------------------------------------------------------
@@ -122,7 +122,7 @@ class RedisClients:
         """What a new connection of it will ask that node, and hear."""
 
         def report(rule: str, sentence: str) -> None:
-            self._world.watch.report(rule, sentence, "answers")
+            self._world.monitor.report(rule, sentence, "answers")
 
         def was_steady(at: float) -> bool:
             return self._stable_leader.was_there(at, place)
@@ -138,26 +138,30 @@ class RedisClients:
             case _:
                 pass
 
-    def connect(self, hear: Callable[[bytes | None], None], pause_s: float, wanted: NodeId | None) -> Connection | None:
+    def connect(
+        self, on_data: Callable[[bytes | None], None], pause_s: float, wanted: NodeId | None
+    ) -> Connection | None:
         """A connection to a node that lives, or stands still, or to the one that is wanted; None if there is none."""
         operator = self._world.operator
         living = [
             name
             for name in self._world.machines.living
-            if name in self._doors and wanted in {None, name} and (operator is None or operator.known_to(name).members)
+            if name in self._node_connections
+            and wanted in {None, name}
+            and (operator is None or operator.known_to(name).members)
         ]
         if not living:
             return None
-        door = self._doors[self._rng.choice(living)]
-        return Connection(self._world, door, next(self._numbers), hear, self._rng.random, pause_s)
+        node_connections = self._node_connections[self._rng.choice(living)]
+        return Connection(self._world, node_connections, next(self._numbers), on_data, self._rng.random, pause_s)
 
     def waits_for_long(self, client: str, node: Node, since: float, waits_for: str) -> None:
         """Somebody has heard nothing for too long: that is wrong unless his node was kept from answering."""
         world = self._world
-        if node.is_dead or node.stood_still_at >= since or node.is_paused or world.disturbances.until >= since:
+        if node.is_dead or node.resumed_at >= since or node.is_paused or world.disturbances.until >= since:
             return
         sentence = f"{client} has heard nothing of {node.name} for {world.now - since:.1f} s, and waits for {waits_for}"
-        world.watch.report(IN_TIME, sentence, "answers")
+        world.monitor.report(IN_TIME, sentence, "answers")
 
     # --- in the end --------------------------------------------------------------------------------------------
 
@@ -172,21 +176,21 @@ class RedisClients:
         self._liveness = None
 
     def _visitor(self, place: NodeId) -> Client:
-        wishes = replace(self._wishes, breaks=0.0, slow=0.0)
-        self._visitors.append(Client(f"last at {place}", self, wishes, self._rng, place))
+        options = replace(self._options, breaks=0.0, slow=0.0)
+        self._visitors.append(Client(f"last at {place}", self, options, self._rng, place))
         return self._visitors[-1]
 
     # --- nodes -------------------------------------------------------------------------------------------------
 
-    def opened(self, door: NodeConnections) -> None:
+    def opened(self, node_connections: NodeConnections) -> None:
         """A node's process has begun."""
-        self._doors[door.node.name] = door
+        self._node_connections[node_connections.node.name] = node_connections
 
     def lost(self, node: Node) -> None:
         """A node's process is gone."""
-        door = self._doors.get(node.name)
-        if door is not None and door.node is node:
-            door.shut()
+        node_connections = self._node_connections.get(node.name)
+        if node_connections is not None and node_connections.node is node:
+            node_connections.shut()
 
 
 def _do(task: Callable[[], None]) -> None:

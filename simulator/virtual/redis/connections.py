@@ -8,8 +8,8 @@ from typing import Final
 from kvstore.session.session import UNREAD_MAX
 from messages.address import Address
 from messages.gateway import Connected, Disconnected, Received, Traffic
+from simulator.virtual.world.environment import Environment
 from simulator.virtual.world.node import Node
-from simulator.virtual.world.surroundings import Surroundings
 
 _LATENCY_S: Final = 0.001
 """Clients are near, and what they say is never lost while their connection lasts."""
@@ -18,23 +18,23 @@ _LATENCY_S: Final = 0.001
 class Connection:
     """One connection: what either end sends arrives in order, in pieces, and later; until it breaks.
 
-    `hear` is given what the node sends, and None when there will be nothing more. A client that reads late takes
+    `on_data` is given what the node sends, and None when there will be nothing more. A client that reads late takes
     `pause_s` for each piece.
     """
 
     def __init__(
         self,
-        world: Surroundings,
-        door: NodeConnections,
+        world: Environment,
+        node_connections: NodeConnections,
         number: int,
-        hear: Callable[[bytes | None], None],
+        on_data: Callable[[bytes | None], None],
         draw: Callable[[], float],
         pause_s: float,
     ) -> None:
         self._world: Final = world
-        self.door: Final = door
+        self.node_connections: Final = node_connections
         self.number: Final = number
-        self._hear: Final = hear
+        self._on_data: Final = on_data
         self._draw: Final = draw
         self._pause_s: Final = pause_s
         self._last_sent_at = 0.0
@@ -60,7 +60,7 @@ class Connection:
         """Break off: what has not arrived by now never will, either way."""
         if not self.is_over:
             self.is_over = True
-            self.door.gone(self)
+            self.node_connections.gone(self)
 
     def _arrive(self, piece: bytes | None) -> None:
         if self.is_over:
@@ -70,7 +70,7 @@ class Connection:
         elif piece is None:
             self.reset()
         else:
-            self.door.come(self, piece)
+            self.node_connections.come(self, piece)
 
     # --- the node's end ----------------------------------------------------------------------------------------
 
@@ -89,8 +89,8 @@ class Connection:
             self._unread_bytes -= len(piece or b"")
             if self._sent_bytes >= UNREAD_MAX and not self._unread_bytes:
                 self._sent_bytes = 0
-                self.door.come(self, b"")
-            self._hear(piece)
+                self.node_connections.come(self, b"")
+            self._on_data(piece)
 
     def hold(self, held: bool) -> None:
         """Leave what comes where it is, or take it."""

@@ -11,11 +11,11 @@ import hiredis
 from simulator.clients.requests import Kind
 from simulator.scenarios.config import Redis
 from simulator.virtual.redis import scripts
-from simulator.virtual.redis.followers import Follower
-from simulator.virtual.redis.random_commands import COUNTERS, MORTALS, Command, RandomCommands
-from simulator.virtual.redis.random_holdings import RandomHoldings
+from simulator.virtual.redis.change_feed import ChangeFeedReader
+from simulator.virtual.redis.random_commands import COUNTERS, EXPIRING_KEYS, Command, RandomCommands
+from simulator.virtual.redis.random_hashes_and_sets import RandomHashesAndSets
+from simulator.virtual.redis.random_ordered import RandomOrdered
 from simulator.virtual.redis.random_queues import RandomQueues
-from simulator.virtual.redis.random_ranked import RandomRanked
 
 Dialogue: TypeAlias = Generator[Sequence[Command], Sequence[object], None]
 """Gives what is to be sent at once, and is sent the answers; closed when the connection breaks."""
@@ -38,36 +38,36 @@ _WATCHED_ALONE: Final = 0.7
 class Dialogues:
     """Draws them, in such shares as the configuration has it."""
 
-    def __init__(self, wishes: Redis, random_commands: RandomCommands, rng: Random) -> None:
-        self._wishes: Final = wishes
+    def __init__(self, options: Redis, random_commands: RandomCommands, rng: Random) -> None:
+        self._options: Final = options
         self._random_commands: Final = random_commands
-        self._random_holdings: Final = RandomHoldings(rng, random_commands.text)
-        self._random_ranked: Final = RandomRanked(rng, random_commands.text)
+        self._random_hashes_and_sets: Final = RandomHashesAndSets(rng, random_commands.text)
+        self._random_ordered: Final = RandomOrdered(rng, random_commands.text)
         self.random_queues: Final = RandomQueues(rng, random_commands.text)
         self._rng: Final = rng
-        self.followers: Final[list[Follower]] = []
+        self.followers: Final[list[ChangeFeedReader]] = []
 
     def next_one(self, kind: Kind) -> Dialogue:
         """Something that reads, or something that writes; or that waits, or is waited for."""
-        if self._happens(self._wishes.waiting):
+        if self._happens(self._options.waiting):
             return once((self.random_queues.command(),))
-        if kind == "put" and self._happens(self._wishes.rewrites):
+        if kind == "put" and self._happens(self._options.rewrites):
             return once(self._rewritten())
         return self._at_once(kind)
 
     def _at_once(self, kind: Kind) -> Dialogue:
         random_commands = self._random_commands
-        if self._happens(self._wishes.expiry):
-            return once((random_commands.look_at_mortal() if kind == "get" else random_commands.touch_mortal(),))
-        if self._happens(self._wishes.members):
-            is_watching = kind == "put" and self._happens(self._wishes.transactions / 2)
-            return self._change_if_the_same() if is_watching else once(self._a_few(self._random_holdings, kind))
-        if self._happens(self._wishes.ranked):
+        if self._happens(self._options.expiry):
+            return once((random_commands.read_expiring() if kind == "get" else random_commands.write_expiring(),))
+        if self._happens(self._options.members):
+            is_watching = kind == "put" and self._happens(self._options.transactions / 2)
+            return self._change_if_the_same() if is_watching else once(self._a_few(self._random_hashes_and_sets, kind))
+        if self._happens(self._options.ranked):
             is_following = kind == "get" and self._rng.random() < _FOLLOWING
-            return self._follow() if is_following else once(self._a_few(self._random_ranked, kind))
-        if kind == "put" and self._happens(self._wishes.transactions):
+            return self._follow() if is_following else once(self._a_few(self._random_ordered, kind))
+        if kind == "put" and self._happens(self._options.transactions):
             return self._compare_and_set() if self._rng.random() < 0.5 else once(self._transaction())
-        if kind == "put" and self._happens(self._wishes.scripts):
+        if kind == "put" and self._happens(self._options.scripts):
             return self._script()
         return once(self._several(random_commands.read if kind == "get" else random_commands.write))
 
@@ -79,7 +79,7 @@ class Dialogues:
 
     def _several(self, first: Callable[[], Command]) -> Sequence[Command]:
         """Mostly one; in a pipeline, anything may follow."""
-        more = self._rng.randrange(self._wishes.pipeline) if self._rng.random() < _PIPELINES else 0
+        more = self._rng.randrange(self._options.pipeline) if self._rng.random() < _PIPELINES else 0
         commands = [first(), *(self._any() for _ in range(more))]
         if more:
             commands.insert(self._rng.randrange(len(commands) + 1), self._random_commands.echo())
@@ -90,13 +90,13 @@ class Dialogues:
         keys = [self._random_commands.register() for _ in range(self._rng.randint(1, 3))]
         return [each for key in keys for each in (("GET", key), ("SET", key, self._random_commands.text()))]
 
-    def _a_few(self, some: RandomHoldings | RandomRanked, kind: Kind) -> Sequence[Command]:
+    def _a_few(self, some: RandomHashesAndSets | RandomOrdered, kind: Kind) -> Sequence[Command]:
         """Mostly one; or a few, which may take effect together."""
         first = some.read() if kind == "get" else some.write()
         if self._rng.random() >= _PIPELINES:
             return (first,)
         commands = [first, some.write(), some.read()][: self._rng.randint(2, 3)]
-        if not self._happens(self._wishes.transactions) or any(command[0] in _ALONE for command in commands):
+        if not self._happens(self._options.transactions) or any(command[0] in _ALONE for command in commands):
             return commands
         return ("MULTI",), *commands, ("EXEC",)
 
@@ -104,19 +104,19 @@ class Dialogues:
         """Hear of changes, from where somebody has heard of the last ones."""
         follower = next((each for each in self.followers if not each.is_asking), None)
         if follower is None:
-            follower = Follower()
+            follower = ChangeFeedReader()
             self.followers.append(follower)
         follower.is_asking = True
         try:
             for question in follower.questions():
                 (answer,) = yield (question,)
-                follower.hear(answer)
+                follower.on_data(answer)
         finally:
             follower.is_asking = False
 
     def _change_if_the_same(self) -> Dialogue:
         """A part of what a key has is changed if nothing of it has been since it was read."""
-        look, change = self._random_holdings.watched()
+        look, change = self._random_hashes_and_sets.watched()
         *_, read = yield ("WATCH", look[1]), look
         if isinstance(read, hiredis.ReplyError):
             yield (("UNWATCH",),)
@@ -133,7 +133,7 @@ class Dialogues:
         if self._rng.random() < _LOADED:
             return once((("SCRIPT", "LOAD", self._rng.choice((scripts.TOGETHER, scripts.IF_SAME))),))
         commands = [self._any() for _ in range(self._rng.randint(1, 4))]
-        return _run(scripts.together(scripts.TOGETHER if what == "together" else scripts.IN_VAIN, commands))
+        return _run(scripts.together(scripts.TOGETHER if what == "together" else scripts.FAILING, commands))
 
     def _if_same(self) -> Dialogue:
         key = self._random_commands.register()
@@ -143,7 +143,7 @@ class Dialogues:
 
     def _lock(self) -> Dialogue:
         """Get a lock, and a number that only grows; and let go of it (docs/clients.md)."""
-        key, token = self._rng.choice(MORTALS), self._random_commands.text()
+        key, token = self._rng.choice(EXPIRING_KEYS), self._random_commands.text()
         (got,) = yield (("SET", key, token, "PX", str(self._rng.randint(20, 2000)), "NX"),)
         if got == b"OK":
             yield from _run(scripts.call(scripts.IF_SAME, key, token, "INCR", COUNTERS[1]))
@@ -175,7 +175,7 @@ def _run(command: Command) -> Dialogue:
     """Run a script by its digest, and by its text when it is not known, as libraries do."""
     (answer,) = yield (command,)
     if isinstance(answer, hiredis.ReplyError) and str(answer).startswith("NOSCRIPT"):
-        yield (scripts.spelled_out(command),)
+        yield (scripts.as_eval(command),)
 
 
 def greeting() -> Dialogue:

@@ -9,7 +9,7 @@ from typing import Final, TypeAlias
 
 import hiredis
 
-from simulator.virtual.redis.client import GIVES_UP_S, Company
+from simulator.virtual.redis.client import GIVES_UP_S, ClientEnvironment
 from simulator.virtual.redis.connections import Connection
 from simulator.virtual.world.world import World
 
@@ -24,7 +24,7 @@ _Exchange: TypeAlias = Generator[str, object, None]
 class Logins:
     """Makes `rate` attempts a second while the scenario lasts, each on a new connection."""
 
-    def __init__(self, clients: Company, rate: float, rng: Random) -> None:
+    def __init__(self, clients: ClientEnvironment, rate: float, rng: Random) -> None:
         self._clients: Final = clients
         self._rate: Final = rate
         self._rng: Final = rng
@@ -86,7 +86,7 @@ class Logins:
             self._report(f"the current password {password} is refused: {reply}")
 
     def _report(self, sentence: str) -> None:
-        self._world.watch.report(CURRENT_USERS, sentence, "answers")
+        self._world.monitor.report(CURRENT_USERS, sentence, "answers")
 
     def _run(self, exchange: _Exchange) -> None:
         """Play an exchange on a new connection to any node."""
@@ -98,7 +98,7 @@ class Logins:
                 self._connections.pop(connection.number, None)
                 connection.reset()
 
-        def hear(piece: bytes | None) -> None:
+        def on_data(piece: bytes | None) -> None:
             assert connection is not None
             if piece is None:
                 end()
@@ -110,7 +110,7 @@ class Logins:
                 except StopIteration:
                     end()
 
-        connection = self._clients.connect(hear, 0.0, None)
+        connection = self._clients.connect(on_data, 0.0, None)
         if connection is not None:
             self._connections[connection.number] = connection
             connection.send(f"{next(exchange)}\r\n".encode())

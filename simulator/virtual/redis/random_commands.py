@@ -11,7 +11,7 @@ Command: TypeAlias = tuple[str, ...]
 REGISTERS: Final = 3
 """Unless the configuration names a number."""
 COUNTERS: Final = ("c0", "c1")
-MORTALS: Final = ("e0", "e1", "e2", "e3")
+EXPIRING_KEYS: Final = ("e0", "e1", "e2", "e3")
 """Keys that end, in so far as they are given a deadline."""
 
 SHORTEST_MS: Final = 50
@@ -74,13 +74,13 @@ class RandomCommands:
 
     # --- keys that end -----------------------------------------------------------------------------------------
 
-    def look_at_mortal(self) -> Command:
+    def read_expiring(self) -> Command:
         """Whether it is still there."""
-        return "GET", self._rng.choice(MORTALS)
+        return "GET", self._rng.choice(EXPIRING_KEYS)
 
-    def touch_mortal(self) -> Command:
+    def write_expiring(self) -> Command:
         """Let a key end, or not, or change what it holds until then."""
-        key, text = self._rng.choice(MORTALS), self.text()
+        key, text = self._rng.choice(EXPIRING_KEYS), self.text()
         lasts = str(round(SHORTEST_MS * (LONGEST_MS / SHORTEST_MS) ** self._rng.random()))
         commands: dict[Command, int] = {
             ("SET", key, text, "PX", lasts): 8,

@@ -20,14 +20,14 @@ return answers
 """
 """All of these commands, each behind the number of its words."""
 
-IN_VAIN: Final = TOGETHER.replace("return answers", "error('in vain')")
+FAILING: Final = TOGETHER.replace("return answers", "error('in vain')")
 """The same, and then it fails."""
 
 IF_SAME: Final = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call(unpack(ARGV, 2)) end"
 """A command, if a key holds a certain text: so locks are given back, and their holders get their numbers."""
 
 DIGESTS: Final = {
-    hashlib.sha1(text.encode(), usedforsecurity=False).hexdigest(): text for text in (TOGETHER, IN_VAIN, IF_SAME)
+    hashlib.sha1(text.encode(), usedforsecurity=False).hexdigest(): text for text in (TOGETHER, FAILING, IF_SAME)
 }
 
 Meaning: TypeAlias = tuple[Sequence[object], object]
@@ -35,12 +35,12 @@ Meaning: TypeAlias = tuple[Sequence[object], object]
 
 
 def call(text: str, key: str, *arguments: str) -> Command:
-    """Run a script that may be known; `spelled_out` if it is not."""
+    """Run a script that may be known; `as_eval` if it is not."""
     digest = next(digest for digest, known in DIGESTS.items() if known == text)
     return "EVALSHA", digest, "1", key, *arguments
 
 
-def spelled_out(command: Command) -> Command:
+def as_eval(command: Command) -> Command:
     """The same by the script's text."""
     return "EVAL", DIGESTS[command[1]], *command[2:]
 
@@ -68,7 +68,7 @@ def meant(command: Command, answer: object) -> Meaning:
 
 def maybe_done(command: Command) -> Sequence[object] | None:
     """What a script may have done of which nothing was heard; a condition may have held, or not."""
-    if text_of(command) == IN_VAIN:
+    if text_of(command) == FAILING:
         return None
     arguments = command[4:]
     return tuple(arguments[1:]) if text_of(command) == IF_SAME else tuple(_commands(arguments))

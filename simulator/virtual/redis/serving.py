@@ -30,7 +30,7 @@ def process_of(node: Node) -> str:
     return f"{node.name}.{node.incarnation}"
 
 
-class Serving:
+class RedisNodeBuilder:
     """Furnishes nodes for `clients`; times of day differ by `apart_s` at most.
 
     With `wall_clocks`, stores get cluster time. Without, each gets its own machine's time of day: that is the same
@@ -49,10 +49,10 @@ class Serving:
 
     def build(self, node: Node, runtime: Runtime, replica: Replica, to: Addresses) -> None:
         """Build store and gateway where `wire` has its place for an application."""
-        door = NodeConnections(node)
-        ServingActors(process=process_of(node), connections=door, node=StubNode())(runtime, replica, to)
-        door.gateway = to.gateway
-        self._clients.opened(door)
+        node_connections = NodeConnections(node)
+        ServingActors(process=process_of(node), connections=node_connections, node=StubNode())(runtime, replica, to)
+        node_connections.gateway = to.gateway
+        self._clients.opened(node_connections)
         if self._wall_clocks is None:
             self._tell_time((node, to))
         else:

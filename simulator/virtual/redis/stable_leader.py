@@ -14,7 +14,7 @@ from simulator.network.cluster import State
 from simulator.virtual.world.node import Node
 from simulator.virtual.world.world import World
 
-_LOOK_EVERY_S: Final = 0.1
+_POLL_INTERVAL_S: Final = 0.1
 _OF_CLIENTS: Final = frozenset({"forward", "answers"})
 """What nodes say to one another for clients is said again until it arrives."""
 _LOST_MAX: Final = 0.05
@@ -37,17 +37,17 @@ class StableLeader:
         self._leader: tuple[str, int] | None = None
         self._since = math.inf
         self._voting_since: dict[NodeId, float] = {}
-        world.at(_LOOK_EVERY_S, self._look, None)
+        world.at(_POLL_INTERVAL_S, self._poll, None)
 
     def was_there(self, at: float, asked: NodeId | None) -> bool:
         """Whether it has been so since then, and for a moment before, and still is, for who has `asked` that node."""
         since = max(self._since, self._voting_since.get(asked, math.inf) if asked in self._voters() else math.inf)
-        return since + _LOOK_EVERY_S < at and self._is_bearable() and self._leading() == self._leader
+        return since + _POLL_INTERVAL_S < at and self._faults_are_tolerable() and self._leading() == self._leader
 
-    def _look(self, _: None) -> None:
+    def _poll(self, _: None) -> None:
         world = self._world
-        world.at(world.now + _LOOK_EVERY_S, self._look, None)
-        leader = self._leading() if self._is_bearable() else None
+        world.at(world.now + _POLL_INTERVAL_S, self._poll, None)
+        leader = self._leading() if self._faults_are_tolerable() else None
         if leader is None:
             self._since = math.inf
         elif leader != self._leader:
@@ -57,21 +57,21 @@ class StableLeader:
 
     def _voters(self) -> tuple[NodeId, ...]:
         """All nodes, but where members come and go."""
-        nodes, configuration = self._world.machines.nodes, self._world.watch.configuration
+        nodes, configuration = self._world.machines.nodes, self._world.monitor.configuration
         if configuration is None:
             return tuple(nodes)
         return tuple(each.node for each in configuration.members if each.standing == "voter" and each.node in nodes)
 
     def _leading(self) -> tuple[str, int] | None:
         """The only leader, and its term, when all nodes have heard of it, and applied an entry of that term."""
-        shown = self._world.watch.replicas.items()
+        shown = self._world.monitor.replicas.items()
         leaders = [(name, replica.leadership.term) for name, replica in shown if replica.is_leading]
         nodes = self._world.machines.nodes
         if len(leaders) != 1 or not all(_serves(nodes[name], *leaders[0]) for name in self._voters()):
             return None
         return leaders[0]
 
-    def _is_bearable(self) -> bool:
+    def _faults_are_tolerable(self) -> bool:
         world, network = self._world, self._world.run.network
         faults = network.faults
         is_told = not faults.drops or (faults.drops_only in _OF_CLIENTS and faults.drops <= _LOST_MAX)

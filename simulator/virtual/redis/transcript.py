@@ -13,7 +13,7 @@ from linearizability import CHANGED, ERROR, Request
 from simulator.virtual.redis import scripts
 from simulator.virtual.redis.order import ProgramOrder
 from simulator.virtual.redis.random_commands import Command
-from simulator.virtual.redis.random_ranked import waits_s
+from simulator.virtual.redis.random_ordered import waits_s
 
 IN_ORDER: Final = "a connection is answered in the order of its requests, once each, and as the protocol has it"
 EXPLAINED: Final = "a request that can be done is answered no error but that nobody leads, or knows (docs/clients.md)"
@@ -173,7 +173,7 @@ class Transcript:
         """A script was run, and so it is known."""
         text = scripts.text_of(sent.command)
         self._known.setdefault(text, at)
-        if text == scripts.IN_VAIN:
+        if text == scripts.FAILING:
             self._report(EXPLAINED, _told(self._client, sent, answer))
             return
         asked, answered = scripts.meant(sent.command, plain(answer))
@@ -188,7 +188,7 @@ class Transcript:
             if self._known.get(text, sent.at) < sent.at:
                 self._report(STAYS_KNOWN, _told(self._client, sent, error))
             return True
-        return text == scripts.IN_VAIN and "in vain" in error
+        return text == scripts.FAILING and "in vain" in error
 
     def _refused(self, sent: Sent, error: str) -> None:
         """An error says that nothing was done, or that nobody knows; any other is one too many."""

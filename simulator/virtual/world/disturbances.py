@@ -8,7 +8,7 @@ from collections.abc import Callable
 from typing import Final, assert_never
 
 from simulator.scenarios.events import Buffers, LateTimers, Slow
-from simulator.virtual.world.schedule import Waiting
+from simulator.virtual.world.schedule import AnyMailbox
 
 _TIMER_LATE_S: Final = 0.001
 _FROM_CLIENTS: Final = (b'{"type":"get"', b'{"type":"put"')
@@ -45,7 +45,7 @@ class Disturbances:
         is_on = any(each is not None for each in (self.slow, self._late, self._buffers))
         self.until = math.inf if is_on else now + self._longest_s
 
-    def falls_asleep(self, mailbox: Waiting, slow: Slow, now: float) -> bool:
+    def falls_asleep(self, mailbox: AnyMailbox, slow: Slow, now: float) -> bool:
         """Whether the actor is not scheduled now, but later; once for each message at most."""
         if mailbox.is_rested or (slow.actor != "any" and not mailbox.name.startswith(slow.actor)):
             return False
@@ -62,7 +62,7 @@ class Disturbances:
         self.counts["rang late"] += 1
         return self._draw() * self._late.max_ms / 1000
 
-    def has_room(self, waiting: int, payload: bytes) -> bool:
+    def has_capacity(self, waiting: int, payload: bytes) -> bool:
         """Whether a socket in which so many datagrams wait takes one more; what clients send always finds room."""
         buffers = self._buffers
         if buffers is None or waiting < buffers.datagrams or payload.startswith(_FROM_CLIENTS):

@@ -11,11 +11,11 @@ from messages.consensus import HandOver
 from messages.ids import DiskId, NodeId
 from simulator.network.actions import Exit
 from simulator.network.cluster import State
-from simulator.scenarios.events import DiskError, DiskFlip, DiskFull, DiskHang, DiskMisdirect, DiskRow, Spoiling
+from simulator.scenarios.events import DiskError, DiskFault, DiskFlip, DiskFull, DiskHang, DiskMisdirect, DiskRow
 from simulator.scenarios.ids import NodeId as RunId
 from simulator.virtual.world.disk import Disk
+from simulator.virtual.world.environment import Environment
 from simulator.virtual.world.node import Node
-from simulator.virtual.world.surroundings import Surroundings
 from storage.errors import DamageError
 
 _START_S: Final = (0.1, 0.4)
@@ -46,7 +46,7 @@ class Machines:
     """Owns the processes; each incarnation of a replica is a node of its own, on a clock of its own."""
 
     def __init__(
-        self, world: Surroundings, factory: ReplicaFactory, random: Random, refused: Callable[[NodeId, Exit], None]
+        self, world: Environment, factory: ReplicaFactory, random: Random, refused: Callable[[NodeId, Exit], None]
     ) -> None:
         """`refused` is told of processes that end before they have begun."""
         virtual = world.run.config.virtual
@@ -102,7 +102,7 @@ class Machines:
             self._world, name, incarnation, clock_start=clock_start, clock_rate=clock_rate, disk=disk, back_s=back_s
         )
         self.nodes[name] = node
-        self._world.watch.enter(node)
+        self._world.monitor.enter(node)
         self._factory.build(node)
         if self._clocks == "drifting":
             self._drift(node)
@@ -142,7 +142,7 @@ class Machines:
             node.hands_over_until = self._world.now + self._transfer_s
             node.consensus.tell(HandOver(at=node.now()))
 
-    def spoil(self, name: NodeId, event: Spoiling) -> None:
+    def inject_disk_fault(self, name: NodeId, event: DiskFault) -> None:
         """Have a disk fail, or damage what is on it."""
         disk = self.disks[name]
         match event:

@@ -51,12 +51,12 @@ class Mailbox(Generic[M]):
         return isinstance(_bare(self._waiting[0]), kind)
 
 
-class WatchedMailbox(Mailbox[M]):
+class MonitoredMailbox(Mailbox[M]):
     """The mailbox of a state machine: what it is told is shown to the world's watch, as it is told."""
 
     def tell(self, message: M, /) -> None:
         """Put `message` into the mailbox."""
-        self.node.world.watch.told(self.node, _bare(message))
+        self.node.world.monitor.told(self.node, _bare(message))
         super().tell(message)
 
 

@@ -17,11 +17,11 @@ from messages.socket_reader import Datagrams
 from messages.timer import Rang
 from messages.wire import Outbound
 from simulator.virtual.world.disk import Disk
-from simulator.virtual.world.mailbox import Mailbox, WatchedMailbox
+from simulator.virtual.world.environment import Environment
+from simulator.virtual.world.mailbox import Mailbox, MonitoredMailbox
 from simulator.virtual.world.process import Process
-from simulator.virtual.world.schedule import Waiting
+from simulator.virtual.world.schedule import AnyMailbox
 from simulator.virtual.world.socket import Socket
-from simulator.virtual.world.surroundings import Surroundings
 from simulator.virtual.world.timer import VirtualTimer
 
 P = ParamSpec("P")
@@ -40,7 +40,7 @@ class Node(Process):
 
     def __init__(
         self,
-        world: Surroundings,
+        world: Environment,
         name: NodeId,
         incarnation: int,
         *,
@@ -52,7 +52,7 @@ class Node(Process):
         super().__init__(
             world, name, incarnation, clock_start=clock_start, clock_rate=clock_rate, disk=disk, back_s=back_s
         )
-        self._mailboxes: Final[dict[str, Waiting]] = {}
+        self._mailboxes: Final[dict[str, AnyMailbox]] = {}
         self._timers: Final[list[VirtualTimer]] = []
         self._socket: Socket
 
@@ -79,7 +79,7 @@ class Node(Process):
         mailbox = Mailbox(self, name, built)
         if isinstance(seen, StateMachine | Store):
             self.state_machine = seen
-            mailbox = WatchedMailbox(self, name, built)
+            mailbox = MonitoredMailbox(self, name, built)
         self._mailboxes[name] = mailbox
         return mailbox
 
@@ -118,7 +118,7 @@ class Node(Process):
 
     def transmit(self, message: Outbound, stamp: int) -> None:
         """What is behind the port Datagrams of a node that is recorded."""
-        self.world.watch.sent(self, message)
+        self.world.monitor.sent(self, message)
         self.world.sent(self, stamped(encode(message), stamp))
 
     def arrive(self, payload: bytes) -> None:

@@ -27,14 +27,14 @@ from messages.members import (
 from messages.versions import FIRST, NEWEST
 from simulator.scenarios.events import ChangeMembers as ChangeMembersAt
 from simulator.scenarios.events import MemberChange
+from simulator.virtual.world.environment import Environment
 from simulator.virtual.world.node import Node
-from simulator.virtual.world.surroundings import Surroundings
 
 _AGAIN_S: Final = (0.02, 0.3)
 """Whoever waits for a change asks again within this, from - to."""
 _KNOWN_S: Final = 1.0
 """Replicas hear so often what the others know."""
-_NOBODY_YET: Final = Configuration(members=(), next=0)
+_NO_MEMBERS: Final = Configuration(members=(), next=0)
 
 
 class Machines(Protocol):
@@ -46,7 +46,7 @@ class Machines(Protocol):
 
 
 @dataclass(slots=True)
-class _Wish:
+class _PendingChange:
     number: int
     change: MemberChange
     replica: NodeId | None
@@ -63,7 +63,7 @@ class Operator:
 
     def __init__(
         self,
-        world: Surroundings,
+        world: Environment,
         machines: Machines,
         names: tuple[NodeId, ...],
         founders: int,
@@ -76,14 +76,14 @@ class Operator:
         self._machines: Final = machines
         self._names: Final = names
         self._draw: Final = draw
-        self._papers: Final[dict[NodeId, Configuration]] = dict.fromkeys(names[:founders], self._founded)
+        self._committed: Final[dict[NodeId, Configuration]] = dict.fromkeys(names[:founders], self._founded)
         self.counted_by: Final[dict[NodeId, Configuration]] = {}
         """Which configuration counts for each node, committed or not, as it said last."""
-        self._wishes: Final[dict[int, _Wish]] = {}
-        self._joining: Final[deque[_Wish]] = deque()
+        self._pending: Final[dict[int, _PendingChange]] = {}
+        self._joining: Final[deque[_PendingChange]] = deque()
         """One at a time; the others wait here."""
         self._numbers: Final = count(1)
-        world.watch.configuration = self._founded
+        world.monitor.configuration = self._founded
         self._is_upgraded: Final = any(
             isinstance(event, ChangeMembersAt) and event.change == "upgrade" for event in world.run.config.all_events
         )
@@ -94,11 +94,11 @@ class Operator:
     @property
     def is_waiting(self) -> bool:
         """Whether anything that was asked for is neither done nor refused."""
-        return bool(self._wishes)
+        return bool(self._pending)
 
     def known_to(self, name: NodeId) -> Configuration:
         """What that node knows to be committed; who has not joined yet knows nothing."""
-        return self._papers.get(name, _NOBODY_YET)
+        return self._committed.get(name, _NO_MEMBERS)
 
     def noted_by(self, name: NodeId) -> Configuration:
         """With what a process of that node begins."""
@@ -127,50 +127,50 @@ class Operator:
 
     def wants(self, change: MemberChange, replica: NodeId | None) -> None:
         """Ask for it from now on."""
-        wish = _Wish(next(self._numbers), change, replica)
+        pending = _PendingChange(next(self._numbers), change, replica)
         if change in {"join", "learn", "replace"}:
-            self._joining.append(wish)
+            self._joining.append(pending)
             if len(self._joining) > 1:
                 return
-        self._wishes[wish.number] = wish
-        self._ask(wish)
+        self._pending[pending.number] = pending
+        self._ask(pending)
 
     # --- asking ------------------------------------------------------------------------------------------------
 
-    def _ask(self, wish: _Wish) -> None:
+    def _ask(self, pending: _PendingChange) -> None:
         """Tell whoever seems to lead; somebody else, now and then, who will say that he does not."""
-        if wish.number not in self._wishes:
+        if pending.number not in self._pending:
             return
         least, most = _AGAIN_S
-        self._world.at(self._world.now + least + self._draw() * (most - least), self._ask, wish)
-        shown = self._world.watch.replicas
+        self._world.at(self._world.now + least + self._draw() * (most - least), self._ask, pending)
+        shown = self._world.monitor.replicas
         nodes = [node for node in self._machines.nodes.values() if not node.is_dead and not node.is_paused]
         leading = [node for node in nodes if shown[node.name].is_leading and self._draw() < 0.9] or nodes
         if not leading:
             return
         node = leading[int(self._draw() * len(leading))]
-        if wish.change == "transfer" and wish.replica is not None:
-            node.consensus.tell(HandOver(at=node.now(), to=wish.replica))
-            self._end(wish)
-        elif wish.change == "upgrade":
-            node.consensus.tell(Upgrade(number=wish.number, at=node.now()))
-        elif (message := self._message(wish, node.now())) is None:
-            self._end(wish)
+        if pending.change == "transfer" and pending.replica is not None:
+            node.consensus.tell(HandOver(at=node.now(), to=pending.replica))
+            self._end(pending)
+        elif pending.change == "upgrade":
+            node.consensus.tell(Upgrade(number=pending.number, at=node.now()))
+        elif (message := self._message(pending, node.now())) is None:
+            self._end(pending)
         else:
             node.consensus.tell(message)
 
-    def _message(self, wish: _Wish, at: Instant) -> ChangeMembers | None:
+    def _message(self, pending: _PendingChange, at: Instant) -> ChangeMembers | None:
         """What to ask for; None where there is nobody whom it could be about."""
-        number, replica = wish.number, wish.replica
-        match wish.change:
+        number, replica = pending.number, pending.replica
+        match pending.change:
             case "join" | "learn" | "replace":
-                if (name := self._newcomer(wish)) is None:
+                if (name := self._newcomer(pending)) is None:
                     return None
                 return Join(
                     number=number,
                     disk=f"{name}-1",
                     address=f"{name}:1",
-                    votes=wish.change != "learn",
+                    votes=pending.change != "learn",
                     replaces=replica,
                     at=at,
                     knows=self.release_of(self._machines.nodes[name]) if name in self._machines.nodes else FIRST,
@@ -186,20 +186,20 @@ class Operator:
             case "transfer" | "upgrade":
                 return None
             case _:
-                assert_never(wish.change)
+                assert_never(pending.change)
 
-    def _newcomer(self, wish: _Wish) -> NodeId | None:
+    def _newcomer(self, pending: _PendingChange) -> NodeId | None:
         """The replica that is to join; None where there is none left, or where it has joined and was removed."""
-        configuration = self._world.watch.configuration
+        configuration = self._world.monitor.configuration
         assert configuration is not None
-        if wish.newcomer is None and configuration.next < len(self._names):
-            wish.newcomer = self._names[configuration.next]
-        is_next = wish.newcomer in self._names[configuration.next : configuration.next + 1]
-        is_member = any(member.node == wish.newcomer for member in configuration.members)
-        return wish.newcomer if is_next or is_member else None
+        if pending.newcomer is None and configuration.next < len(self._names):
+            pending.newcomer = self._names[configuration.next]
+        is_next = pending.newcomer in self._names[configuration.next : configuration.next + 1]
+        is_member = any(member.node == pending.newcomer for member in configuration.members)
+        return pending.newcomer if is_next or is_member else None
 
     def _learner(self) -> NodeId | None:
-        configuration = self._world.watch.configuration
+        configuration = self._world.monitor.configuration
         assert configuration is not None
         return next((member.node for member in configuration.members if member.standing == "learner"), None)
 
@@ -210,20 +210,20 @@ class Operator:
         if isinstance(message, Configured):
             self.counted_by[node.name] = message.configuration
             if message.is_committed:
-                self._papers[node.name] = message.configuration
-        elif isinstance(message, Ruled) and message.ruling in {"done", "refused"} and message.number in self._wishes:
-            self._end(self._wishes[message.number])
+                self._committed[node.name] = message.configuration
+        elif isinstance(message, Ruled) and message.ruling in {"done", "refused"} and message.number in self._pending:
+            self._end(self._pending[message.number])
 
-    def _end(self, wish: _Wish) -> None:
-        del self._wishes[wish.number]
-        if self._joining and self._joining[0] is wish:
+    def _end(self, pending: _PendingChange) -> None:
+        del self._pending[pending.number]
+        if self._joining and self._joining[0] is pending:
             self._joining.popleft()
             if self._joining:
-                self._wishes[self._joining[0].number] = self._joining[0]
+                self._pending[self._joining[0].number] = self._joining[0]
                 self._ask(self._joining[0])
 
 
-class Ear:
+class OperatorAddress:
     """What a node's `superior` is here."""
 
     def __init__(self, operator: Operator, node: Node) -> None:

@@ -12,8 +12,8 @@ from messages.ids import Instant, LogIndex, NodeId
 from messages.log_store import Append, Flush, SaveHardState
 from simulator.virtual.world.disk import Disk
 from simulator.virtual.world.disk_storage import DiskStorage
-from simulator.virtual.world.schedule import Waiting
-from simulator.virtual.world.surroundings import Surroundings
+from simulator.virtual.world.environment import Environment
+from simulator.virtual.world.schedule import AnyMailbox
 
 _COMMIT_S: Final = 0.02
 """So long a transaction takes at most; an eighth of that in the median, and a quarter on average."""
@@ -31,7 +31,7 @@ class Process:
 
     def __init__(
         self,
-        world: Surroundings,
+        world: Environment,
         name: NodeId,
         incarnation: int,
         *,
@@ -47,7 +47,7 @@ class Process:
         self.clock: Final = LogicalClock() if disk is None else disk.begin_clock(self.date_s())
         self.is_dead = False
         self.is_paused = False
-        self.stood_still_at = 0.0
+        self.resumed_at = 0.0
         """When it last went on after a pause."""
         self.hands_over_until = 0.0
         """By when it will have said what came of it that it was told to hand over what it leads."""
@@ -60,8 +60,8 @@ class Process:
         self._clock_rate = clock_rate
         self._stopped_clock: Instant | None = None
         """The reading of its clock during a pause that stops it."""
-        self._parked: list[Waiting] = []
-        self._hung: list[Waiting] = []
+        self._parked: list[AnyMailbox] = []
+        self._hung: list[AnyMailbox] = []
         self._to_do: list[Callable[[], None]] = []
 
     @property
@@ -103,18 +103,18 @@ class Process:
         if stops_clock:
             self._stopped_clock = self.now()
 
-    def park(self, mailbox: Waiting) -> None:
+    def park(self, mailbox: AnyMailbox) -> None:
         """It stands still, and this actor would have been next."""
         self._parked.append(mailbox)
 
-    def is_hung(self, mailbox: Waiting) -> bool:
+    def is_hung(self, mailbox: AnyMailbox) -> bool:
         """Whether this actor waits for a disk that hangs; it is kept until that is over."""
         if self.disk is None or not self.disk.hangs:
             return False
         self._hung.append(mailbox)
         return True
 
-    def begins_commit(self, mailbox: Waiting, draw: Callable[[], float]) -> bool:
+    def begins_commit(self, mailbox: AnyMailbox, draw: Callable[[], float]) -> bool:
         """Whether this actor is about to write to the disk, and waits for it, once for each time; until `wakes_at`.
 
         Meanwhile nothing of it is durable, and if the process ends, all of it may be, or nothing.
@@ -152,7 +152,7 @@ class Process:
     def resume(self) -> None:
         """Go on as if nothing had been."""
         self.is_paused = False
-        self.stood_still_at = self.world.now
+        self.resumed_at = self.world.now
         self.world.ready.extend(self._parked)
         self._parked.clear()
         to_do, self._to_do = self._to_do, []

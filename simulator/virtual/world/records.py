@@ -15,7 +15,7 @@ _OWNING: Final = ("h", "u", "z", "l")
 """What begins the record of a hash or a set, which ends with its owner."""
 
 
-class Held(NamedTuple):
+class StoredValue(NamedTuple):
     """What is under a key: a text, or what a hash or a set has: fields with their texts, or members with nothing."""
 
     type: str
@@ -67,7 +67,7 @@ class Records:
         """As they are now."""
         return self._records
 
-    def under(self, key: str) -> Held | None:
+    def under(self, key: str) -> StoredValue | None:
         """All that is to be said of a key in database 0; None when there is none."""
         generation = self._records.get(f"{_GENERATION}0", "0")
         content = self._records.get(f"{_KEY}0.{generation}/{key}")
@@ -75,7 +75,7 @@ class Records:
             return None
         number, deadline, text = content.split(":", 2)
         if not content.startswith(_OWNING):
-            return Held(number[0], deadline, text, {})
+            return StoredValue(number[0], deadline, text, {})
         prefix = f"{_MEMBER}0.{generation}/{text}/"
         members = {name.removeprefix(prefix): held for name, held in self._records.items() if name.startswith(prefix)}
-        return Held(number[0], deadline, "", members)
+        return StoredValue(number[0], deadline, "", members)

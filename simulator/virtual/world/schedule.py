@@ -27,17 +27,17 @@ class Schedulable(Protocol):
     def is_paused(self) -> bool:
         """Whether it stands still."""
 
-    def park(self, mailbox: Waiting) -> None:
+    def park(self, mailbox: AnyMailbox) -> None:
         """It stands still, and this actor would have been next."""
 
-    def is_hung(self, mailbox: Waiting) -> bool:
+    def is_hung(self, mailbox: AnyMailbox) -> bool:
         """Whether this actor waits for a disk that hangs; it is kept until that is over."""
 
-    def begins_commit(self, mailbox: Waiting, draw: Callable[[], float]) -> bool:
+    def begins_commit(self, mailbox: AnyMailbox, draw: Callable[[], float]) -> bool:
         """Whether this actor is about to write to the disk, and waits for it until `wakes_at`."""
 
 
-class Waiting(Protocol):
+class AnyMailbox(Protocol):
     """A mailbox, whatever its messages are."""
 
     name: str
@@ -69,7 +69,7 @@ class Schedule:
 
     def __init__(self) -> None:
         self.now = 0.0
-        self.ready: Final[list[Waiting]] = []
+        self.ready: Final[list[AnyMailbox]] = []
         self._events: Final[list[tuple[float, int, Callable[[object], None], object]]] = []
         self._order: Final = count()
 

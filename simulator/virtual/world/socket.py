@@ -31,7 +31,7 @@ class Socket:
     def put(self, payload: bytes) -> None:
         """Take a datagram, or lose it."""
         world = self.node.world
-        if world.disturbances.has_room(len(self._waiting), payload):
+        if world.disturbances.has_capacity(len(self._waiting), payload):
             self._waiting.append(payload)
             if not self._is_ready:
                 self._is_ready = True

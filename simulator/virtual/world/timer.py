@@ -29,15 +29,15 @@ class VirtualTimer:
         self._serial += 1
         self._alarm = due, epoch
         node = self._node
-        node.world.at(node.time_of(due) + node.world.disturbances.lateness_s(), self._ring, (self._serial, due, epoch))
+        node.world.at(node.time_of(due) + node.world.disturbances.lateness_s(), self._fire, (self._serial, due, epoch))
 
-    def _ring(self, alarm: tuple[int, Instant, int]) -> None:
+    def _fire(self, alarm: tuple[int, Instant, int]) -> None:
         """Tell the owner, unless the alarm was replaced; a node that stands still rings when it goes on."""
         serial, due, epoch = alarm
         if serial != self._serial or self._node.is_dead:
             return
         if self._node.is_paused:
-            self._node.when_resumed(lambda: self._ring(alarm))
+            self._node.when_resumed(lambda: self._fire(alarm))
         else:
             self._alarm = None
             self._owner.tell(Rang(epoch=epoch, at=max(self._node.now(), due)))

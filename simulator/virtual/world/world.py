@@ -31,12 +31,12 @@ from simulator.scenarios.config import Virtual
 from simulator.scenarios.events import Buffers, LateTimers, Slow
 from simulator.scenarios.ids import NodeId as RunId
 from simulator.virtual.world.disk import DiskError
+from simulator.virtual.world.environment import Environment
 from simulator.virtual.world.machines import Machines, ReplicaFactory
+from simulator.virtual.world.monitor import Step
 from simulator.virtual.world.operator import Operator
-from simulator.virtual.world.played import Finding
-from simulator.virtual.world.schedule import Schedulable, Waiting
-from simulator.virtual.world.surroundings import Surroundings
-from simulator.virtual.world.watch import Step
+from simulator.virtual.world.result import Finding
+from simulator.virtual.world.schedule import AnyMailbox, Schedulable
 from storage.errors import DamageError
 
 ASSERTIONS: Final = "every actor's assertions hold"
@@ -45,18 +45,18 @@ COMES_TO_REST: Final = "actors come to rest: they do not tell one another for ev
 _STEPS_AT_ONCE_MAX: Final = 200_000
 
 
-class Judge(Protocol):
+class WorldCheck(Protocol):
     """Who looks at a world while it is played."""
 
     @property
-    def is_to_be_awaited(self) -> bool:
+    def needs_more_time(self) -> bool:
         """Whether the run goes on beyond its time, for something is still to be seen."""
 
     def conclude(self) -> None:
         """The run is over, and nothing was found: judge what can only be judged as a whole."""
 
 
-class World(Surroundings):
+class World(Environment):
     """Drives one run: the replicas' actors, the time, and what the run asks for.
 
     `factory` builds the actors of each node. `play` ends when the run is over, or as soon as anything broke a rule;
@@ -89,13 +89,13 @@ class World(Surroundings):
         self._steps_max = min(_STEPS_AT_ONCE_MAX, self._last_step)
         """Time must have passed by this step, or all is over."""
         self._ends_at: Final = ends_at
-        self.judge: Judge
+        self.world_check: WorldCheck
         self.operator: Operator | None = None
         """Where members come and go."""
 
-    def be_judged(self, judge: Judge, events_until: float) -> None:
-        """Be looked at by `judge`; behind `events_until`, machines do at once what they have to do."""
-        self.judge = judge
+    def attach_check(self, world_check: WorldCheck, events_until: float) -> None:
+        """Be looked at by `world_check`; behind `events_until`, machines do at once what they have to do."""
+        self.world_check = world_check
         self.at(events_until, self._end_haste, None)
         self.at(self._ends_at, self._end_unless_awaited, None)
 
@@ -103,7 +103,7 @@ class World(Surroundings):
 
     def play(self) -> None:
         """Play the run to its end, or to the first finding."""
-        run, ready, findings, draw = self.run, self.ready, self.watch.findings, self._draw
+        run, ready, findings, draw = self.run, self.ready, self.monitor.findings, self._draw
         while not (run.over or findings):
             if ready and not (self._haste and draw() < self._haste):
                 self._step()
@@ -112,8 +112,8 @@ class World(Surroundings):
         if findings:
             self._stop(findings[0])
         elif not self.is_cut_short:
-            self.watch.conclude()
-            self.judge.conclude()
+            self.monitor.conclude()
+            self.world_check.conclude()
 
     def _stop(self, first: Finding) -> None:
         """What follows upon a broken rule tells nothing."""
@@ -141,25 +141,25 @@ class World(Surroundings):
         else:
             self._take(node, mailbox)
 
-    def _has_to_wait(self, node: Schedulable, mailbox: Waiting) -> bool:
+    def _has_to_wait(self, node: Schedulable, mailbox: AnyMailbox) -> bool:
         """Whether its actor takes nothing before `wakes_at`: it is not scheduled, or its disk is at work."""
         slow = self.disturbances.slow
         is_asleep = slow is not None and self.disturbances.falls_asleep(mailbox, slow, self.now)
         return is_asleep or (mailbox.needs_disk and node.begins_commit(mailbox, self._draw))
 
-    def _wake(self, mailbox: Waiting) -> None:
+    def _wake(self, mailbox: AnyMailbox) -> None:
         mailbox.is_rested = True
         self.ready.append(mailbox)
 
-    def _take(self, node: Schedulable, mailbox: Waiting) -> None:
+    def _take(self, node: Schedulable, mailbox: AnyMailbox) -> None:
         """A step: one message is handled."""
         if self.steps >= self._steps_max:
             self._stand()
             return
         self.steps += 1
-        watch = self.watch
-        watch.step = Step(self.steps)
-        watch.acting = mailbox.name
+        monitor = self.monitor
+        monitor.step = Step(self.steps)
+        monitor.acting = mailbox.name
         mailbox.is_rested = False
         told = len(self.ready)
         try:
@@ -168,21 +168,21 @@ class World(Surroundings):
             self._fail(node, mailbox.name, error)
         if self._outbox:
             self._send_all()
-        watch.look()
-        if watch.findings:
+        monitor.check()
+        if monitor.findings:
             self._complete(node, [mailbox for mailbox in self.ready[told:] if mailbox.node is node])
 
-    def _complete(self, node: Schedulable, told_to: Iterable[Waiting]) -> None:
+    def _complete(self, node: Schedulable, told_to: Iterable[AnyMailbox]) -> None:
         """What was told in the step that broke a rule is taken, for its trail to show that; what follows is no finding.
 
         Nothing leaves the node any more.
         """
-        found = len(self.watch.findings)
+        found = len(self.monitor.findings)
         with suppress(Exception):
             for mailbox in () if node.is_dead else dict.fromkeys(told_to):
                 for _ in range(mailbox.told):
                     mailbox.take()
-        del self.watch.findings[found:]
+        del self.monitor.findings[found:]
         self._outbox.clear()
 
     def _stand(self) -> None:
@@ -192,7 +192,7 @@ class World(Surroundings):
             self.end()
         else:
             sentence = f"{_STEPS_AT_ONCE_MAX} messages were taken at {self.now:.3f} s"
-            self.watch.report(COMES_TO_REST, sentence, "liveness")
+            self.monitor.report(COMES_TO_REST, sentence, "liveness")
 
     def _fail(self, node: Schedulable, actor: str, error: Exception) -> None:
         """A node that fails is a finding, whatever follows; what it sent before has left."""
@@ -201,7 +201,7 @@ class World(Surroundings):
             self._perform(self.run.exited(self.now, RunId(node.name), self.machines.fail(node.name, error)))
             return
         sentence = f"{actor} of {node.name} raises {type(error).__name__}: {error} ({_place_of(error)})"
-        self.watch.report(ASSERTIONS, sentence, "assertions")
+        self.monitor.report(ASSERTIONS, sentence, "assertions")
         how = self.machines.fail(node.name, error)
         self._perform(self.run.exited(self.now, RunId(node.name), how))
 
@@ -223,13 +223,13 @@ class World(Surroundings):
 
     def _end_unless_awaited(self, _: None) -> None:
         """The run's own time is over: it goes on only to see whether all settles."""
-        if not self.judge.is_to_be_awaited:
+        if not self.world_check.needs_more_time:
             self.end()
 
     def _move_to(self, time: float) -> None:
         if time > self.now:
             self._steps_max = min(self.steps + _STEPS_AT_ONCE_MAX, self._last_step)
-            self.now = self.watch.now = time
+            self.now = self.monitor.now = time
 
     # --- what nodes ask ----------------------------------------------------------------------------------------
 
@@ -280,7 +280,7 @@ class World(Surroundings):
         if isinstance(action, Wipe):
             self.machines.wipe(NodeId(action.replica))
         else:
-            self.machines.spoil(NodeId(action.replica), action.event)
+            self.machines.inject_disk_fault(NodeId(action.replica), action.event)
 
     def _disturb(self, event: Slow | LateTimers | Buffers | None) -> None:
         self.disturbances.set(event, self.now)
@@ -295,7 +295,7 @@ class World(Surroundings):
 
     def model(self) -> Mapping[str, str]:
         """What the committed log makes of an empty map (Raft §2)."""
-        return self.watch.model
+        return self.monitor.model
 
     def end(self) -> None:
         """Nothing more will happen, or matter: the run need not go on."""

@@ -22,7 +22,7 @@ from simulator.scenarios.events import (
     Restart,
     Resume,
 )
-from simulator.virtual.world.played import Checker, Finding, Played
+from simulator.virtual.world.result import Checker, Finding, RunResult
 from tests.simulator import stage
 
 SAFE = "at most one leader in a term"
@@ -85,7 +85,7 @@ class Replayed:
 
     def __call__(
         self, config: Config, seed: int, *, scenario: str = "", trails: Path | None = None, steps_max: int | None = None
-    ) -> Played:
+    ) -> RunResult:
         self.configs.append(config)
         if trails is not None:
             self.trails.append(trails)
@@ -94,7 +94,7 @@ class Replayed:
         steps = round((config.start_wait + end) * 30 * config.replicas)
         if steps_max is not None and steps > steps_max:
             at, steps = None, steps_max
-        return Played(
+        return RunResult(
             scenario=scenario,
             config=config,
             seed=seed,

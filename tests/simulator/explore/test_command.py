@@ -21,7 +21,7 @@ from simulator.explore.campaign.batches import CRASHED, SeedBatch, run_batch
 from simulator.explore.campaign.workers import Work
 from simulator.explore.generation.generator import generate_scenario
 from simulator.scenarios.config import Config
-from simulator.virtual import Finding, Played, play
+from simulator.virtual import Finding, RunResult, simulate
 from tests.layout import ROOT
 from tests.simulator.explore.players import BROKEN, Handmade, pretend
 
@@ -149,23 +149,23 @@ def _interrupt_at_the_third_lot(batch: SeedBatch) -> batches.BatchResult:
     return pretend(batch)
 
 
-def playing(findings: tuple[Finding, ...]) -> Callable[..., Played]:
+def playing(findings: tuple[Finding, ...]) -> Callable[..., RunResult]:
     """Playing as it is, but for what is found."""
 
-    def play_so(config: Config, seed: int, *, scenario: str = "", trails: Path | None = None) -> Played:
+    def play_so(config: Config, seed: int, *, scenario: str = "", trails: Path | None = None) -> RunResult:
         if trails is not None:
             (trails / "0000.jsonl").write_text("{}\n")
         short = Config(lifetime=5, replicas=3, requests=2, start_wait=3, mix=0)
-        return replace(play(short, seed, scenario=scenario), findings=findings)
+        return replace(simulate(short, seed, scenario=scenario), findings=findings)
 
     return play_so
 
 
 def test_a_seed_for_which_the_simulator_itself_raises_is_a_failure(monkeypatch: pytest.MonkeyPatch) -> None:
-    def raises(config: Config, seed: int, *, scenario: str = "", trails: Path | None = None) -> Played:
+    def raises(config: Config, seed: int, *, scenario: str = "", trails: Path | None = None) -> RunResult:
         raise ArithmeticError(f"{seed} is not lucky")
 
-    monkeypatch.setattr(batches, "play", raises)
+    monkeypatch.setattr(batches, "simulate", raises)
     played = run_batch(SeedBatch(seeds=range(3, 5)))
     assert [each.findings[0].rule for each in played.results] == [CRASHED, CRASHED]
     assert played.results[0].findings[0].sentence.startswith("ArithmeticError: 3 is not lucky (test_command.py, line ")
@@ -174,7 +174,7 @@ def test_a_seed_for_which_the_simulator_itself_raises_is_a_failure(monkeypatch: 
 def test_the_first_failure_is_played_again_for_its_trails(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(batches, "play", playing((BROKEN,)))
+    monkeypatch.setattr(batches, "simulate", playing((BROKEN,)))
     monkeypatch.setattr(command, "Processes", lambda jobs: Quick(run_batch))
     trails = tmp_path / "runs"
     assert main([*EASY, "--trails", str(trails)]) == 1
@@ -218,7 +218,7 @@ def test_seeds_are_really_played_and_the_report_is_written(tmp_path: Path, capsy
 
 def test_a_seed_comes_to_the_same_wherever_it_is_played() -> None:
     (here,) = run_batch(SeedBatch(seeds=range(3, 4))).results
-    again = play(generate_scenario(3), 3, scenario="random")
+    again = simulate(generate_scenario(3), 3, scenario="random")
     assert (here.steps, here.virtual_s, here.events, here.faults, here.findings) == (
         again.steps,
         again.virtual_s,

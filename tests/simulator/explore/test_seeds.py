@@ -9,7 +9,7 @@ from typing import Final
 import pytest
 
 from simulator.explore.generation.generator import generate_scenario
-from simulator.virtual import Finding, play
+from simulator.virtual import Finding, simulate
 
 SEEDS: Final = range(int(os.environ.get("EXPLORE_SEEDS", "200")))
 EVENTS: Final[dict[int, Mapping[str, int]]] = {}
@@ -18,7 +18,7 @@ EVENTS: Final[dict[int, Mapping[str, int]]] = {}
 
 def findings_of(seed: int) -> tuple[Finding, ...]:
     """Play the scenario of a seed; what is wrong."""
-    played = play(generate_scenario(seed), seed)
+    played = simulate(generate_scenario(seed), seed)
     EVENTS[seed] = played.events
     return played.findings
 

@@ -15,7 +15,7 @@ from simulator.explore.shrinking.validity import liveness_obstacles
 from simulator.scenarios.config import Config, LateStart, Redis, Virtual
 from simulator.scenarios.events import CutLink, Heal, KillLeader, PartHard, PartOneway, Pause, Resume
 from simulator.scenarios.limits import problems
-from simulator.virtual.world.played import Played
+from simulator.virtual.world.result import RunResult
 from tests.simulator.explore.shrinking_stage import LIVE, SAFE, Replayed, has, lavish
 
 SEED = 77
@@ -199,7 +199,7 @@ def test_gains_are_told_with_the_steps_before_and_after() -> None:
 
 
 def test_an_exception_of_the_simulator_is_shrunk_too() -> None:
-    def breaks(config: Config, _: int, *, steps_max: int | None = None) -> Played:
+    def breaks(config: Config, _: int, *, steps_max: int | None = None) -> RunResult:
         if has(config, Pause):
             raise KeyError("0005")
         return Replayed(lambda *_: None)(config, 1, steps_max=steps_max)

@@ -10,7 +10,7 @@ from simulator.recording.network_trail import NetworkTrail
 from simulator.report.report import Report
 from simulator.scenarios.built_in import SCENARIOS
 from simulator.scenarios.events import Delay, Duplicate, Reorder, Restart
-from simulator.virtual.playing import play
+from simulator.virtual.runner import simulate
 from tests.simulator.stage import Stage, config
 from trail.network import events
 from trail.network.reader import lines_of
@@ -33,13 +33,13 @@ def of(kind, found):
 def recorded(tmp_path_factory):
     """A run with loss, delays, duplicates and a restart: its report, and its trail."""
     directory = tmp_path_factory.mktemp("run")
-    report: Report = play(RESTLESS, 7, trails=directory).report
+    report: Report = simulate(RESTLESS, 7, trails=directory).report
     return report, told(directory)
 
 
 def test_a_run_is_the_same_with_its_record_and_without(recorded):
     report, _ = recorded
-    assert play(RESTLESS, 7).report == replace(report, trail="")
+    assert simulate(RESTLESS, 7).report == replace(report, trail="")
 
 
 def test_it_counts_what_the_report_counts(recorded):

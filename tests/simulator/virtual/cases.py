@@ -21,11 +21,11 @@ from messages.ids import NodeId
 from simulator.run.run import Run
 from simulator.scenarios.config import Config, Virtual
 from simulator.scenarios.events import Duplicate, Heal, LateTimers, PartHard, PartStar, Reorder, Restart, Slow
-from simulator.virtual import play
+from simulator.virtual import simulate
+from simulator.virtual.checks.cluster_checks import ClusterChecks
 from simulator.virtual.factory import RecordedFactory
-from simulator.virtual.judging.judges import Judges
+from simulator.virtual.world.monitored_storage import MonitoredStorage
 from simulator.virtual.world.node import Node
-from simulator.virtual.world.watched_storage import WatchedStorage
 from simulator.virtual.world.world import World
 
 Case: TypeAlias = Callable[[Path], str]
@@ -73,7 +73,7 @@ FORGETFUL: Final = Config(
 """Replicas that come back without a memory, soon enough to vote again: it breaks Raft's rules with most seeds."""
 
 
-class FullStorage(WatchedStorage):
+class FullStorage(MonitoredStorage):
     """A storage that has room for so many entries."""
 
     def __init__(self, node: Node, room: int) -> None:
@@ -101,15 +101,15 @@ def full(trails: Path) -> str:
     run = Run(config, SEED)
     factory = ShortOfSpace(tuple(NodeId(name) for name in run.cluster.replicas), Settings(), SEED, trails)
     world = World(run, Settings(), factory, Random(f"{SEED}/world"))
-    Judges(world)
+    ClusterChecks(world)
     world.play()
     factory.close()
-    return repr((world.watch.findings, world.steps, world.now, factory.events()))
+    return repr((world.monitor.findings, world.steps, world.now, factory.events()))
 
 
 def whole(config: Config) -> Case:
     """A run that is played as any other."""
-    return lambda trails: repr(play(config, SEED, scenario="case", trails=trails))
+    return lambda trails: repr(simulate(config, SEED, scenario="case", trails=trails))
 
 
 CASES: Final[dict[str, Case]] = {

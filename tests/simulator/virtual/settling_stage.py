@@ -18,7 +18,7 @@ from messages.socket_reader import Datagrams
 from messages.state_machine import Apply
 from messages.wire import Get, GetOk, Redirect
 from simulator.scenarios.events import AnyEvent
-from simulator.virtual.judging.convergence import SETTLES
+from simulator.virtual.checks.convergence import SETTLES
 from simulator.virtual.world.node import Node
 from simulator.virtual.world.world import World
 from tests.actors.probes import AuditProbe, Probe, Wire
@@ -45,7 +45,7 @@ class Cluster:
         """Who sends whom nothing."""
         asked = msgspec.structs.replace(config(*events), mix=1.0, end_wait=ENDS_AT - 3.0, burst=burst)
         self.world: Final = world(Probes(self._furnish), asked, settings=settings)
-        self.watch: Final = self.world.watch
+        self.monitor: Final = self.world.monitor
 
     def _furnish(self, node: Node) -> None:
         node.spawn(
@@ -77,19 +77,19 @@ class Cluster:
     def elects(self, leader: NodeId, term: int, *voters: NodeId) -> None:
         """Some replicas are in a term, and one of them leads it."""
         for name in (leader, *voters):
-            self.watch.saved(self.world.machines.nodes[name], Term(term), leader)
-        self.watch.said(self.world.machines.nodes[leader], "role.changed", {"role": "leader", "term": term})
+            self.monitor.saved(self.world.machines.nodes[name], Term(term), leader)
+        self.monitor.said(self.world.machines.nodes[leader], "role.changed", {"role": "leader", "term": term})
 
     def stores(self, *names: NodeId) -> None:
         """Replicas store an entry, and commit it."""
         for name in names:
-            self.watch.appended(self.world.machines.nodes[name], (no_op(Term(1)),))
+            self.monitor.appended(self.world.machines.nodes[name], (no_op(Term(1)),))
         for name in names:
             self.commits(name)
 
     def commits(self, name: NodeId) -> None:
         """A replica applies the entry that it stores."""
-        self.watch.told(self.world.machines.nodes[name], Apply(first=index(1), entries=(no_op(Term(1)),)))
+        self.monitor.told(self.world.machines.nodes[name], Apply(first=index(1), entries=(no_op(Term(1)),)))
         self.applies(name, no_op(Term(1)))
 
     def applies(self, name: NodeId, entry: Entry) -> None:
@@ -100,7 +100,7 @@ class Cluster:
         """Everybody sends everybody something, now and every tenth of a second."""
         for src, dst in permutations(NAMES, 2):
             if dst not in self.silent_towards and (src, dst) not in self.silent:
-                self.watch.sent_at[src, dst] = self.world.now
+                self.monitor.sent_at[src, dst] = self.world.now
         self.at(self.world.now + 0.1, self._send_heartbeats)
 
     def agrees(self) -> None:
@@ -117,8 +117,8 @@ class Cluster:
 
     def found(self) -> list[tuple[str, str]]:
         """The findings' rules and sentences."""
-        assert {finding.checker for finding in self.watch.findings} <= {"liveness"}, self.watch.findings
-        return [(finding.rule, finding.sentence) for finding in self.watch.findings]
+        assert {finding.checker for finding in self.monitor.findings} <= {"liveness"}, self.monitor.findings
+        return [(finding.rule, finding.sentence) for finding in self.monitor.findings]
 
 
 def _answer(me: NodeId, get: Get) -> GetOk | Redirect:

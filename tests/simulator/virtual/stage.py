@@ -16,7 +16,7 @@ from simulator.run.run import Run
 from simulator.scenarios.config import Config, Virtual
 from simulator.scenarios.events import AnyEvent
 from simulator.scenarios.ids import NodeId as RunId
-from simulator.virtual.judging.judges import Judges
+from simulator.virtual.checks.cluster_checks import ClusterChecks
 from simulator.virtual.world.node import Node
 from simulator.virtual.world.world import World
 
@@ -125,7 +125,7 @@ def world(
     run = Run(asked if asked is not None else config(), seed)
     random = dice if dice is not None else Random(f"{seed}/world")
     made = World(run, settings if settings is not None else Settings(), factory, random, steps_max=steps_max)
-    Judges(made)
+    ClusterChecks(made)
     return made
 
 

@@ -10,8 +10,8 @@ from messages.entry import no_op
 from messages.ids import Term
 from simulator.clients.requests import Attempt, Transmission
 from simulator.scenarios.ids import NodeId
-from simulator.virtual.world.answers import COMMITTED_ONCE, NOTHING_REFUSED, READS_SEE_COMMITS
-from tests.simulator.virtual.test_answers import LEADER, Stage, fail, ok, redirect
+from simulator.virtual.world.reply_check import COMMITTED_ONCE, NOTHING_REFUSED, READS_SEE_COMMITS
+from tests.simulator.virtual.test_reply_check import LEADER, Stage, fail, ok, redirect
 
 
 def twice(stage: Stage, attempt: Attempt, at: float = 0.0) -> Attempt:

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from simulator.scenarios.config import Virtual
-from simulator.virtual import play
-from simulator.virtual.playing import WHOLE
+from simulator.virtual import simulate
+from simulator.virtual.runner import WHOLE
 from simulator.virtual.world.node import Node
 from simulator.virtual.world.world import ASSERTIONS, World
 from tests.simulator.virtual import stage
@@ -39,12 +39,12 @@ def test_so_many_steps_are_taken() -> None:
 
 
 def test_what_the_last_step_shows_is_found() -> None:
-    (found,) = counting_to(7, steps_max=7).watch.findings
+    (found,) = counting_to(7, steps_max=7).monitor.findings
     assert (found.rule, found.step) == (ASSERTIONS, 7)
 
 
 def test_what_the_next_one_would_show_is_not() -> None:
-    assert counting_to(8, steps_max=7).watch.findings == []
+    assert counting_to(8, steps_max=7).monitor.findings == []
 
 
 def test_a_run_that_has_as_many_steps_as_it_needs_is_not_cut_short() -> None:
@@ -53,14 +53,14 @@ def test_a_run_that_has_as_many_steps_as_it_needs_is_not_cut_short() -> None:
 
 
 def test_a_failure_is_the_same_within_as_many_steps_as_it_takes() -> None:
-    failed = play(FORGETFUL, SEED)
+    failed = simulate(FORGETFUL, SEED)
     assert failed.findings
-    again = play(FORGETFUL, SEED, steps_max=failed.steps)
+    again = simulate(FORGETFUL, SEED, steps_max=failed.steps)
     assert (again.findings, again.steps) == (failed.findings, failed.steps)
 
 
 def test_a_run_that_is_cut_short_is_judged_by_nothing_that_it_had_not_come_to() -> None:
-    played = play(PLAIN, SEED, steps_max=150)
+    played = simulate(PLAIN, SEED, steps_max=150)
     assert (played.findings, played.steps) == ((), 150)
     (whole,) = (check for check in played.report.checks if check.name == WHOLE)
     assert not whole.held
@@ -70,4 +70,4 @@ def test_a_run_that_is_cut_short_is_judged_by_nothing_that_it_had_not_come_to() 
 
 @pytest.mark.parametrize("steps_max", [0, 1])
 def test_no_steps_at_all_or_one_is_a_run_too(steps_max: int) -> None:
-    assert play(PLAIN, SEED, steps_max=steps_max).steps == steps_max
+    assert simulate(PLAIN, SEED, steps_max=steps_max).steps == steps_max

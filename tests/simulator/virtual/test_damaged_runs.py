@@ -10,14 +10,14 @@ from simulator.network.cluster import State
 from simulator.report.report import Report
 from simulator.scenarios.config import Config
 from simulator.scenarios.events import AnyEvent, DiskFlip, DiskMisdirect, DiskRow, PartEasy, PartEnd, Restart, Wipe
-from simulator.virtual import Played, play
+from simulator.virtual import RunResult, simulate
 
 VICTIM: Final = "0001"
 
 
 def played(
     *events: AnyEvent, replicas: int = 3, seed: int = 3, every: int = 5, requests: int = 60, mix: float = 0.3
-) -> Played:
+) -> RunResult:
     config = Config(
         lifetime=5,
         replicas=replicas,
@@ -29,7 +29,7 @@ def played(
         environment={"RAFT_SNAPSHOT_ENTRIES": str(every), "RAFT_SNAPSHOT_MARGIN": "30"},
         extra_events=events,
     )
-    return play(config, seed)
+    return simulate(config, seed)
 
 
 def flip(row: DiskRow, at: float = 3.0) -> DiskFlip:

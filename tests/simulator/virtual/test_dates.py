@@ -8,7 +8,7 @@ from audit.reading.directory import read
 from audit.rules.verify import HELD, verify
 from simulator.scenarios.config import Config, Virtual
 from simulator.scenarios.events import Restart, RestartAll
-from simulator.virtual import play
+from simulator.virtual import simulate
 from simulator.virtual.world.disk import Disk
 
 RESTARTED = Config(
@@ -29,12 +29,12 @@ RESTARTED = Config(
 
 @pytest.mark.parametrize("seed", [1, 2, 3])
 def test_no_trail_shows_an_effect_before_its_cause(seed: int, tmp_path: Path) -> None:
-    assert play(RESTARTED, seed, trails=tmp_path).findings == ()
+    assert simulate(RESTARTED, seed, trails=tmp_path).findings == ()
     verdict = verify(read(tmp_path))
     assert (verdict.code, verdict.unchecked) == (HELD, ())
 
 
 def test_a_clock_that_follows_the_date_alone_is_found_out(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Disk, "_reserve_clock", lambda _, time: time + 1)
-    play(RESTARTED, 1, trails=tmp_path)
+    simulate(RESTARTED, 1, trails=tmp_path)
     assert verify(read(tmp_path)).code != HELD

@@ -12,11 +12,11 @@ from messages.ids import LogIndex, Term
 from messages.snapshot import Record
 from simulator.virtual.world.disk import Disk
 from simulator.virtual.world.disk_storage import DiskStorage
-from simulator.virtual.world.watched_storage import WatchedStorage
+from simulator.virtual.world.monitored_storage import MonitoredStorage
 from tests.actors.probes import of_kind
 from tests.actors.samples import index, puts
+from tests.simulator.virtual.monitor_stage import Scene
 from tests.simulator.virtual.stage import FIRST
-from tests.simulator.virtual.watch_stage import Scene
 
 LOG: Final = (*puts(1, 6), *puts(3, 4, first=7))
 RECORDS: Final[tuple[Record, ...]] = tuple((f"v/{number:03}", "x") for number in range(120))
@@ -182,8 +182,8 @@ def test_a_process_goes_on_with_what_its_predecessor_left() -> None:
 
 def test_snapshots_are_shown_and_kept() -> None:
     scene = Scene()
-    storage = WatchedStorage(scene.nodes[FIRST], with_log()[1])
-    shown = scene.watch.replicas[FIRST]
+    storage = MonitoredStorage(scene.nodes[FIRST], with_log()[1])
+    shown = scene.monitor.replicas[FIRST]
     storage.install_snapshot(index(40), Term(3), RECORDS)
     assert (shown.first_index, storage.first_index(), storage.snapshot_index()) == (41, 41, 40)
     storage.append(puts(3, 3, first=41))
@@ -194,7 +194,7 @@ def test_snapshots_are_shown_and_kept() -> None:
 
 def test_that_somebody_reads_a_snapshot_is_noted() -> None:
     node = Scene().nodes[FIRST]
-    storage = WatchedStorage(node, with_snapshot()[1])
+    storage = MonitoredStorage(node, with_snapshot()[1])
     assert not node.gives_snapshot
     storage.read_snapshot(0, "", 1)
     assert node.gives_snapshot

@@ -98,20 +98,20 @@ def test_timers_are_always_a_little_late_and_counted_only_when_they_are_made_so(
 def test_a_buffer_that_is_full_loses_what_replicas_send() -> None:
     disturbances = drawing(0.5)
     disturbances.set(Buffers(time=0, datagrams=4), now=0.0)
-    assert disturbances.has_room(3, FROM_A_REPLICA)
-    assert not disturbances.has_room(4, FROM_A_REPLICA)
+    assert disturbances.has_capacity(3, FROM_A_REPLICA)
+    assert not disturbances.has_capacity(4, FROM_A_REPLICA)
     assert disturbances.counts == {"found no room": 1}
 
 
 def test_a_buffer_that_is_full_never_loses_what_clients_send() -> None:
     disturbances = drawing(0.5)
     disturbances.set(Buffers(time=0, datagrams=1), now=0.0)
-    assert disturbances.has_room(1000, request())
+    assert disturbances.has_capacity(1000, request())
     assert not disturbances.counts
 
 
 def test_without_the_event_buffers_have_room_for_all() -> None:
-    assert drawing(0.5).has_room(1_000_000, FROM_A_REPLICA)
+    assert drawing(0.5).has_capacity(1_000_000, FROM_A_REPLICA)
 
 
 def test_a_socket_loses_the_datagrams_of_replicas_that_find_no_room_and_keeps_those_of_clients() -> None:

@@ -8,8 +8,8 @@ from actors.consensus.role import Role
 from simulator.explore.generation.generator import CORRECTNESS_ONLY
 from simulator.scenarios.config import Config, Redis
 from simulator.scenarios.events import Flood, PartEnd, PartLeader
-from simulator.virtual.judging.elections import NO_ELECTION
-from simulator.virtual.playing import play
+from simulator.virtual.checks.elections import NO_ELECTION
+from simulator.virtual.runner import simulate
 
 THREE = Config(
     lifetime=5, replicas=3, requests=50, mix=0.0, environment={"RAFT_PROFILE": "cluster"}, tests=CORRECTNESS_ONLY
@@ -24,17 +24,17 @@ def of_size(nodes: int) -> Config:
 
 @pytest.mark.parametrize("nodes", [1, 2])
 def test_a_small_cluster_keeps_its_leader_under_writes(nodes: int) -> None:
-    assert play(of_size(nodes), 1).findings == ()
+    assert simulate(of_size(nodes), 1).findings == ()
 
 
 @pytest.mark.parametrize("config", [of_size(1), of_size(2), replace(THREE, events=(Flood(time=0.1, requests=5),))])
 def test_a_leader_that_steps_down_under_load_is_reported(config: Config, monkeypatch: pytest.MonkeyPatch) -> None:
     gives_up = property(lambda core: core.role is Role.LEADER and core.log.last_index > 20)
     monkeypatch.setattr(Core, "disk_stands_still", gives_up)
-    assert [finding.rule for finding in play(config, 1).findings] == [NO_ELECTION]
+    assert [finding.rule for finding in simulate(config, 1).findings] == [NO_ELECTION]
 
 
 def test_an_election_after_a_fault_is_not_reported() -> None:
-    played = play(replace(THREE, events=(PartLeader(time=1), PartEnd(time=3))), 1)
+    played = simulate(replace(THREE, events=(PartLeader(time=1), PartEnd(time=3))), 1)
     assert played.findings == ()
     assert len(played.report.leaders) > 1

@@ -6,7 +6,7 @@ import pytest
 
 from simulator.scenarios.config import Config
 from simulator.scenarios.events import DiskFull, Heal
-from simulator.virtual import play
+from simulator.virtual import simulate
 from tests.simulator.stage import broken
 
 FULL_S = 4.0
@@ -35,7 +35,7 @@ def idle(seed: int) -> Config:
 
 @pytest.mark.parametrize("seed", range(3))
 def test_a_leader_whose_snapshot_waits_for_room_leads_on(seed: int) -> None:
-    played = play(idle(seed), seed)
+    played = simulate(idle(seed), seed)
     assert broken(played.report) == set()
     leaders = [leader_term.leader for leader_term in played.report.leaders]
     assert len(leaders) == 1, "it leads on"

@@ -8,9 +8,9 @@ from messages.ids import LogIndex
 from messages.snapshot import Change
 from simulator.scenarios.config import Config, Redis
 from simulator.scenarios.events import AnyEvent, Pause, RestartAll, Resume
-from simulator.virtual import play
-from simulator.virtual.judging.log_size import KEEPS_LITTLE
-from simulator.virtual.world.watched_storage import WatchedStorage
+from simulator.virtual import simulate
+from simulator.virtual.checks.log_size import KEEPS_LITTLE
+from simulator.virtual.world.monitored_storage import MonitoredStorage
 
 
 def rules(
@@ -29,17 +29,17 @@ def rules(
         extra_events=events,
         redis=redis,
     )
-    return [finding.rule for finding in play(config, 1).findings]
+    return [finding.rule for finding in simulate(config, 1).findings]
 
 
 def keep_everything(monkeypatch: pytest.MonkeyPatch) -> None:
     """Have replicas drop nothing."""
-    real = WatchedStorage.save_snapshot
+    real = MonitoredStorage.save_snapshot
 
-    def save(storage: WatchedStorage, last_included: LogIndex, changes: tuple[Change, ...], first: LogIndex) -> None:
+    def save(storage: MonitoredStorage, last_included: LogIndex, changes: tuple[Change, ...], first: LogIndex) -> None:
         real(storage, last_included, changes, min(first, storage.first_index()))
 
-    monkeypatch.setattr(WatchedStorage, "save_snapshot", save)
+    monkeypatch.setattr(MonitoredStorage, "save_snapshot", save)
 
 
 @pytest.mark.parametrize("durable", [False, True])

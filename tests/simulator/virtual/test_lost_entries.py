@@ -4,7 +4,7 @@ import pytest
 
 from simulator.scenarios.config import Config
 from simulator.scenarios.events import Restart
-from simulator.virtual import play
+from simulator.virtual import simulate
 
 CONFIG = Config(
     lifetime=6.0,
@@ -18,7 +18,7 @@ CONFIG = Config(
 
 @pytest.mark.parametrize("seed", range(4))
 def test_a_follower_that_comes_back_with_nothing_is_repaired_in_the_same_term(seed: int) -> None:
-    run = play(CONFIG, seed)
+    run = simulate(CONFIG, seed)
     assert run.findings == ()
     assert run.events["follower.lost_entries"] == 1
     assert len(run.report.leaders) == 1

@@ -204,7 +204,7 @@ def test_a_restarted_replica_has_other_dice() -> None:
 def test_a_restarted_replicas_memory_is_gone() -> None:
     """What an earlier process of its name held no longer counts as stored."""
     register, played = restarted()
-    replica = played.watch.replicas[FIRST]
+    replica = played.monitor.replicas[FIRST]
     assert (replica.incarnation, replica.log.last_index, replica.hard_state) == (2, 0, (0, None))
     assert len(register.of(FIRST)) == 2
 

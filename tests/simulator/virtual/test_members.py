@@ -16,7 +16,7 @@ from audit.timeline.filter import actor_of
 from messages.members import ReplaceMembers
 from simulator.scenarios.config import Config
 from simulator.scenarios.events import KillNonLeader
-from simulator.virtual import play, playing
+from simulator.virtual import runner, simulate
 from simulator.virtual.factory import RecordedFactory, WiredFactory
 from simulator.virtual.world.node import Node
 from tests.simulator.virtual.stage import FIRST, NAMES, SECOND, THIRD
@@ -80,14 +80,14 @@ def config(*, durable: bool) -> Config:
 
 @pytest.fixture(autouse=True)
 def _founded_by_two(monkeypatch) -> None:
-    monkeypatch.setattr(playing, "WiredFactory", Founders)
-    monkeypatch.setattr(playing, "RecordedFactory", RecordedFounders)
+    monkeypatch.setattr(runner, "WiredFactory", Founders)
+    monkeypatch.setattr(runner, "RecordedFactory", RecordedFounders)
 
 
 @pytest.mark.parametrize("durable", [False, True])
 @pytest.mark.parametrize("seed", SEEDS)
 def test_one_that_joined_takes_the_place_of_a_founder_that_is_lost(seed, durable) -> None:
-    run = play(config(durable=durable), seed)
+    run = simulate(config(durable=durable), seed)
     assert run.findings == ()
     assert run.events["members.replaced"] == 2
     killed = [replica.name for replica in run.report.replicas if replica.state == "killed"]
@@ -95,7 +95,7 @@ def test_one_that_joined_takes_the_place_of_a_founder_that_is_lost(seed, durable
 
 
 def test_a_recorded_run_is_run_again_with_its_new_replicators(tmp_path) -> None:
-    assert play(config(durable=True), SEEDS[0], trails=tmp_path).findings == ()
+    assert simulate(config(durable=True), SEEDS[0], trails=tmp_path).findings == ()
     trails = read(tmp_path).nodes
     assert [check_replay(trail).divergence for trail in trails] == [None] * len(NAMES)
     by_actor = Counter(actor_of(located.record) for trail in trails for located in trail.records)

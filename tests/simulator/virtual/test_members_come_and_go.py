@@ -19,9 +19,9 @@ from messages.members import Configuration
 from simulator.explore.generation.generator import CORRECTNESS_ONLY
 from simulator.scenarios.config import Config, Redis
 from simulator.scenarios.events import AnyEvent, ChangeMembers, Flood, PartEnd, PartLeader, Restart, RestartAll
-from simulator.virtual import play
-from simulator.virtual.judging.convergence import SETTLES
-from simulator.virtual.judging.counting import COUNTS_BY_ITS_LOG
+from simulator.virtual import simulate
+from simulator.virtual.checks.active_configuration import COUNTS_BY_ITS_LOG
+from simulator.virtual.checks.convergence import SETTLES
 from simulator.virtual.redis.transcript import SERVED
 from simulator.virtual.world.operator import Operator
 
@@ -56,7 +56,7 @@ def test_members_change_while_leaders_crash(seed: int) -> None:
         for time, change in enumerate(("join", "replace", "remove", "learn", "promote"), start=1)
         for each in (ChangeMembers(time=time, change=change), Restart(time=time + 0.01 * (seed + 1), after_s=0.3))
     ]
-    run = play(config(*events), seed)
+    run = simulate(config(*events), seed)
     assert run.findings == ()
     assert run.events["change.ruled"] >= 5
     assert run.events["members.replaced"] > 20
@@ -64,13 +64,13 @@ def test_members_change_while_leaders_crash(seed: int) -> None:
 
 def test_a_cluster_grows_from_one_node_to_five(tmp_path) -> None:
     events = (ChangeMembers(time=1.0 + time) for time in range(4))
-    assert play(config(*events, founders=1), 1, trails=tmp_path).findings == (), "all five know it"
+    assert simulate(config(*events, founders=1), 1, trails=tmp_path).findings == (), "all five know it"
     first, *_, last = summary_of(read(tmp_path), now_s=0.0).memberships
     assert (first.voters, last.voters) == (("0000",), ("0000", "0001", "0002", "0003", "0004"))
 
 
 def test_who_was_removed_and_runs_on_disturbs_nobody() -> None:
-    run = play(config(ChangeMembers(time=2.0, change="remove", replica="leader")), 2)
+    run = simulate(config(ChangeMembers(time=2.0, change="remove", replica="leader")), 2)
     assert run.findings == ()
     assert run.events["leadership.transferred"] == 1
     assert run.events["role.changed: elected"] == 2, "the first leader, and its successor"
@@ -79,14 +79,14 @@ def test_who_was_removed_and_runs_on_disturbs_nobody() -> None:
 @pytest.mark.parametrize("later", [(), (RestartAll(time=6.0, after_s=0.2),)])
 def test_one_of_two_that_goes_lets_the_other_know_it_however_late(later: tuple[AnyEvent, ...]) -> None:
     """Cut off just then, only the leader has the entry that removes it, and the other can be elected by nobody."""
-    run = play(config(*REMOVED_ALONE, *later, founders=2, replicas=3), 1)
+    run = simulate(config(*REMOVED_ALONE, *later, founders=2, replicas=3), 1)
     assert run.findings == ()
     assert run.events["leadership.transferred"] == 1
 
 
 def test_that_nobody_leads_is_found_though_clients_ask_until_long_after_the_end(monkeypatch) -> None:
     monkeypatch.setattr(Configurations, "is_taking_vote_of", lambda _, node: False)
-    (finding,) = play(config(*REMOVED_ALONE, founders=2, replicas=3), 1).findings
+    (finding,) = simulate(config(*REMOVED_ALONE, founders=2, replicas=3), 1).findings
     assert (finding.rule, finding.sentence.endswith("nobody leads")) == (SETTLES, True)
 
 
@@ -94,7 +94,7 @@ def test_each_wish_lets_one_replica_join_and_a_learner_votes_when_it_is_promoted
     """However often it is asked for, until somebody says that it is done."""
     changes = (("join", 1.0), ("learn", 3.0), ("promote", 6.0))
     events = (ChangeMembers(time=time, change=change) for change, time in changes)
-    assert play(config(*events), 1, trails=tmp_path).findings == ()
+    assert simulate(config(*events), 1, trails=tmp_path).findings == ()
     *_, learns, last = summary_of(read(tmp_path), now_s=0.0).memberships
     assert (learns.voters, learns.learners) == (("0000", "0001", "0002", "0003"), ("0004",))
     assert (last.voters, last.learners) == (("0000", "0001", "0002", "0003", "0004"), ())
@@ -107,13 +107,13 @@ def test_a_name_that_could_be_given_again_is_noticed_before_anybody_joins(monkey
         return replace(right(configuration, node), next=int(node, 16))
 
     monkeypatch.setattr(changes, "removed", removed)
-    found = play(config(ChangeMembers(time=2.0, change="remove", replica="follower")), 1).findings
+    found = simulate(config(ChangeMembers(time=2.0, change="remove", replica="follower")), 1).findings
     assert {finding.rule for finding in found} == {Rule.NAMES_ONCE}
 
 
 def test_a_recorded_run_is_run_again(tmp_path) -> None:
     events = ChangeMembers(time=1.0), ChangeMembers(time=3.0, change="remove", replica="leader")
-    assert play(config(*events, replicas=4), 1, trails=tmp_path).findings == ()
+    assert simulate(config(*events, replicas=4), 1, trails=tmp_path).findings == ()
     trails = read(tmp_path)
     assert [check_replay(trail).divergence for trail in trails.nodes] == [None] * 4
     states = [replay_to(trail, cut_at(trails, "end")) for trail in trails.nodes]
@@ -130,7 +130,7 @@ def test_who_counts_by_other_members_than_its_log_says_is_found(monkeypatch) -> 
             self.counted_by[node.name] = Configuration(members=(), next=0)
 
     monkeypatch.setattr(Operator, "heard", misheard)
-    (finding,) = play(config(), 1).findings
+    (finding,) = simulate(config(), 1).findings
     assert finding.rule == COUNTS_BY_ITS_LOG
 
 
@@ -142,5 +142,5 @@ def test_a_request_that_is_lost_to_a_change_of_members_is_found(monkeypatch) -> 
     monkeypatch.setattr(LeaderState, "overtaken", lose)
     moves = [ChangeMembers(time=1 + number / 5, change="move", replica="follower") for number in range(10)]
     floods = [Flood(time=each.time, requests=10) for each in moves]
-    rules = {finding.rule for finding in play(config(*moves, *floods), 1).findings}
+    rules = {finding.rule for finding in simulate(config(*moves, *floods), 1).findings}
     assert rules == {SERVED}

@@ -12,9 +12,9 @@ from simulator.report.report import make_report
 from simulator.run.run import Run
 from simulator.scenarios.config import Config
 from simulator.scenarios.events import DiskFlip, DiskMisdirect, RestartAll
-from simulator.virtual import play
+from simulator.virtual import simulate
+from simulator.virtual.checks.cluster_checks import ClusterChecks
 from simulator.virtual.factory import WiredFactory
-from simulator.virtual.judging.judges import Judges
 from simulator.virtual.world.disk_rows import STATE
 from simulator.virtual.world.world import World
 from tests.simulator.stage import broken
@@ -36,7 +36,7 @@ def beginning(config: Config) -> World:
     run = Run(config, SEED)
     factory = WiredFactory(tuple(NodeId(name) for name in run.cluster.replicas), Settings(), SEED)
     made = World(run, Settings(), factory, Random(f"{SEED}/world"))
-    Judges(made)
+    ClusterChecks(made)
     return made
 
 
@@ -49,8 +49,8 @@ def flip_state(started: World) -> None:
 def test_where_there_is_no_row_of_that_kind_another_is_damaged() -> None:
     """Before anything was written, there is no record."""
     started = beginning(asked())
-    started.machines.spoil(FIRST, DiskFlip(time=0, replica="0000", row="record"))
-    started.machines.spoil(SECOND, DiskMisdirect(time=0, replica="0001", row="entry"))
+    started.machines.inject_disk_fault(FIRST, DiskFlip(time=0, replica="0000", row="record"))
+    started.machines.inject_disk_fault(SECOND, DiskMisdirect(time=0, replica="0001", row="entry"))
     assert started.machines.damaged == {"state": 2}
     assert all(list(started.machines.disks[name].damage.found()) == [STATE] for name in (FIRST, SECOND))
 
@@ -80,7 +80,7 @@ def test_a_process_that_does_not_begin_though_no_event_has_damaged_its_disk_has_
 
 
 def test_of_all_that_are_started_again_only_the_one_with_the_damaged_disk_does_not_begin() -> None:
-    played = play(asked(DiskFlip(time=1, replica="0001"), RestartAll(time=1.001, after_s=0.1)), SEED)
+    played = simulate(asked(DiskFlip(time=1, replica="0001"), RestartAll(time=1.001, after_s=0.1)), SEED)
     assert played.findings == ()
     states = {replica.name: replica.state for replica in played.report.replicas}
     assert states == {"0000": "ended", "0001": "killed", "0002": "ended"}

@@ -20,7 +20,7 @@ from simulator.scenarios.events import (
     Unseat,
 )
 from simulator.scenarios.ids import NodeId as RunId
-from simulator.virtual import play as play_run
+from simulator.virtual import simulate as play_run
 from tests.simulator.virtual.cases import small
 from tests.simulator.virtual.settling_stage import ENDS_AT, Cluster
 from tests.simulator.virtual.stage import FIRST, SECOND, THIRD
@@ -33,7 +33,7 @@ def test_a_run_that_settles_ends_early_and_says_so() -> None:
     played = cluster.play()
     assert cluster.found() == []
     assert 2.9 + 0.7 < played.now < 2.9 + 0.7 + 0.5
-    described = played.judge.convergence.describe()
+    described = played.world_check.convergence.describe()
     assert described.startswith("settled 0.1 s after the last fault and request, and quiet for 0.")
 
 
@@ -71,7 +71,7 @@ def test_nothing_is_asked_while_anything_is_wrong_or_to_come(events: tuple[AnyEv
 
 def test_a_run_that_is_never_left_alone_says_so() -> None:
     played = Cluster(Slow(time=0.1)).play(lambda: None)
-    assert played.judge.convergence.describe() == "not asked, for something was wrong until the end"
+    assert played.world_check.convergence.describe() == "not asked, for something was wrong until the end"
 
 
 def test_nothing_is_asked_while_requests_are_not_sent() -> None:
@@ -83,7 +83,7 @@ def test_nothing_is_asked_while_requests_are_not_sent() -> None:
 
 
 def test_a_restart_is_an_event_until_its_process_is_to_start() -> None:
-    assert Cluster(Restart(time=0.5, after_s=3.0)).world.judge.convergence.events_until == 2.0 + 0.5 + 3.0
+    assert Cluster(Restart(time=0.5, after_s=3.0)).world.world_check.convergence.events_until == 2.0 + 0.5 + 3.0
 
 
 def test_what_a_slow_actor_still_waits_for_when_that_ends_is_waited_for() -> None:

@@ -13,7 +13,7 @@ from messages.socket_reader import Datagrams
 from messages.wire import LeaderCheck
 from simulator.scenarios.events import CutLink
 from simulator.scenarios.ids import NodeId as RunId
-from simulator.virtual.judging.convergence import HEARS_ALL, SAYS_LITTLE, STAYS_QUIET
+from simulator.virtual.checks.convergence import HEARS_ALL, SAYS_LITTLE, STAYS_QUIET
 from simulator.virtual.world.node import Node
 from tests.actors.samples import put
 from tests.simulator.virtual.settling_stage import SETTINGS, Cluster, lacking
@@ -95,7 +95,7 @@ def test_a_replica_that_does_not_apply_what_it_has_is_found() -> None:
     def lag() -> None:
         cluster.elects(FIRST, 1, SECOND, THIRD)
         cluster.stores(FIRST, SECOND)
-        cluster.watch.appended(cluster.world.machines.nodes[THIRD], (no_op(Term(1)),))
+        cluster.monitor.appended(cluster.world.machines.nodes[THIRD], (no_op(Term(1)),))
 
     assert lacking(cluster, lag) == "0002 has a log of 1 entries, 0 of them applied; 1 are committed"
 
@@ -106,7 +106,7 @@ def test_a_map_that_is_not_what_the_log_makes_is_found() -> None:
     def another() -> None:
         cluster.elects(FIRST, 1, SECOND, THIRD)
         cluster.stores(FIRST, SECOND)
-        cluster.watch.appended(cluster.world.machines.nodes[THIRD], (no_op(Term(1)),))
+        cluster.monitor.appended(cluster.world.machines.nodes[THIRD], (no_op(Term(1)),))
         cluster.applies(THIRD, put(1, "a"))
 
     assert lacking(cluster, another) == "0002 has applied all, and its map is another than the log makes"
@@ -129,7 +129,7 @@ def test_of_a_replica_that_is_cut_off_only_little_is_asked() -> None:
 
 def test_a_term_that_begins_in_the_quiet_is_found() -> None:
     cluster = Cluster()
-    cluster.at(3.3, lambda: cluster.watch.saved(cluster.world.machines.nodes[THIRD], Term(2), None))
+    cluster.at(3.3, lambda: cluster.monitor.saved(cluster.world.machines.nodes[THIRD], Term(2), None))
     cluster.play()
     assert cluster.found() == [(STAYS_QUIET, "term 2 began in a cluster that had agreed in 1")]
 
@@ -201,6 +201,6 @@ def test_clients_of_who_hears_of_the_leader_from_others_are_not_left_waiting() -
 
 def test_a_write_in_a_log_waits_as_long_as_only_the_log_can_tell_its_fate() -> None:
     cluster = Muted()
-    cluster.at(3.2, lambda: cluster.watch.logged.update(each.mid for each in cluster.world.run.clients.attempts()))
+    cluster.at(3.2, lambda: cluster.monitor.logged.update(each.mid for each in cluster.world.run.clients.attempts()))
     cluster.play()
     assert cluster.found() == []

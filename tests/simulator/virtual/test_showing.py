@@ -8,7 +8,7 @@ import pytest
 
 from messages.ids import NodeId
 from simulator.scenarios.events import AnyEvent, Heal, LateTimers, Slow
-from simulator.virtual.judging.heartbeats import SHOWS_ITSELF
+from simulator.virtual.checks.heartbeats import SHOWS_ITSELF
 from tests.simulator.virtual.settling_stage import SETTINGS, Cluster
 from tests.simulator.virtual.stage import FIRST, SECOND, THIRD
 
@@ -41,7 +41,7 @@ def test_a_leader_that_sends_somebody_nothing_is_found(name: NodeId) -> None:
 def test_it_is_found_as_soon_as_the_time_is_over_that_it_may_be_silent_for() -> None:
     cluster = silent_towards(SECOND)
     cluster.play()
-    (finding,) = cluster.watch.findings
+    (finding,) = cluster.monitor.findings
     leads_since = 1.0 - cluster.world.run.config.start_wait
     assert BOUND_S <= finding.at - leads_since <= BOUND_S + 0.3
 
@@ -67,6 +67,6 @@ def test_nothing_is_asked_while_machines_keep_actors_or_timers_waiting(event: An
     cluster = Cluster(event, Heal(time=0.9))
     cluster.silent_towards = frozenset({SECOND})
     cluster.play()
-    (finding,) = cluster.watch.findings
+    (finding,) = cluster.monitor.findings
     assert finding.rule == SHOWS_ITSELF
     assert finding.at > 0.9 + BOUND_S

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from simulator.scenarios.config import Config, Virtual
-from simulator.virtual import play
+from simulator.virtual import simulate
 
 
 @pytest.mark.parametrize(("profile", "latency_ms"), [("simulator", (185.0, 190.0)), ("cluster", (92.0, 95.0))])
@@ -19,6 +19,6 @@ def test_over_a_slow_network_somebody_is_elected(profile: str, latency_ms: tuple
         environment={"RAFT_PROFILE": profile},
         virtual=Virtual(latency_ms=latency_ms),
     )
-    played = play(asked, 1)
+    played = simulate(asked, 1)
     assert not played.findings
     assert played.report.passed

@@ -7,13 +7,13 @@ from typing import Final
 import pytest
 
 from simulator.scenarios.built_in import SCENARIOS
-from simulator.virtual import Played, play
+from simulator.virtual import RunResult, simulate
 
 SEEDS: Final = range(3)
 
 
-def played(name: str, seed: int) -> Played:
-    run = play(SCENARIOS[name].config, seed)
+def played(name: str, seed: int) -> RunResult:
+    run = simulate(SCENARIOS[name].config, seed)
     assert run.findings == ()
     return run
 

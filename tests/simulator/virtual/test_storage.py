@@ -11,20 +11,20 @@ from messages.entry import no_op
 from messages.ids import LogIndex, Term
 from simulator.virtual.world.disk import Disk, DiskError
 from simulator.virtual.world.disk_storage import DiskStorage
-from simulator.virtual.world.watched_storage import WatchedStorage
+from simulator.virtual.world.monitored_storage import MonitoredStorage
 from tests.actors.probes import of_kind
 from tests.actors.samples import puts
+from tests.simulator.virtual.monitor_stage import Scene
 from tests.simulator.virtual.stage import FIRST
-from tests.simulator.virtual.watch_stage import Scene
 
 
 def test_all_that_is_written_is_shown_and_kept() -> None:
     scene = Scene()
-    storage = WatchedStorage(scene.nodes[FIRST], MemoryStorage())
+    storage = MonitoredStorage(scene.nodes[FIRST], MemoryStorage())
     storage.save_hard_state(Term(1), FIRST)
     storage.append((no_op(Term(1)), no_op(Term(1))))
     storage.truncate(LogIndex(1))
-    shown = scene.watch.replicas[FIRST]
+    shown = scene.monitor.replicas[FIRST]
     assert shown.hard_state == (1, FIRST)
     assert shown.log.last_index == storage.last_index() == 1
 
@@ -35,7 +35,7 @@ def test_all_that_is_written_is_shown_and_kept() -> None:
 def test_a_storage_needs_to_be_synced_once_for_what_was_written_if_it_syncs(
     kind: MemoryStorage, *, syncs: bool
 ) -> None:
-    storage = WatchedStorage(Scene("synced").nodes[FIRST], kind)
+    storage = MonitoredStorage(Scene("synced").nodes[FIRST], kind)
     storage.append((no_op(Term(1)),))
     needed = [storage.needs_sync()]
     storage.sync()
@@ -45,8 +45,8 @@ def test_a_storage_needs_to_be_synced_once_for_what_was_written_if_it_syncs(
 
 def test_what_was_written_is_durable_when_it_was_synced() -> None:
     scene = Scene("synced")
-    storage = WatchedStorage(scene.nodes[FIRST], SyncedMemoryStorage())
-    shown = scene.watch.replicas[FIRST]
+    storage = MonitoredStorage(scene.nodes[FIRST], SyncedMemoryStorage())
+    shown = scene.monitor.replicas[FIRST]
     storage.save_hard_state(Term(1), FIRST)
     storage.append((no_op(Term(1)),))
     assert (shown.durable_state, shown.durable_index) == ((0, None), 0)
@@ -56,8 +56,8 @@ def test_what_was_written_is_durable_when_it_was_synced() -> None:
 
 def test_in_memory_what_was_written_is_as_durable_as_it_will_ever_be() -> None:
     scene = Scene()
-    WatchedStorage(scene.nodes[FIRST], MemoryStorage()).append((no_op(Term(1)),))
-    assert scene.watch.replicas[FIRST].durable_index == 1
+    MonitoredStorage(scene.nodes[FIRST], MemoryStorage()).append((no_op(Term(1)),))
+    assert scene.monitor.replicas[FIRST].durable_index == 1
 
 
 # --- the disk ---

@@ -13,7 +13,7 @@ from audit.reading.directory import read
 from audit.replaying.comparison import check_replay
 from simulator.scenarios.config import Config
 from simulator.scenarios.events import HandOver, KillNonLeader
-from simulator.virtual import play
+from simulator.virtual import simulate
 
 TIMES: Final = tuple(0.25 * number for number in range(1, 39))
 
@@ -34,7 +34,7 @@ def config(*, replicas: int = 3, durable: bool = False, times: tuple[float, ...]
 @pytest.mark.parametrize("replicas", [3, 5])
 def test_every_leader_finds_a_successor_and_nobody_waits_for_an_election(replicas: int, durable: bool) -> None:
     """Nothing is lost, and histories are linearizable, or there would be findings."""
-    run = play(config(replicas=replicas, durable=durable), seed=replicas)
+    run = simulate(config(replicas=replicas, durable=durable), seed=replicas)
     assert run.findings == ()
     assert run.events["leadership.transferred"] == len(TIMES)
     assert run.events["request.answered: ok"] == 500
@@ -42,12 +42,12 @@ def test_every_leader_finds_a_successor_and_nobody_waits_for_an_election(replica
 
 
 def test_two_of_three_hand_over_to_one_another() -> None:
-    run = play(replace(config(), events=(KillNonLeader(time=0.1),)), seed=1)
+    run = simulate(replace(config(), events=(KillNonLeader(time=0.1),)), seed=1)
     assert run.findings == ()
     assert run.events["leadership.transferred"] == len(TIMES)
 
 
 def test_a_recorded_run_with_transfers_is_run_again(tmp_path: Path) -> None:
-    assert play(config(durable=True, times=TIMES[:4]), seed=1, trails=tmp_path).findings == ()
+    assert simulate(config(durable=True, times=TIMES[:4]), seed=1, trails=tmp_path).findings == ()
     trails = read(tmp_path).nodes
     assert [check_replay(trail).divergence for trail in trails] == [None] * 3

@@ -113,7 +113,7 @@ def failing(node: Node) -> None:
 
 
 def test_an_actor_that_raises_is_a_finding_that_names_it_and_its_node() -> None:
-    (found,) = play(only(SECOND, failing)).watch.findings
+    (found,) = play(only(SECOND, failing)).monitor.findings
     assert (found.checker, found.rule, found.step) == ("assertions", ASSERTIONS, 1)
     assert found.sentence == "clerk of 0001 raises AssertionError: two and two are four (virtual/test_world.py:110)"
 
@@ -125,7 +125,7 @@ def test_an_actor_that_raises_ends_its_node_and_the_run_counts_a_death() -> None
     assert node.is_dead
     assert factory.failures == [(node, "two and two are four")]
     assert node not in factory.stops
-    (death,) = played.run.breaches.deaths
+    (death,) = played.run.violations.deaths
     assert "0001 died by itself (exit code 1): AssertionError: two and two are four" in death.text
 
 
@@ -153,7 +153,7 @@ def endless(node: Node) -> None:
 @pytest.mark.parametrize("haste", [0.0, 0.1])
 def test_actors_that_tell_one_another_for_ever_at_one_instant_are_found(haste: float) -> None:
     played = play(only(FIRST, endless), config(Caption(time=-1.0, text=""), virtual=Virtual(haste=haste)))
-    (found,) = played.watch.findings
+    (found,) = played.monitor.findings
     assert (found.checker, found.rule) == ("liveness", COMES_TO_REST)
 
 

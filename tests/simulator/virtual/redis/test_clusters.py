@@ -13,9 +13,9 @@ from kvstore.store.leader import LeaderState
 from simulator.explore.generation.generator import CORRECTNESS_ONLY
 from simulator.scenarios.config import Config, Redis
 from simulator.scenarios.events import AnyEvent, KillLeader, PartEnd, PartLeader, Restart
-from simulator.virtual import Played, play
+from simulator.virtual import RunResult, simulate
 from simulator.virtual.redis.clients import RedisClients
-from simulator.virtual.redis.judging import ONE_COPY
+from simulator.virtual.redis.history_check import ONE_COPY
 from simulator.virtual.redis.order import TAKES_EFFECT_IN_ORDER
 
 
@@ -49,7 +49,7 @@ def history(monkeypatch: pytest.MonkeyPatch) -> list[object]:
 
 
 def test_where_nothing_is_wrong_every_request_is_answered(history) -> None:
-    played = play(config(expiry=20.0), 1)
+    played = simulate(config(expiry=20.0), 1)
     assert played.findings == ()
     assert played.report.passed
     assert len(history) > 80
@@ -65,20 +65,20 @@ def test_nothing_is_wrong_with_a_cluster_in_trouble(seed: int, history) -> None:
         Restart(time=5.0, after_s=0.3),
     )
     asked = replace(config(*trouble, scripts=30.0, breaks=20.0, expiry=20.0, slow=20.0, dates_apart_s=5.0), replicas=5)
-    assert play(asked, seed).findings == ()
+    assert simulate(asked, seed).findings == ()
     assert any(request.returned_at is None for request in history)
 
 
 def test_the_same_seed_is_the_same_run_with_a_trail_and_without_and_the_trail_verifies(tmp_path: Path) -> None:
     asked = config(Restart(time=2.0, after_s=0.5), scripts=30.0, breaks=10.0)
-    first, second = play(asked, 7), play(asked, 7, trails=tmp_path)
+    first, second = simulate(asked, 7), simulate(asked, 7, trails=tmp_path)
     assert _essence(first) == _essence(second)
     verdict = verify(read(tmp_path))
     assert verdict.code == HELD
     assert verdict.replayed > 1000
 
 
-def _essence(played: Played) -> tuple[object, ...]:
+def _essence(played: RunResult) -> tuple[object, ...]:
     return played.steps, played.virtual_s, played.events, played.report.traffic
 
 
@@ -93,5 +93,5 @@ def test_a_lost_write_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
         propose(self, batch, done)
 
     monkeypatch.setattr(LeaderState, "_propose", forgetful)
-    (finding,) = play(config(transactions=80.0), 1).findings
+    (finding,) = simulate(config(transactions=80.0), 1).findings
     assert finding.rule in {ONE_COPY, TAKES_EFFECT_IN_ORDER}

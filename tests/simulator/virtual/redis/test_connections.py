@@ -24,9 +24,9 @@ class Line:
         self.heard: list[bytes | None] = []
         self._events: list[tuple[float, int, object, object]] = []
         self._order = count()
-        self.door = NodeConnections(self)
-        self.door.gateway = self
-        self.connection = Connection(self, self.door, 1, self.heard.append, Random(1).random, pause_s)
+        self.node_connections = NodeConnections(self)
+        self.node_connections.gateway = self
+        self.connection = Connection(self, self.node_connections, 1, self.heard.append, Random(1).random, pause_s)
 
     @property
     def now(self) -> object:
@@ -73,7 +73,7 @@ def test_what_has_not_arrived_when_a_connection_breaks_never_does() -> None:
     line.connection.send(b"b")
     line.connection.reset()
     assert line.wait() == [Connected, b"a", Disconnected]
-    line.door.send(1, b"answer")
+    line.node_connections.send(1, b"answer")
     line.wait()
     assert line.heard == []
 
@@ -82,11 +82,11 @@ def test_what_is_held_waits_in_its_order() -> None:
     line = Line()
     line.connection.send(b"a")
     line.wait()
-    line.door.hold(1, True)
+    line.node_connections.hold(1, True)
     line.connection.send(b"b")
     line.connection.send(b"c")
     assert line.wait() == [Connected, b"a"]
-    line.door.hold(1, False)
+    line.node_connections.hold(1, False)
     assert line.wait() == [Connected, b"a", b"b", b"c"]
 
 
@@ -94,8 +94,8 @@ def test_a_node_that_closes_a_connection_is_not_told_of_its_end() -> None:
     line = Line()
     line.connection.send(b"QUIT\r\n")
     line.wait()
-    line.door.send(1, b"+OK\r\n")
-    line.door.close(1)
+    line.node_connections.send(1, b"+OK\r\n")
+    line.node_connections.close(1)
     line.connection.send(b"more")
     assert line.wait() == [Connected, b"QUIT\r\n"]
     assert line.heard == [b"+OK\r\n", None]
@@ -106,7 +106,7 @@ def test_clients_hear_that_a_process_is_gone() -> None:
     line.connection.send(b"a")
     line.wait()
     line.is_dead = True
-    line.door.shut()
+    line.node_connections.shut()
     line.wait()
     assert line.heard == [None]
 
@@ -116,7 +116,7 @@ def test_a_client_that_reads_late_hears_all_in_order() -> None:
     line.connection.send(b"a")
     line.wait()
     for piece in (b"1", b"2", b"3"):
-        line.door.send(1, piece)
+        line.node_connections.send(1, piece)
     line.wait(0.01)
     assert line.heard == []
     line.wait()
@@ -127,8 +127,8 @@ def test_a_node_hears_when_a_client_has_read_all_of_the_much_that_it_was_sent() 
     """Its session stops until then."""
     told, heard = [], []
     world = SimpleNamespace(now=0.0, at=lambda at, task, piece: task(piece))
-    door = SimpleNamespace(come=lambda connection, data: told.append(data))
-    connection = Connection(world, door, 1, heard.append, lambda: 0.0, 0.0)
+    node_connections = SimpleNamespace(come=lambda connection, data: told.append(data))
+    connection = Connection(world, node_connections, 1, heard.append, lambda: 0.0, 0.0)
     connection.answer(b"x" * (UNREAD_MAX - 1))
     assert told == []
     for _ in range(2):

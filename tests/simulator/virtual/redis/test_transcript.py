@@ -147,7 +147,7 @@ def test_it_may_see_what_somebody_else_has_written_since() -> None:
 
 
 BOTH = " ".join(scripts.together(scripts.TOGETHER, [("SET", "k", "v"), ("INCR", "c")]))
-IN_VAIN = " ".join(scripts.together(scripts.IN_VAIN, [("SET", "k", "v")]))
+IN_VAIN = " ".join(scripts.together(scripts.FAILING, [("SET", "k", "v")]))
 IF_SAME = " ".join(scripts.call(scripts.IF_SAME, "k", "v", "SET", "k", "w"))
 
 

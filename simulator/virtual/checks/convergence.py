@@ -1,0 +1,271 @@
+"""Liveness: once nothing is wrong any more, somebody leads, all are answered, all agree, and then it is quiet.
+
+Quiet, not silent: also in the quiet, the leader hears from each of its followers now and then.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from actors.replicator import QUIET_MAX
+from actors.settings import Settings
+from messages.ids import NodeId
+from simulator.network.cluster import GONE
+from simulator.scenarios.config import Config
+from simulator.scenarios.ids import NodeId as RunId
+from simulator.virtual.checks.active_configuration import ActiveConfigurationCheck
+from simulator.virtual.checks.elections import ElectionCheck
+from simulator.virtual.checks.heartbeats import HeartbeatCheck
+from simulator.virtual.checks.membership import CommittedMembership
+from simulator.virtual.checks.quiescence import Quiescence, end_of_events
+from simulator.virtual.checks.reachability import reachable_peers
+from simulator.virtual.checks.stalled_disks import StalledDiskCheck
+from simulator.virtual.redis.clients import RedisClients
+from simulator.virtual.redis.liveness import SERVED_WITHIN_S
+from simulator.virtual.world.node import Node
+from simulator.virtual.world.world import World
+
+SETTLES: Final = "once nothing is wrong, one leads, all is answered, and all agree (liveness)"
+STAYS_QUIET: Final = "while nothing is wrong, nobody begins a term (Raft §5.2)"
+SAYS_LITTLE: Final = "while nothing is asked, replicas send heartbeats and no more"
+HEARS_ALL: Final = "a leader hears from every follower that it can talk to, every few heartbeats"
+
+_POLL_INTERVAL_S: Final = 0.1
+_ELECTIONS: Final = 8
+"""So many of the longest election timeouts may pass before all is settled: votes may be split a few times."""
+
+CHANGES_S: Final = 10.0
+"""So long it may take, and as long as all else, until newcomers vote, and those that they replace are gone."""
+
+_RECORD_BYTES: Final = 60
+"""What a record of a snapshot takes besides a key and a value: at most about so much."""
+
+_SLACK: Final = 8
+"""Messages to each replica that are not heartbeats, or just before or behind the time that they are counted in."""
+
+_SLACK_GONE: Final = 24
+"""Those to one that is gone: it is given up step by step."""
+
+_SLACK_S: Final = 0.3
+"""For the way there and back, and for whoever has just come back and is still given up."""
+
+
+class ConvergenceCheck:
+    """Looks at a world from time to time, from its beginning on; what it finds goes to the world's watch."""
+
+    def __init__(self, world: World, redis: RedisClients | None = None) -> None:
+        """`redis` is who asks, where nodes serve Redis clients."""
+        self._world: Final = world
+        self._redis: Final = redis
+        self._run: Final = world.run
+        self._quiet_s: Final = _quiet_s(world.settings)
+        self._silence_s: Final = _silence_s(world.settings)
+        self.events_until: Final = end_of_events(world.run.config)
+        self._active_configuration: Final = ActiveConfigurationCheck(world)
+        self._elections: Final = ElectionCheck(world)
+        self._heartbeats: Final = HeartbeatCheck(world)
+        self._stalled_disks: Final = StalledDiskCheck(world)
+        self._quiescence: Final = Quiescence(world, redis)
+        self._membership: Final = CommittedMembership(world)
+        self._calm_since: float | None = None
+        self.settled_at: float | None = None
+        self._term = 0
+        self._messages = 0
+        world.at(_POLL_INTERVAL_S, self._poll, None)
+
+    @property
+    def needs_more_time(self) -> bool:
+        """Whether nothing is wrong any more, so that it will be known whether all settles and stays quiet.
+
+        Where nobody leads, clients ask until long after the rest is over.
+        """
+        return self._calm_since is not None or self._quiescence.waits_for_clients()
+
+    def describe(self) -> str:
+        """How it stands, for the report."""
+        if self._calm_since is None:
+            return "not asked, for something was wrong until the end"
+        if self.settled_at is None:
+            calm_s = self._world.now - self._calm_since
+            return f"nothing was wrong for {calm_s:.1f} s, {self._allowed_s():.1f} s are allowed"
+        after_s, quiet_s = self.settled_at - self._calm_since, self._world.now - self.settled_at
+        return f"settled {after_s:.1f} s after the last fault and request, and quiet for {quiet_s:.1f} s"
+
+    def _poll(self, _: None) -> None:
+        world = self._world
+        world.at(world.now + _POLL_INTERVAL_S, self._poll, None)
+        self._active_configuration.check()
+        self._elections.check()
+        self._heartbeats.check()
+        self._stalled_disks.check()
+        if not self._quiescence.is_now():
+            self._calm_since = self.settled_at = None
+            if self._redis is not None:
+                self._redis.begin_anew()
+        elif self._calm_since is None:
+            self._calm_since = world.now
+        elif self.settled_at is None:
+            self._wait_for_agreement(world.now, self._calm_since)
+        else:
+            self._check_idle(world.now, self.settled_at)
+
+    # --- until all agree ---------------------------------------------------------------------------------------
+
+    def _wait_for_agreement(self, now: float, since: float) -> None:
+        missing = self._missing(since)
+        if missing is None:
+            self.settled_at = now
+            self._term = self._highest_term()
+            self._messages = self._run.router.traffic.total
+        elif now - since > self._allowed_s():
+            sentence = f"{now - since:.1f} s after the last fault and request, {missing}"
+            self._world.monitor.report(SETTLES, sentence, "liveness")
+
+    def _allowed_s(self) -> float:
+        return _allowed_s(self._run.config, self._world.settings) + self._transfer_s()
+
+    def _transfer_s(self) -> float:
+        """How long a snapshot of all that is committed takes, part by part, as slowly as the settings have it.
+
+        Who lacks what was dropped needs one. Each of its records may be a part, and each entry a record; otherwise two
+        parts that follow one another are larger, together, than one may be.
+        """
+        settings, committed, model = self._world.settings, self._world.monitor.committed_index, self._world.model()
+        if committed <= settings.snapshot_margin:
+            return 0.0
+        size = sum(len(key) + len(value) for key, value in model.items()) + _RECORD_BYTES * (len(model) + committed)
+        parts = min(len(model) + committed, 2 * size / settings.part_bytes + 1)
+        return parts * (settings.snapshot_pause_ms + 2 * self._run.config.virtual.latency_ms[1]) / 1000
+
+    def _highest_term(self) -> int:
+        return max(self._world.monitor.replicas[NodeId(name)].hard_state[0] for name in self._quiescence.voters())
+
+    def _missing(self, since: float) -> str | None:
+        """What is not as it should be in the end, in words; None when all is.
+
+        Nobody leads for good before a majority has said something to it since nothing is wrong any more: one that was
+        out of reach for long does right to step down, however well it looks.
+
+        Of whoever is cut off, only little can be asked: it does not lead, and if it can talk to a majority, it hears
+        from them whom its clients are to ask.
+        """
+        reached = self._quiescence.voters()
+        replicas = self._world.monitor.replicas
+        leaders = [name for name in reached if replicas[NodeId(name)].is_leading]
+        if len(leaders) != 1:
+            return f"{' and '.join(leaders) or 'nobody'} leads"
+        (leader,), majority = leaders, self._membership.majority
+        if len(reached[leader]) < majority:
+            return f"{leader} leads, and can talk to {len(reached[leader]) - 1} others"
+        sent_at = self._world.monitor.sent_at
+        heard = sum(sent_at.get((NodeId(name), NodeId(leader)), 0.0) >= since for name in reached[leader])
+        if heard + 1 < majority:
+            return f"{leader} leads, and has heard {heard} others"
+        for name, others in reached.items():
+            waits = self._waits(name, reaches_leader=leader in others)
+            if waits and len(others) >= majority:
+                return f"{waits} requests to {name} are not answered"
+        followers = [
+            NodeId(name) for name in sorted(reachable_peers(self._run)[leader]) if self._membership.belongs(name)
+        ]
+        terms = {name: replicas[name].hard_state[0] for name in followers}
+        if len(set(terms.values())) != 1:
+            return f"the replicas are in different terms: {terms}"
+        nodes = self._world.machines.nodes
+        lack = self._membership.unfinished(reachable_peers(self._run)[leader]) or next(
+            filter(None, (self._lack(nodes[name]) for name in followers)), None
+        )
+        return lack if lack is not None or self._redis is None else self._redis.not_served_by(followers)
+
+    def _waits(self, name: RunId, *, reaches_leader: bool) -> int:
+        """How many requests wait at a replica that could answer them.
+
+        One that cannot talk to the leader can redirect its clients by hearsay; but of a write that it put into its own
+        log when it led, only the log can say what became of it.
+        """
+        clients = self._run.clients
+        if reaches_leader or not clients.waiting_at[name]:
+            return clients.waiting_at[name]
+        incarnation = self._run.cluster.replicas[name].incarnation
+        return sum(
+            each.is_owed and not each.is_answered and (each.replica, each.incarnation) == (name, incarnation)
+            for attempt in clients.attempts()
+            if attempt.mid not in self._world.monitor.logged
+            for each in attempt.transmissions
+        )
+
+    def _lack(self, node: Node) -> str | None:
+        """What a replica has, or has not, that differs from what is committed."""
+        monitor = self._world.monitor
+        log, last = monitor.replicas[node.name].log, monitor.committed_index
+        applied = node.state_machine.last_applied
+        if (log.last_index, applied) != (last, last):
+            return f"{node.name} has a log of {log.last_index} entries, {applied} of them applied; {last} are committed"
+        if node.state != self._world.model():
+            return f"{node.name} has applied all, and its map is another than the log makes"
+        return None
+
+    # --- and then ----------------------------------------------------------------------------------------------
+
+    def _check_idle(self, now: float, since: float) -> None:
+        """Nothing happens any more: no election, and no more messages than heartbeats need."""
+        term = self._highest_term()
+        if term != self._term:
+            sentence = f"term {term} began in a cluster that had agreed in {self._term}"
+            self._world.monitor.report(STAYS_QUIET, sentence, "liveness")
+        elif now - since > self._quiet_s:
+            self._check_follower_contact(now)
+            if not self._run.network.partition.active:
+                self._count_messages(now - since)
+            self._world.end()
+
+    def _check_follower_contact(self, now: float) -> None:
+        """One that never answers is one of which the leader does not know how far it is."""
+        monitor, calm_since = self._world.monitor, self._calm_since
+        assert calm_since is not None, "it is quiet because nothing is wrong"
+        for name in self._quiescence.voters():
+            if not monitor.replicas[NodeId(name)].is_leading:
+                continue
+            others = reachable_peers(self._run)[name] - {name}
+            for other in sorted(filter(self._membership.belongs, others)):
+                silent_s = now - max(monitor.sent_at.get((NodeId(other), NodeId(name)), 0.0), calm_since)
+                if silent_s > self._silence_s:
+                    sentence = f"{name} has not heard {other} for {silent_s:.1f} s; {self._silence_s:.1f} s are allowed"
+                    monitor.report(HEARS_ALL, sentence, "liveness")
+
+    def _count_messages(self, seconds: float) -> None:
+        settings, replicas = self._world.settings, self._run.cluster.replicas.values()
+        sent = self._run.router.traffic.total - self._messages
+        fastest = 1 + settings.clock_error_percent / 100
+        per_s = 2 * fastest * 1000 / min(settings.heartbeat_ms, settings.probe_max_ms)
+        gone = sum(1 for replica in replicas if replica.state in GONE)
+        allowed = (len(replicas) - 1) * (seconds * per_s + _SLACK) + gone * _SLACK_GONE
+        if sent > allowed:
+            sentence = f"{sent} messages in {seconds:.1f} s, and heartbeats are at most {allowed:.0f}"
+            self._world.monitor.report(SAYS_LITTLE, sentence, "liveness")
+
+
+def longest_s(config: Config, settings: Settings) -> float:
+    """How long it takes at most, from when nothing is wrong any more, until it is known whether all settles."""
+    return _allowed_s(config, settings) + _quiet_s(settings) + 4 * _POLL_INTERVAL_S
+
+
+def _allowed_s(config: Config, settings: Settings) -> float:
+    """How long it may take until all is settled, but for snapshots."""
+    served_s = 0.0 if config.redis is None else SERVED_WITHIN_S
+    changes_s = CHANGES_S + _bound_s(settings) if config.founders else 0.0
+    return _bound_s(settings) + served_s + changes_s
+
+
+def _bound_s(settings: Settings) -> float:
+    return (_ELECTIONS * settings.election_timeout_max_ms + 2 * settings.probe_max_ms) / 1000
+
+
+def _silence_s(settings: Settings) -> float:
+    """How long a follower may say nothing: some heartbeats need no answer, and one more wait may be a probe's."""
+    slowest = 1 - settings.clock_error_percent / 100
+    return ((QUIET_MAX + 1) * settings.heartbeat_ms + settings.probe_max_ms) / 1000 / slowest + _SLACK_S
+
+
+def _quiet_s(settings: Settings) -> float:
+    return 2 * settings.election_timeout_max_ms / 1000 + 0.5

@@ -1,0 +1,59 @@
+"""The check that an established leader stays in office until a fault is injected, whatever load clients bring."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from messages.ids import NodeId
+from simulator.scenarios.events import Flood
+from simulator.virtual.world.world import World
+
+NO_ELECTION: Final = "no election without a fault"
+
+_LOAD: Final = Flood.__struct_config__.tag
+"""The only counted event that is not a fault."""
+_MESSAGE_DELAYS: Final = 4
+_DISK_SYNCS_MS: Final = 40
+"""Two round trips and two disk syncs must fit into the election timeout; slower machines count as a fault."""
+
+
+class ElectionCheck:
+    """Checks a run from its first established leader to its first fault.
+
+    A leader is established when all running replicas are in its term at two consecutive looks; before that, a candidate
+    of the first election may still depose it. `ConvergenceCheck` checks the same for the idle cluster at the end of a run.
+    """
+
+    def __init__(self, world: World) -> None:
+        self._world: Final = world
+        virtual = world.run.config.virtual
+        needed_ms = _MESSAGE_DELAYS * (virtual.latency_ms[1] + virtual.tick_ms) + _DISK_SYNCS_MS
+        self._is_over = virtual.haste > 0 or needed_ms > world.settings.election_timeout_min_ms
+        self._seen: tuple[NodeId, int] | None = None
+        self._established: tuple[NodeId, int] | None = None
+
+    def check(self) -> None:
+        """Report a leader that has stepped down, or a term that has begun, although there was no fault."""
+        self._is_over = self._is_over or self._has_fault()
+        if self._is_over:
+            return
+        before, self._seen = self._seen, self._agreed_leader()
+        if self._established is None:
+            self._established = self._seen if self._seen == before else None
+        elif self._seen != self._established:
+            leader, term = self._established
+            sentence = f"{leader} led term {term} and lost its leadership, although no fault was injected"
+            self._world.monitor.report(NO_ELECTION, sentence, "liveness")
+
+    def _has_fault(self) -> bool:
+        run = self._world.run
+        return not run.network.is_reliable or any(kind != _LOAD for kind in run.injected)
+
+    def _agreed_leader(self) -> tuple[NodeId, int] | None:
+        """The leader and its term, if no replica is in a later one, and at first none in an earlier one."""
+        replicas = self._world.monitor.replicas
+        terms = {replica.hard_state[0] for replica in replicas.values()} - {0}  # 0: it has not joined
+        if self._established is None and len(terms) > 1:
+            return None
+        leaders = ((name, replica.leadership.term) for name, replica in replicas.items() if replica.is_leading)
+        return next((leader for leader in leaders if leader[1] >= max(terms, default=0)), None)

@@ -1,0 +1,101 @@
+"""Whether what Redis clients saw could have happened on one copy of the data."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Hashable, Iterator
+from typing import Final
+
+from kvstore.cluster_clock import AGREEMENT_MS
+from linearizability import Lifetimes, Request, Unexplained, judge, with_draws, with_ends
+from simulator.report.verdict import Check
+from simulator.scenarios.events import LateTimers, Pause, Slow, Unseat
+from simulator.virtual.redis.change_feed import HEAR_ALL
+from simulator.virtual.redis.clients import RedisClients
+from simulator.virtual.redis.random_commands import COUNTERS, EXPIRING_KEYS
+from simulator.virtual.redis.random_hashes_and_sets import HASH_AND_SET_KEYS
+from simulator.virtual.redis.random_ordered import ORDERED_KEYS
+from simulator.virtual.redis.serving import CLOCK_S
+from simulator.virtual.redis.subscribers import HEARD_IN_ORDER
+from simulator.virtual.redis.wall_clocks import WallClocks
+from simulator.virtual.world.records import StoredValue
+from simulator.virtual.world.world import World
+
+ONE_COPY: Final = "Redis clients see one copy of the data"
+
+STEPS_MAX: Final = 20_000
+"""What takes more is not decided, and no finding."""
+
+_SLACK_S: Final = 0.1
+_UNSTEADY: Final = (Pause, Unseat, Slow, LateTimers)
+"""What keeps a node from noticing what time it is."""
+
+
+def check_history(world: World, clients: RedisClients, clocks: WallClocks | None = None) -> Check:
+    """Whether the history holds, when nothing else was wrong before; the last that was committed is read, too."""
+    clients.conclude()
+    for rule, hearing in ((HEAR_ALL, clients.followers), (HEARD_IN_ORDER, clients.subscribers)):
+        for each in hearing:
+            wrong = each.wrong(world.monitor.entries)
+            if wrong is not None:
+                return Check(name=rule, held=False, detail=wrong)
+    wrong_s = _wrong_s(world)
+    history = with_ends(
+        with_draws([*clients.history, *_last_reads(world, clients)]),
+        early_s=math.inf if wrong_s is None else wrong_s,
+        late_s=None if clocks is not None and clocks.was_uncertain else wrong_s,
+    )
+    try:
+        found = judge(history, model=Lifetimes(history), steps_max=STEPS_MAX, zero_s=world.run.config.start_wait)
+    except ValueError as error:
+        return Check(name=ONE_COPY, held=False, detail=f"an answer has not the shape that is due: {error}")
+    if isinstance(found, Unexplained):
+        return Check(name=ONE_COPY, held=False, detail=found.explanation)
+    unknown = sum(request.returned_at is None for request in clients.history)
+    detail = f"{len(clients.history)} requests, {unknown} of unknown outcome"
+    return Check(name=ONE_COPY, held=True, detail=detail if found is None else f"{detail}; {found.explanation}")
+
+
+def _wrong_s(world: World) -> float | None:
+    """By how much the time may differ by which keys end; None where it may be anything, as machines or clocks are."""
+    config = world.run.config
+    assert config.redis is not None
+    is_steady = not config.virtual.haste and not any(isinstance(event, _UNSTEADY) for event in config.all_events)
+    if config.redis.dates_apart_s or config.virtual.date_back_s or not is_steady:
+        return None
+    drift = 2 * world.settings.clock_error_percent / 100
+    if not (wrong_s := config.redis.wrong_clocks_s):
+        return _SLACK_S + CLOCK_S * drift
+    # With a bare majority, cluster time may run on monotonic clocks throughout; and a small error passes for agreement.
+    drift_s = 0.0 if config.virtual.clocks == "exact" else (config.start_wait + config.lifetime) * drift
+    return _SLACK_S + drift_s + (wrong_s if wrong_s / 2 <= AGREEMENT_MS / 1000 + _SLACK_S else 0.0)
+
+
+def _last_reads(world: World, clients: RedisClients) -> Iterator[Request]:
+    """What the committed log says in the end of each key that has no end."""
+    records = world.monitor.records
+    assert records is not None
+    keys = *clients.random_commands.registers, *clients.random_queues.keys
+    for key in (*keys, *COUNTERS, *EXPIRING_KEYS, *HASH_AND_SET_KEYS, *ORDERED_KEYS):
+        held = records.under(key)
+        if held is None or not held.deadline:
+            asked, answer = _as_asked(key, held)
+            yield Request(client="log", asked=asked, answered=answer, invoked_at=world.now, returned_at=world.now)
+
+
+def _as_asked(key: str, held: StoredValue | None) -> tuple[tuple[str, ...], Hashable]:
+    """How a client would hear all that is under a key."""
+    if held is None:
+        return ("GET", key), None
+    match held.type:
+        case "h":
+            return ("HGETALL", key), tuple(word.encode() for pair in held.members.items() for word in pair)
+        case "u":
+            return ("SMEMBERS", key), tuple(map(str.encode, held.members))
+        case "z":
+            ordered = sorted(held.members.items(), key=lambda item: (float(item[1]), item[0].encode()))
+            return ("ZRANGE", key, "0", "-1", "WITHSCORES"), tuple(word.encode() for pair in ordered for word in pair)
+        case "l":
+            return ("LRANGE", key, "0", "-1"), tuple(held.members[name].encode() for name in sorted(held.members))
+        case _:
+            return ("GET", key), held.text.encode()

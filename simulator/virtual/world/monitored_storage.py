@@ -1,0 +1,71 @@
+"""The port Storage in virtual time, whatever is behind it: all that is written is watched."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from actors.ports import Storage
+from messages.entry import Entry
+from messages.ids import DiskId, LogIndex, NodeId, Term
+from messages.snapshot import Change, Record
+from simulator.virtual.world.process import Process
+
+
+class MonitoredStorage:
+    """A replica's storage, which shows all that is done to it."""
+
+    def __init__(self, node: Process, storage: Storage) -> None:
+        self._node: Final = node
+        self._monitor: Final = node.world.monitor
+        self._storage: Final = storage
+        self.needs_sync: Final = storage.needs_sync
+        self.first_index: Final = storage.first_index
+        self.last_index: Final = storage.last_index
+        self.snapshot_index: Final = storage.snapshot_index
+        self.term_at: Final = storage.term_at
+        self.read: Final = storage.read
+        self.stage_records: Final = storage.stage_records
+
+    def save_hard_state(self, term: Term, voted_for: NodeId | None) -> None:
+        """Keep term and vote."""
+        self._monitor.saved(self._node, term, voted_for)
+        self._storage.save_hard_state(term, voted_for)
+
+    def save_disk(self, replica: NodeId, disk: DiskId) -> None:
+        """Keep which disk a replica has."""
+        self._storage.save_disk(replica, disk)
+
+    def save_members(self, members: tuple[NodeId, ...]) -> None:
+        """Keep who belongs to the cluster."""
+        self._storage.save_members(members)
+
+    def append(self, entries: tuple[Entry, ...]) -> None:
+        """Keep entries behind the last one."""
+        self._monitor.appended(self._node, entries)
+        self._storage.append(entries)
+
+    def truncate(self, after: LogIndex) -> None:
+        """Drop every entry behind `after`."""
+        self._monitor.truncated(self._node, after)
+        self._storage.truncate(after)
+
+    def save_snapshot(self, last_included: LogIndex, changes: tuple[Change, ...], first: LogIndex) -> None:
+        """Change the snapshot, and drop entries."""
+        self._node.entries_found = 0
+        self._monitor.snapshot_saved(self._node, last_included, changes, first)
+        self._storage.save_snapshot(last_included, changes, first)
+
+    def install_snapshot(self, last_included: LogIndex, term: Term, records: tuple[Record, ...]) -> None:
+        """Begin anew with a snapshot."""
+        self._monitor.snapshot_installed(self._node, last_included, term, records)
+        self._storage.install_snapshot(last_included, term, records)
+
+    def read_snapshot(self, offset: int, after: str, count_max: int) -> tuple[Record, ...]:
+        """Records, for somebody who lacks them."""
+        self._node.gives_snapshot = True
+        return self._storage.read_snapshot(offset, after, count_max)
+
+    def sync(self) -> None:
+        """Make durable what was written."""
+        self._storage.sync()
+        self._monitor.synced(self._node)

@@ -1,0 +1,141 @@
+"""A machine that keeps replicas waiting for a processor is told from replicas that are late by themselves."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+import pytest
+
+from simulator.console import program
+from simulator.network.cluster import State
+from simulator.real.processes import waited_s
+from simulator.report.report import Report
+from simulator.run.clock import RunClock
+from simulator.run.scheduling_delay import SchedulingDelay
+from tests.simulator.stage import LEADER, START_WAIT_S, Obedient, Stage, config, play
+from tests.simulator.test_verdict import AnswersTwice, Silent
+
+FOLLOWERS = ("0001", "0002")
+
+
+class Hands:
+    """A clock that a test sets."""
+
+    def __init__(self) -> None:
+        self.at = 100.0
+
+    def __call__(self) -> float:
+        return self.at
+
+
+def begun(waited: float) -> tuple[Stage, RunClock, Hands]:
+    """A run in which nobody leads yet, and whose replicas have waited so long."""
+    stage, hands = Stage(config()), Hands()
+    for name in stage.run.cluster.replicas:
+        stage.run.lateness.note(name, waited)
+    return stage, RunClock(stage.run, hands), hands
+
+
+def test_time_stands_still_before_the_first_request_until_somebody_leads() -> None:
+    stage, clock, hands = begun(waited=4.0)
+    hands.at += START_WAIT_S + 3
+    assert clock.now() < START_WAIT_S
+    assert clock.is_held
+    stage.say(LEADER, "0001", "append", leader=LEADER)
+    hands.at += 0.1
+    assert clock.now() == START_WAIT_S
+    hands.at += 1
+    assert clock.now() == pytest.approx(START_WAIT_S + 1)
+    assert any("the first request waited 3.1 s" in entry.text for entry in stage.run.journal.entries)
+
+
+def test_nobody_is_waited_for_longer_than_the_machine_has_kept_him_waiting() -> None:
+    _, clock, hands = begun(waited=4.0)
+    hands.at += START_WAIT_S + 5.9
+    assert clock.now() < START_WAIT_S
+    hands.at += 0.2
+    assert clock.now() == START_WAIT_S
+
+
+@pytest.mark.parametrize("waited", [0.0, 0.9], ids=["not at all", "as is usual"])
+def test_on_a_free_machine_a_leader_that_is_late_is_not_waited_for(waited: float) -> None:
+    _, clock, hands = begun(waited)
+    hands.at += START_WAIT_S + 0.01
+    assert clock.now() == START_WAIT_S
+    assert not clock.is_held
+
+
+@pytest.mark.parametrize(("waited", "state"), [(0.9, State.LOST), (3.0, State.STARTING)])
+def test_a_message_before_a_hello_ends_a_replica_unless_the_machine_is_late(waited: float, state: State) -> None:
+    stage = Stage(config(), hello=False)
+    for name in (LEADER, "0001"):
+        stage.say(name, "FFFF", "hello")
+    stage.run.lateness.note("0002", waited)
+    for _ in range(3):
+        stage.say(LEADER, "0002", "append")
+    assert sum("0002" in entry.text for entry in stage.run.journal.entries) == 1
+    assert stage.run.cluster.replicas[stage.run.cluster.replicas["0002"].name].state is state
+    assert bool(stage.run.breaches.early) is (state is State.LOST)
+
+
+@pytest.mark.parametrize(
+    ("waited", "serving", "broken", "is_excused"),
+    [
+        (4.0, 0.0, ["clients had keys to read"], True),
+        (2.5, 0.0, ["clients had keys to read"], False),
+        (19.0, 2.0, ["clients had keys to read", "some state was stored"], False),
+        (4.0, 12.0, ["clients had keys to read", "some state was stored"], True),
+        (19.0, 19.0, ["history linearizable", "clients had keys to read"], False),
+        (19.0, 19.0, [], False),
+    ],
+)
+def test_a_late_machine_excuses_what_depends_on_time(
+    waited: float, serving: float, broken: list[str], is_excused: bool
+) -> None:
+    lateness = SchedulingDelay()
+    lateness.note("0001", waited)
+    lateness.serve()
+    lateness.note("0001", waited + serving)
+    assert bool(lateness.excuse(broken, 20.0, used_s=3.0)) is is_excused
+
+
+def test_replicas_that_keep_the_machine_busy_themselves_have_no_excuse() -> None:
+    lateness = SchedulingDelay()
+    lateness.processors = 2
+    lateness.note("0001", 15.0)
+    assert lateness.excuse(["clients had keys to read"], 20.0, used_s=19.0)
+    assert not lateness.excuse(["clients had keys to read"], 20.0, used_s=21.0)
+
+
+def reported(monkeypatch: pytest.MonkeyPatch, *reports: Report) -> int:
+    """The exit code of runs with these reports."""
+    monkeypatch.setattr(program, "_reports", lambda _: iter(reports))
+    return program.main(["steady-writes", "--repeat", str(len(reports))])
+
+
+def test_too_busy_to_judge_has_a_verdict_and_an_exit_code_of_its_own(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    serve = SchedulingDelay.serve
+
+    def late(lateness: SchedulingDelay) -> None:
+        serve(lateness)
+        lateness.note("0001", 90.0)
+
+    monkeypatch.setattr(SchedulingDelay, "serve", late)
+    busy, held, broken = play(config(), Silent), play(config(), Obedient), play(config(), AnswersTwice)
+    assert reported(monkeypatch, busy) == 3
+    assert "Verdict: the machine was too busy to judge: 0001 waited 89.0 s of " in capsys.readouterr().out
+    assert reported(monkeypatch, held, busy) == 3
+    assert "2 runs: 1 on a machine too busy to judge." in capsys.readouterr().out
+    assert reported(monkeypatch, held, busy, broken) == 1
+    assert "3 runs: 1 did not hold, 1 on a machine too busy to judge." in capsys.readouterr().out
+
+
+@pytest.mark.skipif(not Path("/proc/self/schedstat").exists(), reason="this system does not tell")
+def test_the_system_tells_how_long_a_process_has_waited() -> None:
+    waited = waited_s(os.getpid())
+    assert waited is not None
+    assert 0 <= waited < 3_600
+    assert waited_s("nobody") is None
