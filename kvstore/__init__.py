@@ -1,1 +1,1 @@
-"""Who serves clients of the Redis protocol: the gateway speaks with them, the store works out what they ask."""
+"""The Redis application on top of the Raft log: the gateway serves clients, and the store executes their commands."""

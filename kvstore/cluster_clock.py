@@ -19,17 +19,19 @@ AGREEMENT_MS: Final = 1000
 """Maximum distance between the bounds at which a node without cluster time takes it from the wall clocks."""
 
 DELAY_MS: Final = 100
-"""Allowance for the network delay of a report, which makes the peer's clock appear to be behind."""
+"""Allowance for the network delay of a report, in milliseconds; the delay makes the peer's clock appear slow."""
 
 STEP_BACK_AFTER_S: Final = 3.0
 """Time for which cluster time must be above the upper bound before it steps back: the reports may only be late."""
 
 UPDATE_GAP_MAX_S: Final = 0.2
-"""Maximum that the time between two updates counts towards `STEP_BACK_AFTER_S`: the process may have been stopped."""
+"""Maximum seconds that one gap between updates counts towards `STEP_BACK_AFTER_S`: the process may have been
+stopped.
+"""
 
 ANNOUNCE_EVERY_S: Final = 1.0
 ANNOUNCE_STEP_MS: Final = 20
-"""The store gets the time at this interval, and at once after a step of this size."""
+"""The store is sent the time every `ANNOUNCE_EVERY_S` seconds, and immediately after a step of `ANNOUNCE_STEP_MS`."""
 
 
 class _Report(NamedTuple):
@@ -41,7 +43,7 @@ class _Report(NamedTuple):
 
 
 class _Bounds(NamedTuple):
-    """The earliest and the latest that the true time can be, as offsets."""
+    """Lower and upper bound of the true time, as offsets from the monotonic clock in milliseconds."""
 
     lower: float
     upper: float
@@ -59,7 +61,9 @@ class ClusterClock:
         self._voters = frozenset(voters)
         self._reports: Final[dict[NodeId, _Report]] = {}
         self._offset: float | None = None
-        """Cluster time; None until a majority agrees, or a voter reports its own."""
+        """Cluster time as an offset from the monotonic clock; None until a majority agrees, or a voter reports
+        its own.
+        """
         self._last_bounds: _Bounds | None = None
         """The bounds when a majority was last reachable."""
         self._ahead_for_s = 0.0
@@ -67,7 +71,7 @@ class ClusterClock:
         self._announced: TimeOfDay | None = None
 
     def set_voters(self, voters: Iterable[NodeId]) -> None:
-        """Count the clocks of these nodes from now on."""
+        """Set the voters, whose clocks determine cluster time from now on."""
         self._voters = frozenset(voters)
 
     def receive(self, peer: NodeId, *, wall_ms: int, cluster_ms: int, at: Instant) -> None:
@@ -77,7 +81,7 @@ class ClusterClock:
             self._reports[peer] = _Report(at=at, wall=wall_ms - at * 1000, cluster=cluster)
 
     def cluster_ms(self, at: Instant) -> int:
-        """The cluster time to report to peers; 0 while this node has none."""
+        """Return the cluster time to report to peers; 0 while this node has none."""
         return 0 if self._offset is None else int(at * 1000 + self._offset)
 
     def update(self, *, wall_ms: int, at: Instant) -> TimeOfDay | None:
@@ -98,7 +102,7 @@ class ClusterClock:
         return self._announce(self._time(at, walls or [own]))
 
     def _bounds(self, walls: list[float]) -> _Bounds | None:
-        """The bounds that sorted wall clocks of voters give; None if they are not a majority."""
+        """Return the bounds of the true time, given the voters' sorted wall clocks; None if they are not a majority."""
         majority = len(self._voters) // 2 + 1
         return _Bounds(lower=walls[-majority], upper=walls[majority - 1]) if len(walls) >= majority else None
 
@@ -124,7 +128,7 @@ class ClusterClock:
             self._offset, self._ahead_for_s = bounds.upper, 0.0
 
     def _time(self, at: Instant, walls: list[float]) -> TimeOfDay:
-        """Cluster time, or else the range in which it must be."""
+        """Return cluster time or, while this node has none, the range in which the true time must be."""
         if self._offset is not None:
             return TimeOfDay(at=at, unix_ms=self.cluster_ms(at))
         lower, upper = self._last_bounds or (min(walls), max(walls))
@@ -150,5 +154,5 @@ class ClusterClock:
 
 
 def step_ms(before: TimeOfDay, after: TimeOfDay) -> int:
-    """The distance by which the time was stepped forward between two messages; negative for a step back."""
+    """Return the milliseconds by which the time was stepped forward between two messages; negative for a step back."""
     return after.unix_ms - before.unix_ms - round((after.at - before.at) * 1000)

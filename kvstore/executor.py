@@ -1,6 +1,5 @@
-"""Works commands out, in order, into what the log is to say and what their clients are answered.
-
-What scripts may call, and what they are told when they may not.
+"""Command execution: runs commands in order, including those that scripts call, and yields replies and changes for the
+log.
 """
 
 from collections.abc import Callable, Iterator
@@ -29,9 +28,14 @@ from messages.versions import FIRST
 _NOT_ALLOWED: Final = "ERR This Redis command is not allowed from script"
 _READ_ONLY: Final = "ERR Write commands are not allowed from read-only scripts."
 
+TOO_NEW: Final = "ERR '{}' is too new for a node of this cluster: {}"
+"""The error for a command that a member is too old for. Trails record it, so replay depends on its text."""
+
 
 class ScriptCalls:
-    """Works out what one script calls, by `execute`; like a client, it has a database that it may change."""
+    """The handler of `redis.call` for one script. Like a client, a script has a current database, which SELECT
+    changes.
+    """
 
     def __init__(
         self,
@@ -41,18 +45,20 @@ class ScriptCalls:
         only_reads: bool,
         check: Callable[[Command, tuple[str, ...]], None] | None = None,
     ) -> None:
-        """`check` raises `CommandError` for a command that the script's user may not call."""
+        """Run commands through `execute`; `check` raises `CommandError` for a command that the script's user may not
+        call.
+        """
         self._check: Final = check
         self._execute: Final = execute
         self._db = db
         self._only_reads: Final = only_reads
 
     def __call__(self, protocol: Protocol, arguments: tuple[str, ...]) -> str:
-        """The answer, in RESP."""
+        """Execute a command for the script, and return its reply in RESP."""
         try:
             command = _allowed(arguments)
             if self._only_reads and "write" in command.flags:
-                raise CommandError(_READ_ONLY)  # noqa: TRY301 - refused like all else
+                raise CommandError(_READ_ONLY)  # noqa: TRY301 - handled like the other errors
             if command.run is None:
                 if self._check is not None:
                     self._check(command, arguments)
@@ -62,7 +68,9 @@ class ScriptCalls:
         return self._execute(Call(db=self._db, protocol=protocol, arguments=arguments))
 
     def _answered_here(self, command: Command, arguments: tuple[str, ...]) -> str:
-        """What concerns a connection, or the node that a client is connected to."""
+        """Handle the connection commands that a script may call (PING, ECHO, SELECT), and reject all other local
+        commands.
+        """
         match command.name, len(arguments):
             case "ping", 1:
                 return "+PONG\r\n"
@@ -92,25 +100,25 @@ def _allowed(arguments: tuple[str, ...]) -> Command:
     return command
 
 
-TOO_NEW: Final = "ERR '{}' is too new for a node of this cluster: {}"
-
-
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Failure:
-    """A command that raised what it never should: a bug, which changes nothing and is to be audited."""
+    """A command that raised an unexpected exception. This is a bug: the command changes nothing, and is logged in the
+    trail.
+    """
 
     call: Call
     error: Exception
 
 
 class BatchExecutor:
-    """The commands of one log entry, on top of all that is committed.
+    """The executor of the commands of one log entry, on top of the committed keyspace, which it does not modify.
 
-    `index` is that of the entry, `now_ms` the leader's cluster time, in milliseconds since 1970. While records
-    need more than `memory_max` bytes, what grows is refused. If the entry is not to be, forget all of this and its
-    answers. New TTLs are extended by `uncertainty_ms`, by which the true time may be later.
-    What is left to chance follows from `seed`, and from the other two.
-    Commands that need more than what is `usable` are refused.
+    `index` is the entry's log index, and `now_ms` the leader's cluster time in milliseconds since 1970. New TTLs are
+    extended by `uncertainty_ms`, by which the true time may be later. Random choices are determined by `seed`, `index`
+    and `now_ms`.
+
+    Commands that add data are rejected while the records exceed `memory_max` bytes, and so are commands that need a
+    newer data version than `usable`. If the entry does not commit, discard the executor and its replies.
     """
 
     def __init__(
@@ -121,7 +129,7 @@ class BatchExecutor:
         now_ms: int,
         memory_max: int | None = None,
         seed: object = None,
-        usable: Usable = Usable(),  # noqa: B008  # it cannot be changed
+        usable: Usable = Usable(),  # noqa: B008 # immutable
         uncertainty_ms: int = 0,
     ) -> None:
         self._state = ExecutionContext(keyspace, index=index, now_ms=now_ms, seed=seed, uncertainty_ms=uncertainty_ms)
@@ -129,46 +137,54 @@ class BatchExecutor:
         self._state.is_rule = is_rule
         self._users = keyspace.users
         self._are_users_changed = False
-        """Whether the last call may have changed the users."""
+        """True if the last call may have changed the ACL users."""
         self._rights: Permissions | None = None
-        """What whoever asks may, unless that is everything; also in transactions and scripts."""
+        """The permissions of the current call's user, also inside transactions and scripts; None if unrestricted."""
         self._full = memory_max is not None and keyspace.bytes > memory_max
         self._usable: Final = usable
         self.needs = FIRST
-        """The version of the data that the changes are of."""
+        """The data version that the batch's changes require."""
         self.failures: list[Failure] = []
         self.blocked: BlockedCommand | None = None
-        """What the last call waits for; nothing, when that was only a part of it, for then it may not wait."""
+        """The keys that the last call is blocked on; None if it did not block. Commands in transactions and scripts
+        never block.
+        """
 
     @property
     def changes(self) -> tuple[Change, ...]:
-        """What all of it changes. When that is nothing, the answers hold as soon as this node is known to lead."""
+        """The record changes of all calls so far. If there are none, the replies are valid once leadership is
+        confirmed.
+        """
         return self._state.changes
 
     @property
     def bytes(self) -> int:
-        """So much of a message between nodes the changes take."""
+        """The size of the changes in a message between nodes, in bytes."""
         return self._state.bytes
 
     @property
     def steps(self) -> int:
-        """So many instructions scripts have taken, about."""
+        """Approximate number of Lua instructions that the batch's scripts have executed."""
         return self._state.steps
 
     def ready(self) -> Iterator[tuple[int, str]]:
-        """The keys that the last call has changed and that are there, by database."""
+        """Yield the (database, key) pairs that the last call has changed and that exist, for serving blocked
+        clients.
+        """
         for db, key in tuple(self._state.touched()):
             if self.type_of(db, key) is not None:
                 yield db, key
 
     def type_of(self, db: int, key: str) -> str | None:
-        """The type of what is under a key now, as records have it."""
+        """Return the current type of a key, as the code used in records; None if the key does not exist."""
         self._state.use(db, 2)
         value = self._state.value(key)
         return value and value.type
 
     def execute(self, call: Call) -> str:
-        """Work out one command on top of those before it; its answer is what the client gets, a character a byte."""
+        """Execute one call after the earlier ones of the batch, and return its RESP reply, with one character
+        per byte.
+        """
         self._state.begin()
         self.blocked = None
         if self._are_users_changed:
@@ -183,7 +199,7 @@ class BatchExecutor:
             waits = self._state.blocked
             if waits is not None and waits.arguments is call.arguments:
                 self.blocked = waits
-            return answer  # noqa: TRY300 - what was answered
+            return answer  # noqa: TRY300 - clearer than an else block
         except (TooLargeError, CommandError) as refusal:
             self._state.abandon()
             return replies.error(str(refusal))
@@ -215,7 +231,9 @@ class BatchExecutor:
         return answer
 
     def _check(self, command: Command, call: Call) -> None:
-        """Refuse what this user may not do, what grows where there is no room, and what not all members know."""
+        """Reject a command that the user may not run, that adds data at the memory limit, or that a member is too old
+        for.
+        """
         if self._rights is not None:
             self._rights.check(command, call.arguments)
         if self._full and "denyoom" in command.flags:
@@ -224,7 +242,7 @@ class BatchExecutor:
             raise CommandError(TOO_NEW.format(command.name, self._usable.obstacle))
 
     def _execute_all(self, call: Call, transaction: Transaction) -> str:
-        """All of it or nothing: also when there is no room, and when a command has a bug."""
+        """Execute a transaction atomically, also if the memory limit is reached or a command has a bug."""
         if self._full and any(
             "denyoom" in find(each.arguments).flags for each in transaction.calls if type(each) is Call
         ):
@@ -235,11 +253,13 @@ class BatchExecutor:
 
 
 def _script_calls_factory(batch: "ref[BatchExecutor]") -> ScriptCallsFactory:
-    """The way from scripts to its commands; did a batch refer to itself, only the garbage collector would free it."""
+    """Return the factory of `ScriptCalls` for a batch. The weak reference avoids a cycle that would delay freeing the
+    batch.
+    """
 
     def calls(db: int, /, *, only_reads: bool) -> ScriptCalls:
         there = batch()
-        assert there is not None, "it works the script out"
+        assert there is not None, "the batch is alive while it runs the script"
         check = None if there._rights is None else there._rights.check
         return ScriptCalls(there._execute, db, only_reads=only_reads, check=check)
 

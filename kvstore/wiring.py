@@ -1,4 +1,4 @@
-"""The wiring of a node that serves clients of the Redis protocol: store and gateway on the log of a replica."""
+"""The wiring of a node that serves Redis clients: the store and the gateway on top of a replica's log."""
 
 from typing import Final
 
@@ -15,10 +15,10 @@ from messages.timer import Rang
 
 
 class ServingActors:
-    """Builds both where `wire` has its place for an application.
+    """The application that `wire` attaches to a replica: it spawns the store and the gateway.
 
-    `process` names this process among all that ever run as this replica; records take `memory_max` bytes at most.
-    `store` and `gateway` are there for who watches them, on the core's thread.
+    `process` is unique among all runs of this replica; `memory_max` limits the records, in bytes. The attributes
+    `store` and `gateway` are for monitoring, and must be read on the core thread.
     """
 
     store: Store
@@ -42,7 +42,7 @@ class ServingActors:
         self._memory_max: Final = memory_max
 
     def __call__(self, runtime: Runtime, replica: Replica, to: Addresses) -> None:
-        """Build them, and let the others know where they are."""
+        """Spawn the store and the gateway, and bind their addresses in `to`."""
         self._spawn_store(runtime, replica, to)
         self._spawn_gateway(runtime, replica, to)
         self.to_store, self.to_gateway = to.store, to.gateway
@@ -51,7 +51,7 @@ class ServingActors:
         timer = Forward[Rang]()
 
         def build() -> Store:
-            """Keep it, for who watches."""
+            """Create the store, and keep a reference for monitoring."""
             self.store = Store(
                 me=replica.me,
                 process=self._process,
@@ -74,7 +74,7 @@ class ServingActors:
         timer = Forward[Rang]()
 
         def build() -> Gateway:
-            """Likewise."""
+            """Create the gateway, and keep a reference for monitoring."""
             self.gateway = Gateway(
                 me=replica.me,
                 process=self._process,

@@ -24,3 +24,6 @@ class Asked(Struct, frozen=True, kw_only=True):
 
 WAITS: Final = ""
 """The provisional reply to a blocking command that has to wait for data."""
+
+LOST: Final = "UNKNOWN this was done, but its answer was lost with the leader"
+"""The error for a write that was executed and whose reply was lost. Trails record it, so replay depends on its text."""

@@ -1,4 +1,4 @@
-"""The gateway of a node: speaks with its clients, and passes on what they ask to whoever leads."""
+"""The gateway actor: runs the sessions of this node's clients and forwards their requests to the leader."""
 
 from collections.abc import Iterable, Mapping
 from typing import Final, assert_never
@@ -56,20 +56,25 @@ from messages.timer import Rang
 from messages.wire import Answers, Forward
 
 REPLY_TIMEOUT_S: Final = 3.5
-"""A client hears something by then, whatever has happened: beyond 4 s, many give up by themselves."""
+"""Maximum time until a client gets a reply or an error, in seconds. Many client libraries time out after 4 s."""
 
 TICK_S: Final = 0.1
+"""Interval between checks for timeouts and retries while anything is pending, in seconds."""
+
 
 BLOCKED_REPORT_INTERVAL_S: Final = 1.0
-"""A leader gives nothing to clients of a node that it has not heard for some seconds."""
+"""Maximum interval between reports of blocked requests to the leader, which skips the blocked clients of a
+silent node.
+"""
 
 
 class Gateway(Actor):
-    """Owns the sessions of this node's clients, and what they wait for.
+    """The actor that owns the sessions of this node's clients and their pending requests.
 
-    What a client asks is passed on in its order, and again only when it is known not to have been done: a leader takes
-    each number of a term once, and what was not in the log when a newer term began will never be. What nobody can know
-    is answered so, by an error that clients do not repeat by themselves.
+    It forwards each client's requests to the leader in order. A request is retried only if it is known not to have
+    executed: the leader accepts each sequence number once per term, and a request that is missing from the log when a
+    newer term begins can never commit. If the outcome is unknown, the client gets `UNKNOWN`, which client libraries do
+    not retry.
     """
 
     def __init__(
@@ -86,7 +91,7 @@ class Gateway(Actor):
         password: bytes | None = None,
         confirms_logins: bool = True,
     ) -> None:
-        """Without `confirms_logins`, the users that the store reports always count as current."""
+        """Create the gateway; without `confirms_logins`, the users that the store reports always count as current."""
         super().__init__()
         self._me: Final = me
         self._process: Final = process
@@ -97,14 +102,16 @@ class Gateway(Actor):
         self._alarm: Final = Alarm(timer)
         self._node: Final = node
         self.users: Final = Users(password)
-        """Those who may come; for who watches, too."""
+        """This node's copy of the ACL users; the metrics endpoint and the backup service read it too."""
         self.users.are_known = not confirms_logins
         self._confirms_logins: Final = confirms_logins
         self._logins: Final = LoginConfirmation(self.users)
         self._auth_delay: Final = AuthDelay()
         self._sessions: Final[dict[int, Session]] = {}
         self._completed: Final[dict[int, int]] = {}
-        """By connection, the highest number that was answered, or done: what comes before it can be done no more."""
+        """By connection, the highest request number that was answered or executed; earlier requests must not be
+        retried.
+        """
         self._half_closed: Final[dict[int, Term]] = {}
         """Half-closed connections with a blocking request in flight, and the term in which it was first seen."""
         self._pending: Final = PendingRequests()
@@ -114,19 +121,21 @@ class Gateway(Actor):
         self._term = Term(0)
         self._leader: NodeId | None = None
         self._accepted = 0
-        """Up to that number, the leader has taken what it was asked: it says so, or the log does."""
+        """The highest sequence number that the leader is known to have accepted, from its replies or from the log."""
         self._now, self._due = Instant(0.0), Instant(REPLY_TIMEOUT_S)
-        """The time, and when a client that asks now hears something at the latest."""
+        """The latest known time, and the reply deadline of a request that arrives at that time."""
         self._session_clock: Final = SessionClock()
         self._retry_timer = RetryTimer()
         self._clock_lag_s = TICK_S
-        """It may be so much later than `_now`, unless a client has just said something."""
+        """Maximum by which `_now` may lag the true time, in seconds; 0 while client traffic, which has a timestamp, is
+        handled.
+        """
         self._blocked_reported_at = Instant(0.0)
         self._reported_blocked = False
-        """Whether the leader was told so last."""
+        """True if the last report to the leader listed any blocked request."""
 
     def on_receive(self, message: GatewayMessage) -> None:
-        """Pass on, or answer."""
+        """Dispatch a message from the clients, the store, the leader or the timer."""
         match message:
             case Traffic():
                 self._traffic(message)
@@ -209,7 +218,7 @@ class Gateway(Actor):
                 self._forget(connection)
 
     def _forget(self, connection: int) -> None:
-        """What was passed on may be done all the same; what was not will not be."""
+        """Drop a closed connection. Its forwarded requests may still execute; the others never will."""
         session = self._sessions.pop(connection, None)
         if session is None:
             return
@@ -222,14 +231,14 @@ class Gateway(Actor):
         self._pending.leave(connection, self._now, self._due)
 
     def _advance(self, touched: Iterable[int]) -> None:
-        """Take what these clients ask next, pass it on, and send them what they are owed."""
+        """Start the next requests of these connections, send their replies, and forward requests to the leader."""
         self._serve(touched, self._now)
         if self._half_closed:
             self._close_blocked()
         self._forward()
 
     def _serve(self, touched: Iterable[int], asked_at: Instant) -> None:
-        """Begin these connections' next requests, whose timeouts count from `asked_at`, and send their replies."""
+        """Start these connections' next requests, whose timeouts count from `asked_at`, and send their replies."""
         for connection in touched:
             if (session := self._sessions.get(connection)) is None:
                 continue
@@ -243,7 +252,9 @@ class Gateway(Actor):
                 self._send(connection, session)
 
     def _start_requests(self, connection: int, session: Session, now: Instant) -> None:
-        """Take what a client asks next: it is for the leader, but for reads that may be old."""
+        """Start a session's next requests: queue them for the leader, except stale reads and CHANGES, which are
+        local.
+        """
         due = Instant(now + REPLY_TIMEOUT_S)
         requests = [
             PendingRequest(connection=connection, number=number, call=call, asked_at=now, due=due)
@@ -260,7 +271,9 @@ class Gateway(Actor):
             self._pending.unsent.extend(requests)
 
     def _read_locally(self, requests: list[PendingRequest], due: Instant) -> None:
-        """Let the store answer reads, unless that could be too old; and find out in time how old it is."""
+        """Send stale reads to the local store, or to the leader if their staleness is not bounded; probe the leader if
+        due.
+        """
         look = self._stale_reads.look(requests, self._now)
         if look is None:
             self._pending.unsent.extend(requests)
@@ -271,7 +284,9 @@ class Gateway(Actor):
             self._pending.unsent.append(probe)
 
     def _seen(self, message: Seen) -> None:
-        """The store has answered the reads of a connection, or leaves them to the leader."""
+        """Handle the store's result for local reads: deliver the replies, or forward the reads to the leader if it has
+        none.
+        """
         if message.connection == GATEWAY_CONNECTION:
             self._logins.seen(is_applied=bool(message.answers))
             self._resume_logins(self._logins.confirmed())
@@ -280,7 +295,7 @@ class Gateway(Actor):
         requests = self._stale_reads.reading_locally.pop(message.connection, None)
         touched = {message.connection: None}
         if requests is None:
-            return  # the client has gone meanwhile
+            return  # the client has disconnected meanwhile
         if message.answers:
             for request, text in zip(requests, message.answers, strict=True):
                 self._reply(request, text, touched)
@@ -289,7 +304,7 @@ class Gateway(Actor):
         self._advance(touched)
 
     def _feed(self, message: Followed | CommitIndexNeeded | Published | Skipped) -> None:
-        """Deliver changes or messages, or request the commit index that the change feed needs."""
+        """Deliver changes or pub/sub messages, or request the commit index that the change feed needs."""
         if isinstance(message, CommitIndexNeeded):
             self._pending.unsent.extend(self._subscribers.need_commit_index(message, self._now))
             self._advance(())
@@ -309,7 +324,7 @@ class Gateway(Actor):
                 self._half_closed.setdefault(connection, self._term)
 
     def _reply(self, request: PendingRequest, text: str, touched: dict[int, None]) -> None:
-        """Once, if its client is still there."""
+        """Deliver the reply to a request, at most once, if its client is still connected."""
         session = self._sessions.get(request.connection)
         if request.is_awaited and session is not None:
             session.answer(
@@ -320,7 +335,7 @@ class Gateway(Actor):
         request.abandon()
 
     def _reply_error(self, request: PendingRequest, error: str, touched: dict[int, None]) -> None:
-        """Say that it was not done, or that nobody knows."""
+        """Reply with an UNAVAILABLE or UNKNOWN error, followed by the unreachable nodes if they prevent a majority."""
         if request.is_awaited and request.connection != GATEWAY_CONNECTION:
             self.stats.failed(error)
             error = "; ".join(filter(None, (error, self._node.missing())))
@@ -333,7 +348,7 @@ class Gateway(Actor):
     # --- users -------------------------------------------------------------------------------------------------
 
     def _users(self, message: UsersChanged | ConfirmUsers | Skipped) -> None:
-        """Close the connections that have lost their rights, and go on with those that waited for these users."""
+        """Handle a change of the users: close connections that have lost permissions, and resume those that waited."""
         if isinstance(message, ConfirmUsers):
             self._note_time(message.at)
             self._logins.want(message.at)
@@ -351,13 +366,17 @@ class Gateway(Actor):
             self._advance(())
 
     def _confirm_users(self) -> None:
-        """End the round of confirmation if the users are the leader's; otherwise ask how far the store has applied."""
+        """End the confirmation round if this node's users match the leader's; otherwise ask if the store has
+        caught up.
+        """
         self._resume_logins(self._logins.confirmed())
         if (look := self._logins.look(self._now)) is not None:
             self._store.tell(look)
 
     def _resume_logins(self, waited: Mapping[int, Instant], error: str | None = None) -> None:
-        """Go on with connections that have waited for the users; `error` says why these are not confirmed."""
+        """Resume connections that waited for the users to be confirmed; `error` is the reason if confirmation
+        failed.
+        """
         for connection, since in waited.items():
             session = self._sessions[connection]
             if error is not None and session.gate.pending is not None and not session.gate.pending.is_diagnostic:
@@ -368,7 +387,7 @@ class Gateway(Actor):
     # --- the leader --------------------------------------------------------------------------------------------
 
     def _forward(self) -> None:
-        """Pass on all that waits, in order; what nobody waits for any more is dropped."""
+        """Forward all unsent requests to the leader, in order, and set the timer while anything is pending."""
         waiting = self._pending.unsent
         if self._leader is not None and (request := self._logins.begin(self._now)) is not None:
             waiting.append(request)
@@ -406,7 +425,9 @@ class Gateway(Actor):
             self._datagrams.send(forward)
 
     def _answers(self, message: Answers) -> None:
-        """The leader of this term answers; what it has not taken, though it was asked, was lost on its way."""
+        """Deliver replies from the current term's leader, and record the highest sequence number that it has
+        accepted.
+        """
         if message.term != self._term or message.asker != self._process:
             return
         self._accepted = max(self._accepted, message.taken)
@@ -429,7 +450,7 @@ class Gateway(Actor):
         self._advance(touched)
 
     def _settled(self, message: Settled) -> None:
-        """The log says what was done; where the answer was too long for it, the leader may still say it."""
+        """Deliver replies found in committed entries. A reply too long for the log may still arrive from the leader."""
         if message.term != self._term:
             return
         touched: dict[int, None] = {}
@@ -447,7 +468,9 @@ class Gateway(Actor):
         self._advance(touched)
 
     def _serving(self, message: Serving) -> None:
-        """A new leader: what the old ones have not done by now they never will, and it is passed on anew."""
+        """Switch to a new term's leader, and retry the requests that earlier leaders did not commit and now
+        never will.
+        """
         touched: dict[int, None] = {}
         again = []
         sent = self._pending.begin_term()
@@ -470,7 +493,9 @@ class Gateway(Actor):
         self._advance(touched)
 
     def _on_leader_heard(self, message: LeaderHeard) -> None:
-        """Pass nothing on to a leader that is not heard: what is asked meanwhile is known not to be done."""
+        """Pause or resume forwarding. Requests are held while the leader is unreachable, so they are known not to
+        execute.
+        """
         self._leader = message.leader
         self.users.is_leader_unreachable = message.leader is None
         self._advance(())
@@ -478,7 +503,7 @@ class Gateway(Actor):
     # --- time --------------------------------------------------------------------------------------------------
 
     def _on_timer(self, message: Rang) -> None:
-        """Answer those who have waited for too long, and ask the leader about what it has not answered for long."""
+        """Time out overdue requests, end authentication delays, and retry requests that the leader has not answered."""
         if not self._alarm.has_rung(message):
             return
         self._note_time(message.at)
@@ -499,7 +524,7 @@ class Gateway(Actor):
         self._advance(touched)
 
     def _check_blocked(self) -> None:
-        """End what has waited for long enough; and let the leader know who waits, so that it answers them."""
+        """Time out blocking requests, and report the remaining ones to the leader so that it keeps serving them."""
         over_at = self._pending.end_waiting(self._now, self._due)
         for due in (over_at, self._subscribers.look(self._now)):
             if due is not None:
@@ -510,7 +535,9 @@ class Gateway(Actor):
             self._send_to_leader(self._pending.next, (), tuple(map(LogIndex, self._pending.parked)))
 
     def _retry_oldest(self) -> None:
-        """See to the oldest request that the leader has not answered for long: it, or its answer, may be lost."""
+        """Resend requests that the leader has not accepted, or ask again for the oldest reply: either may have been
+        lost.
+        """
         if self._leader is None or self._pending.oldest is None:
             return
         number, oldest = self._pending.oldest

@@ -1,4 +1,4 @@
-"""Who has given a wrong password, and hears of it later: so guessing takes long."""
+"""The delay of the reply to a failed authentication, which slows down password guessing."""
 
 from collections.abc import Mapping
 from typing import Final
@@ -8,25 +8,25 @@ from messages.ids import Instant
 
 DELAY_S: Final = 0.5
 DELAY_PER_CLIENT_S: Final = 0.1
-"""For each other client that waits for it."""
+"""Additional delay for each other client that is being delayed, in seconds."""
 
 DELAY_MAX_S: Final = 3.0
-"""A client is answered within 4 s, whatever has happened."""
+"""Maximum delay in seconds, so that every client gets a reply within 4 s."""
 
 
 class AuthDelay:
-    """By connection, until when nothing more is done for a client."""
+    """The connections that are paused after a failed authentication, each with the time at which it resumes."""
 
     def __init__(self) -> None:
         self._until: Final[dict[int, Instant]] = {}
 
     def wait(self, connection: int, now: Instant) -> None:
-        """This one has just guessed, or still waits for that."""
+        """Start the delay for a connection, unless it is already delayed."""
         if connection not in self._until:
             self._until[connection] = Instant(now + min(DELAY_S + DELAY_PER_CLIENT_S * len(self._until), DELAY_MAX_S))
 
     def expired(self, now: Instant, sessions: Mapping[int, Session]) -> list[int]:
-        """Those who have waited long enough, and may go on; each once."""
+        """Resume the sessions whose delay has passed, and return their connections."""
         expired = [connection for connection, until in self._until.items() if until <= now]
         for connection in expired:
             del self._until[connection]
@@ -35,5 +35,5 @@ class AuthDelay:
         return expired
 
     def __bool__(self) -> bool:
-        """Whether anybody waits."""
+        """Return True if any connection is delayed."""
         return bool(self._until)

@@ -13,13 +13,13 @@ from messages.ids import Instant, LogIndex
 from messages.store import Look
 
 DIAGNOSTIC_WAIT_S: Final = 0.5
-"""Maximum wait of a request that the last known users suffice for."""
+"""Maximum wait for confirmation, in seconds, of a diagnostic command, which can fall back on the last known users."""
 
 _NEVER: Final = Instant(math.inf)
 
 
 class _Wait(NamedTuple):
-    """`round` is the first round that begins after the request arrived."""
+    """A connection's wait for confirmation; `round` is the first round that begins after its request arrived."""
 
     round: int
     since: Instant
@@ -34,7 +34,7 @@ class _Reply(NamedTuple):
 
 
 class LoginConfirmation:
-    """Runs one round at a time, for all connections that were waiting when it began.
+    """Confirmation of this node's users with the leader, one round at a time, for all connections waiting at its start.
 
     A round asks the leader for a digest of its users, which is a linearizable read (Raft §8). It ends when this node's
     users have that digest, or when this node has applied as much as the leader had. A leader of an older release
@@ -48,13 +48,13 @@ class LoginConfirmation:
         self._request: PendingRequest | None = None
         self._reply: _Reply | None = None
         self._is_looking = False
-        """Whether the store has yet to say if it has applied what `_reply` names."""
+        """True while the store is being asked if it has applied the log up to `_reply.applied`."""
         self._is_applied = False
         self._wanted_at = self._covers_at = users.confirmed_at
-        """The newest time given to `want`, and the newest that the current round covers."""
+        """The latest time passed to `want`, and the latest such time that the current round covers."""
 
     def __bool__(self) -> bool:
-        """Whether there is anything to check on a timer."""
+        """Return True if a connection or a round is waiting, so that the gateway must keep its timer running."""
         return bool(self._waiting) or self._reply is not None
 
     def wait(self, connection: int, now: Instant, due: Instant, *, is_diagnostic: bool) -> None:
@@ -64,7 +64,7 @@ class LoginConfirmation:
             self._waiting[connection] = _Wait(self._round + 1, now, until)
 
     def want(self, at: Instant) -> None:
-        """Have `Users.confirmed_at` reach `at`."""
+        """Request a confirmation round, after which `Users.confirmed_at` is at least `at`."""
         self._wanted_at = max(self._wanted_at, at)
 
     def forget(self, connection: int) -> None:
@@ -72,7 +72,7 @@ class LoginConfirmation:
         self._waiting.pop(connection, None)
 
     def begin(self, now: Instant) -> PendingRequest | None:
-        """The request for the leader, if a round is needed and none is in flight."""
+        """Start a round if one is needed and none is in flight, and return its request for the leader."""
         if self._reply is not None or (self._request is not None and self._request.is_awaited):
             return None
         users = self._users
@@ -85,24 +85,26 @@ class LoginConfirmation:
         return self._request
 
     def on_probe_reply(self, request: PendingRequest, text: str, applied: LogIndex | UnsetType) -> None:
-        """Take the leader's reply to a request of the gateway's own."""
+        """Record the leader's reply if `request` is the digest request of the current round."""
         if request is self._request:
             self._request, self._is_applied = None, False
             self._reply = _Reply(text, LogIndex(0) if applied is UNSET else applied)
 
     def look(self, now: Instant) -> Look | None:
-        """The message that asks the store whether it has caught up, if that is still open."""
+        """Return a message that asks the store if it has caught up with the leader; None if no such query is due."""
         if self._reply is None or self._is_looking:
             return None
         self._is_looking = True
         return Look(connection=GATEWAY_CONNECTION, calls=(NO_OP,), applied=self._reply.applied, unix_ms=0, at=now)
 
     def seen(self, *, is_applied: bool) -> None:
-        """Take the store's reply to `look`."""
+        """Record the store's reply to the message from `look`."""
         self._is_looking, self._is_applied = False, is_applied
 
     def confirmed(self) -> dict[int, Instant]:
-        """End the round if the users are current; its connections, with the time at which each began to wait."""
+        """End the round if the users are current, and return its connections with the time at which each began
+        to wait.
+        """
         reply, users = self._reply, self._users
         if reply is None or self._is_looking:
             return {}

@@ -1,8 +1,5 @@
-"""Requests that a gateway has taken from its clients, and not answered: which were sent, and what became of them.
-
-When a gateway asks about requests that its leader has not answered.
-
-What clients are told when a leader is lost before it has answered: what was done, or that nobody knows.
+"""A gateway's pending requests: their sequence numbers, their retry timer, and the errors for unknown or failed
+outcomes.
 """
 
 import math
@@ -16,21 +13,31 @@ from msgspec import UNSET
 
 from kvstore.commands.table import may_change
 from messages.call import Call
-from messages.forwarding import WAITS, Asked
+from messages.forwarding import LOST, WAITS, Asked
 from messages.ids import Instant, LogIndex
 
 FORWARD_REQUESTS: Final = 10_000
 FORWARD_CHARACTERS: Final = 1_000_000
-"""A message to the leader holds so much at most, but for a single longer request."""
+"""Limits of one message to the leader: number of requests, and size in characters at which no further one is added."""
 
 NO_OP: Final = Call(db=0, protocol=2, arguments=("TIME",))
-"""Changes nothing, and may be asked by anybody."""
+"""A call that changes nothing; it serves as a probe, and as a placeholder for an abandoned request."""
+
+RETRY_AFTER_S: Final = 0.3
+"""Seconds without a reply after which a request is resent, or its reply is requested again."""
+
+BACKOFF_MAX_S: Final = 1.0
+"""Maximum interval between two requests for the same reply, in seconds; up to that, the waiting time doubles."""
+
+UNKNOWN: Final = "UNKNOWN leader lost before replying; the command may have executed or may still execute"
+READ_LOST: Final = "UNAVAILABLE leader lost before replying; nothing was changed, so a retry is safe"
+NOT_EXECUTED: Final = "UNAVAILABLE no leader is reachable from this node; the command was not executed"
 
 
 class PendingRequest(msgspec.Struct, kw_only=True, eq=False):
-    """One request; `number` is its place among those of its connection. Its client hears of it by `due` at the latest.
+    """A client request that awaits its reply. `number` is its position on its connection, and `due` its reply deadline.
 
-    `is_awaited` is False when its client has been answered, or is gone: then nobody is to hear of it again.
+    `is_awaited` becomes False when the client has received a reply or has disconnected; any later reply is dropped.
     """
 
     connection: int
@@ -39,61 +46,67 @@ class PendingRequest(msgspec.Struct, kw_only=True, eq=False):
     asked_at: Instant
     due: Instant
     waits_until: Instant | None = None
-    """Where it may wait until there is something to take: for so long."""
+    """The time at which a blocking request times out; None for other requests."""
     is_ending: bool = False
-    """Whether the leader was told that it waits no longer."""
+    """True once a cancellation of this blocking request is queued for the leader."""
     ends: "tuple[int, PendingRequest] | None" = None
-    """The request that is to wait no longer, and its number."""
+    """For a cancellation: the sequence number of the blocking request to cancel, and that request."""
     is_awaited: bool = True
     is_done: bool = False
-    """Whether it is known to have been done, though not what it is to be answered."""
+    """True if the log shows that the request was executed, even though its reply may be missing."""
 
     def wait(self, milliseconds: int, late_s: float, then_s: float) -> Instant:
-        """It may wait for so long until there is something to take, or, for 0, for ever, and then so long for that.
+        """Set the timeout of a blocking request (0 for none), and return the time at which to check it next.
 
-        It was asked up to `late_s` later than `asked_at` says. The answer is when to see to it.
+        The request arrived up to `late_s` after `asked_at`. Its reply is due `then_s` after the timeout.
         """
         self.waits_until = Instant(self.asked_at + late_s + (milliseconds / 1000 or math.inf))
         self.due = Instant(self.waits_until + then_s)
         return min(self.waits_until, Instant(self.asked_at + then_s))
 
     def abandon(self) -> None:
-        """Nobody waits for it any more. If the leader has not got it yet, it is to get nothing in its place."""
+        """Stop waiting for the reply. If the request is sent or resent after this, the leader receives a no-op
+        instead.
+        """
         self.is_awaited = False
         self.call = NO_OP
 
     @property
     def asked(self) -> Asked:
-        """As it is passed on."""
+        """The request in the form in which it is forwarded to the leader."""
         ends = UNSET if self.ends is None else LogIndex(self.ends[0])
         return Asked(connection=self.connection, call=self.call, ends=ends)
 
 
 class PendingRequests:
-    """Owns them, in the order in which they were taken: those sent to this term's leader, and those behind them."""
+    """All pending requests of a gateway, in arrival order: sent to this term's leader, blocked there, or still
+    unsent.
+    """
 
     def __init__(self) -> None:
         self.sent: Final[dict[int, PendingRequest]] = {}
-        """By their numbers within the term, which have no gaps."""
+        """Requests in flight, by sequence number. Numbers are assigned consecutively within a term."""
         self.unsent: Final[deque[PendingRequest]] = deque()
         self.parked: Final[dict[int, PendingRequest]] = {}
-        """Those that were sent, and wait until there is something to take."""
+        """Blocking requests that the leader has reported as blocked, by sequence number."""
         self._parked_for: Final[dict[int, int]] = {}
-        """By connection, the number of its request that waits; there is one at most."""
+        """By connection, the sequence number of its blocked request; a connection has at most one."""
         self._next = 1
 
     @property
     def next(self) -> int:
-        """The number of the next one that is sent."""
+        """The sequence number that the next request sent will get."""
         return self._next
 
     @property
     def settled(self) -> int:
-        """Up to that number, no answer is missing any more."""
+        """The sequence number up to which all replies have arrived; it is sent to the leader as an acknowledgement."""
         return next(iter(self.sent), self._next) - 1
 
     def send(self, count: int) -> tuple[int, tuple[PendingRequest, ...]]:
-        """The first `count` that wait leave now; from which number on, and which."""
+        """Mark the first `count` unsent requests as sent; return the first of their sequence numbers, and the
+        requests.
+        """
         first = self._next
         if count < len(self.unsent):
             leaving = tuple(self.unsent.popleft() for _ in range(count))
@@ -105,7 +118,7 @@ class PendingRequests:
         return first, leaving
 
     def begin_term(self) -> tuple[PendingRequest, ...]:
-        """All that was sent in the old one, in order; numbers begin anew."""
+        """Restart sequence numbers for a new term, and return the unanswered requests of the old one, in order."""
         sent = tuple(request for _, request in sorted((self.sent | self.parked).items()) if request.ends is None)
         for request in sent:
             request.is_ending = False
@@ -113,15 +126,18 @@ class PendingRequests:
         self.parked.clear()
         self._parked_for.clear()
         self._next = 1
-        self._keep_unsent(lambda request: request.ends is None)  # what these end had a number of the old term
+        self._keep_unsent(lambda request: request.ends is None)  # cancellations refer to numbers of the old term
         return sent
 
     def get(self, number: int) -> PendingRequest | None:
-        """The one with that number, if it was sent and has no answer."""
+        """Return the sent or blocked request with this sequence number, if it is still unanswered."""
         return self.sent.get(number) or self.parked.get(number)
 
     def heard(self, number: int, text: str, now: Instant, due: Instant) -> PendingRequest | None:
-        """The one that this answers, if there is any; one that has to wait is parked, or, if nobody waits, ended."""
+        """Process a reply from the leader, and return the request that it completes, if any.
+
+        A request that the leader reports as blocked is parked, and is cancelled if its client no longer waits.
+        """
         request = self.sent.pop(number, None)
         if request is None:
             return self._unpark(number, text)
@@ -144,7 +160,9 @@ class PendingRequests:
         return request
 
     def _end(self, number: int, now: Instant, due: Instant) -> None:
-        """Have the leader give nothing to a request that waits, unless it has done so."""
+        """Queue the cancellation of a blocked request; it has no effect if the leader has already served the
+        request.
+        """
         request = self.parked[number]
         if not request.is_ending:
             request.is_ending = True
@@ -154,11 +172,13 @@ class PendingRequests:
             self._unpark(number, "gone")
 
     def is_parked(self, connection: int) -> bool:
-        """Whether the leader has found nothing to take for a blocking request of this connection."""
+        """Return True if the leader has reported a request of this connection as blocked."""
         return connection in self._parked_for
 
     def leave(self, connection: int, now: Instant, due: Instant) -> None:
-        """A client has gone: what it asked for may be done all the same, but it takes nothing that it waits for."""
+        """Abandon a closed connection's requests and cancel its blocked one. Requests already sent may still
+        execute.
+        """
         for request in chain(self.sent.values(), self.unsent):
             if request.connection == connection:
                 request.abandon()
@@ -168,7 +188,7 @@ class PendingRequests:
             self._end(number, now, due)
 
     def end_waiting(self, now: Instant, due: Instant) -> Instant | None:
-        """Let those go whose time is over; when it is for the next of them."""
+        """Cancel the blocked requests that have timed out, and return the time of the next timeout, if any."""
         expired = [number for number, request in self.parked.items() if (request.waits_until or now) <= now]
         for number in expired:
             self._end(number, now, due)
@@ -177,11 +197,11 @@ class PendingRequests:
 
     @property
     def count(self) -> int:
-        """How many there are."""
+        """Number of sent and unsent requests, not counting blocked ones."""
         return len(self.sent) + len(self.unsent)
 
     def drop_unsent(self, now: Instant) -> list[PendingRequest]:
-        """Forget what nobody waits for any more, and what has waited for too long to be sent; the latter is told."""
+        """Drop the unsent requests that are abandoned or past their deadline, and return the latter."""
         overdue = [request for request in self.unsent if request.due <= now and request.ends is None]
         self._keep_unsent(lambda request: request.ends is not None or (request.is_awaited and request.due > now))
         return overdue
@@ -194,16 +214,16 @@ class PendingRequests:
 
     @property
     def oldest(self) -> tuple[int, PendingRequest] | None:
-        """Of those that were sent, and not answered, the first; and its number."""
+        """The sequence number of the oldest request in flight, and that request; None if there is none."""
         return next(iter(self.sent.items()), None)
 
     def all_sent(self) -> Iterator[PendingRequest]:
-        """Those that wait until there is something to take, too."""
+        """Return all requests that were sent and are unanswered, including blocked ones."""
         return chain(self.sent.values(), self.parked.values())
 
 
 def count_fitting(requests: Iterable[PendingRequest]) -> int:
-    """How many of these go into one message to the leader."""
+    """Return the number of leading requests that fit into one message to the leader."""
     count = characters = 0
     for request in requests:
         if count == FORWARD_REQUESTS or characters >= FORWARD_CHARACTERS:
@@ -213,46 +233,35 @@ def count_fitting(requests: Iterable[PendingRequest]) -> int:
     return count
 
 
-RETRY_AFTER_S: Final = 0.3
-"""When a request was not answered for so long, it is sent again if it was lost, and the leader is asked about it."""
-
-BACKOFF_MAX_S: Final = 1.0
-"""The leader is asked for an answer again after twice the time, but no more than this later."""
-
-
 class RetryTimer:
-    """Knows when the last one was, and how long an answer is waited for: it may be large, and only slow to come."""
+    """The retry schedule of the oldest unanswered request. It backs off, because a large reply may only be slow to
+    arrive.
+    """
 
     def __init__(self) -> None:
         self._last_at = Instant(0.0)
         self._number, self._timeout_s = 0, RETRY_AFTER_S
 
     def is_due(self, asked_at: Instant, now: Instant) -> bool:
-        """Whether to see to the oldest request, which was asked at `asked_at`; if so, that is done now."""
+        """Return True if the oldest request, made at `asked_at`, is due for a retry; if so, restart the interval."""
         is_due = now >= max(asked_at, self._last_at) + RETRY_AFTER_S
         if is_due:
             self._last_at = now
         return is_due
 
     def should_request_reply(self, number: int, waited_s: float) -> bool:
-        """Whether to ask for the answer to the request `number`; if so, the next time is later."""
+        """Return True if the reply to request `number` should be requested again; if so, extend the backoff."""
         if self._number == number and waited_s < self._timeout_s:
             return False
         self._number, self._timeout_s = number, waited_s + min(waited_s, BACKOFF_MAX_S)
         return True
 
 
-UNKNOWN: Final = "UNKNOWN the leader was lost before it answered: this may have been done, or may still be"
-LOST: Final = "UNKNOWN this was done, but its answer was lost with the leader"
-READ_LOST: Final = "UNAVAILABLE the answer was lost with the leader, and nothing was changed: ask again"
-NOT_EXECUTED: Final = "UNAVAILABLE no leader is heard here: nothing was done"
-
-
 def lost_reply_error(request: PendingRequest) -> str:
-    """What to say when it was done, and nobody knows the answer."""
+    """Return the error for a request that was executed and whose reply was lost."""
     return LOST if may_change(request.call) else READ_LOST
 
 
 def unknown_outcome_error(request: PendingRequest) -> str:
-    """What to say when nobody knows whether the leader has done it."""
+    """Return the error for a request that the leader may or may not have executed."""
     return UNKNOWN if may_change(request.call) else READ_LOST

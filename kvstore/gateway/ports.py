@@ -1,16 +1,16 @@
-"""What the gateway acts through: the connections of this node's clients."""
+"""The interface through which the gateway writes to, closes and pauses client connections."""
 
 from typing import Protocol
 
 
 class Connections(Protocol):
-    """The way out to clients, by the numbers of their connections; one that is gone already is no error."""
+    """The gateway's interface to client sockets, by connection number. Calls for a closed connection are ignored."""
 
     def send(self, connection: int, data: bytes, /) -> None:
-        """Send `data` behind all that was sent before; never waits, never raises."""
+        """Queue `data` for sending after all earlier data; never blocks and never raises."""
 
     def close(self, connection: int, /) -> None:
-        """Close the connection, when all that was sent has left."""
+        """Close the connection once all queued data has been sent."""
 
     def hold(self, connection: int, held: bool, /) -> None:
-        """Leave what the client sends in its socket, or go on reading: so it notices that it asks too much."""
+        """Pause reading from the client's socket if `held`, or else resume it (backpressure)."""

@@ -1,4 +1,4 @@
-"""Reads that may be old: a node answers them by itself, as long as it can tell how old its data are."""
+"""Stale reads (READONLY): a node serves them from its own state, as long as it can bound their staleness."""
 
 from collections import deque
 from collections.abc import Iterable, Sequence
@@ -12,17 +12,17 @@ from messages.ids import Instant, LogIndex
 from messages.store import Look
 
 PROBE_INTERVAL_S: Final = 1.0
-"""While there are such reads, the leader is asked so often how far it is; it may be away for the rest of the time."""
+"""Interval between probes of the leader during stale reads, in seconds; the rest of the bound covers leader outages."""
 
 GATEWAY_CONNECTION: Final = 0
-"""No client's connection has this number."""
+"""The connection number of the gateway's own requests; no client connection has it."""
 
 _NEVER: Final = Instant(-1e18)
 _TIME: Final = Call(db=0, protocol=2, arguments=("TIME",))
 
 
 class _Mark(NamedTuple):
-    """Whoever has applied the log up to `applied` has all that was acknowledged to anybody before `asked_at`."""
+    """A probe result: the log up to index `applied` contains every write that was acknowledged before `asked_at`."""
 
     asked_at: Instant
     applied: LogIndex
@@ -30,30 +30,37 @@ class _Mark(NamedTuple):
 
 
 class StaleReads:
-    """Knows how far the data must be to be at most `OLD_MAX_S` old, and which connections wait for what they look at.
+    """The staleness bound of local reads: tracks the index that must be applied for data to be at most `OLD_MAX_S` old.
 
-    The leader is asked for the time, which is a read like any other: it answers from a log that holds all that was
-    committed when the question came, and says how far that log goes (Raft §8). The question left later than `asked_at`,
-    by this node's own clock. So no two clocks are ever compared, and however long question, answer or entries are under
-    way, or a deposed leader believes in itself, the data are only newer than they must be.
+    The probe is a TIME command, which is a linearizable read: the leader replies from a state that includes all that
+    was committed when the probe arrived, and reports its applied index (Raft §8). The probe left after `asked_at` by
+    this node's own clock, so no two clocks are compared. Delayed messages, or a deposed leader that still acts as one,
+    can only make the data newer than required.
 
     The bound assumes that this clock keeps running. A pause that stops it, as a VM's may, adds its length to the bound.
 
-    What the leader has shown to a connection is not taken back: the data must be as far as the leader was then.
+    Reads are also monotonic with respect to the leader: the local state must include all that the leader's replies have
+    shown to that connection.
     """
 
     def __init__(self) -> None:
         self.reading_locally: Final[dict[int, Sequence[PendingRequest]]] = {}
-        """By connection, what the store is working out; nothing else is taken from that client meanwhile."""
+        """By connection, the reads that the local store is executing; the connection starts no other request
+        meanwhile.
+        """
         self._marks: Final[deque[_Mark]] = deque()
         self._probe: PendingRequest | None = None
         self._asked_at = _NEVER
         self._shown: Final[dict[int, LogIndex]] = {}
-        """How far the leader was when it answered a connection last; of those that have ever asked for old answers."""
+        """By connection that has used stale reads, the leader's applied index at its latest reply to that
+        connection.
+        """
         self.newest = LogIndex(0)
 
     def look(self, requests: Sequence[PendingRequest], now: Instant) -> Look | None:
-        """What to tell the store for the requests of one connection; None when they are for the leader."""
+        """Return the message that makes the store execute one connection's reads; None if they must go to the
+        leader.
+        """
         connection = requests[0].connection
         shown = self._shown.setdefault(connection, self.newest)
         while self._marks and self._marks[0].asked_at < now - OLD_MAX_S:
@@ -71,7 +78,7 @@ class StaleReads:
         )
 
     def probe(self, now: Instant, due: Instant) -> PendingRequest | None:
-        """What to ask the leader now, if it is time to; `on_probe_reply` takes the answer."""
+        """Return a probe to send to the leader, if one is due; its reply goes to `on_probe_reply`."""
         if (self._probe is not None and self._probe.is_awaited) or now < self._asked_at + PROBE_INTERVAL_S:
             return None
         self._asked_at = now
@@ -79,14 +86,17 @@ class StaleReads:
         return self._probe
 
     def on_probe_reply(self, request: PendingRequest, answer: str, applied: LogIndex | UnsetType) -> None:
-        """The leader has answered this question, or refused it."""
+        """Record the leader's applied index and time if `request` is the current probe and has succeeded."""
         if request is self._probe and applied is not UNSET and answer[0] == "*":
             _, _, seconds, _, microseconds, _ = answer.split("\r\n")
             unix_ms = int(seconds) * 1000 + int(microseconds) // 1000
             self._marks.append(_Mark(asked_at=self._asked_at, applied=applied, unix_ms=unix_ms))
 
     def heard(self, connections: Iterable[int], applied: LogIndex | UnsetType) -> None:
-        """The leader has answered these; one of an older version does not say what it has shown them."""
+        """Record the applied index at which the leader replied to these connections.
+
+        A leader of an older release reports none, which suspends local reads.
+        """
         if applied is UNSET:
             self._marks.clear()
             return
@@ -96,6 +106,6 @@ class StaleReads:
                 self._shown[connection] = self.newest
 
     def forget(self, connection: int) -> None:
-        """It has gone."""
+        """Drop the state of a closed connection."""
         self.reading_locally.pop(connection, None)
         self._shown.pop(connection, None)

@@ -1,4 +1,4 @@
-"""What a gateway has done for its clients so far, in numbers, for who watches it."""
+"""Client statistics of a gateway, for INFO and the metrics."""
 
 from collections import Counter
 from collections.abc import Iterable, Mapping
@@ -13,9 +13,9 @@ from messages.ids import LogIndex
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Counts:
-    """So many clients are there, `answered` requests were ever answered, and `waiting` ones are still to be.
+    """Numbers of connected `clients`, of requests `answered` since the start, and of requests `waiting` for a reply.
 
-    `failed` says how often clients were told `UNAVAILABLE`, and how often `UNKNOWN`.
+    `failed` counts the error replies `UNAVAILABLE` and `UNKNOWN`.
     """
 
     clients: int
@@ -25,35 +25,37 @@ class Counts:
 
 
 class ClientStats:
-    """Counts what sessions cannot count themselves; all else is for who watches, on the gateway's thread."""
+    """Statistics over a gateway's sessions, including closed ones. They must be read on the gateway's thread."""
 
     def __init__(self, sessions: Mapping[int, Session], requests: PendingRequests, stale_reads: StaleReads) -> None:
         self._sessions: Final = sessions
         self._requests: Final = requests
         self._stale_reads: Final = stale_reads
         self._answered = 0
-        """So many requests were answered on connections that are no more."""
+        """Number of requests that were answered on connections that have since closed."""
         self._failed: Final[Counter[str]] = Counter(UNAVAILABLE=0, UNKNOWN=0)
 
     def record_closed(self, session: Session) -> None:
-        """A connection is no more."""
+        """Add the reply count of a closed session to the total."""
         self._answered += session.answered
 
     def failed(self, error: str) -> None:
-        """A client was told that nothing was done, or that nobody knows."""
+        """Count an UNAVAILABLE or UNKNOWN reply, by the first word of `error`."""
         self._failed[error.partition(" ")[0]] += 1
 
     def clients(self) -> Iterable[str]:
-        """A line for each connection."""
+        """Return the CLIENT LIST line of each connection."""
         return [session.description for session in self._sessions.values()]
 
     @property
     def newest(self) -> LogIndex:
-        """How far the leader was when it answered last: all that clients have seen here is in the log up to there."""
+        """The leader's applied index at its latest reply. The log up to it includes all that the leader has shown to
+        this node's clients.
+        """
         return self._stale_reads.newest
 
     def counts(self) -> Counts:
-        """What was done for clients so far."""
+        """Return the current values of the counters."""
         return Counts(
             clients=len(self._sessions),
             answered=self._answered + sum(session.answered for session in self._sessions.values()),

@@ -39,10 +39,11 @@ class _Pending:
 
 
 class Subscribers:
-    """Keeps the deadlines of `CHANGES` requests, and gets the leader's commit index for those that need it.
+    """The gateway's pub/sub subscribers and pending `CHANGES` requests, with the deadlines of the latter.
 
-    The commit index comes with the reply to a probe: a linearizable read that is sent after the request has arrived.
-    One probe is in flight at a time, and serves all requests that were waiting when it was sent.
+    Some `CHANGES` requests need the leader's commit index. It comes with the reply to a probe: a linearizable read that
+    is sent after the request has arrived. One probe is in flight at a time, and serves all requests that were waiting
+    when it was sent.
     """
 
     def __init__(self, store: Address[Follow], sessions: Mapping[int, Session]) -> None:
@@ -56,7 +57,9 @@ class Subscribers:
         """By connection, the requests that the probe in flight serves, and those that wait for the next one."""
 
     def begin(self, request: PendingRequest, now: Instant) -> Instant:
-        """Send a new request to the store, and return when `look` is due."""
+        """Send a new `CHANGES` request to the store, and return the time at which to check its deadlines with
+        `look`.
+        """
         connection, call = request.connection, request.call
         since, prefix, waits_ms, cursor = parse_changes(call.arguments)
         follow = Follow(
@@ -98,7 +101,7 @@ class Subscribers:
         return self.probes(now)
 
     def probes(self, now: Instant) -> Iterable[PendingRequest]:
-        """The probe to send now, if any; one that has failed is repeated."""
+        """Return the probe to send now, if any; a failed probe is repeated."""
         if (self._probe is not None and self._probe.is_awaited) or not (self._probed or self._unprobed):
             return ()
         self._probed, self._unprobed = self._probed | self._unprobed, {}
@@ -107,21 +110,26 @@ class Subscribers:
         return (self._probe,)
 
     def on_probe_reply(self, request: PendingRequest, reply: str, applied: LogIndex | UnsetType) -> None:
-        """Take the leader's reply to a probe. An ACL error is confirmed like any read, so it serves as well."""
+        """Pass the commit index from a probe's reply to the store. An ACL error is confirmed like any read, so it
+        counts.
+        """
         if request is self._probe and applied is not UNSET and reply.startswith(("*", "-NOPERM", "-NOAUTH")):
             for pending in self._probed.values():
                 self._update(pending, replace(pending.follow, committed=applied))
             self._probed = {}
 
     def stop_waiting(self, connection: int) -> bool:
-        """Have the client's request answered now, as if it had timed out; False if it has none."""
+        """End the wait of a connection's `CHANGES` request as if it had timed out; return False if it has none."""
         pending = self._waiting.get(connection)
         if pending is not None and pending.follow.waits:
             self._update(pending, replace(pending.follow, waits=False))
         return pending is not None
 
     def told(self, message: Followed | Published | Skipped) -> Iterable[int]:
-        """The store has told what has changed, or what was said; the connections that are to be sent something."""
+        """Deliver a `CHANGES` reply or pub/sub messages from the store, and return the connections that have output.
+
+        If a snapshot has skipped entries, subscribers are disconnected, because they may have missed messages.
+        """
         if isinstance(message, Skipped):
             return [connection for connection, session in self._sessions.items() if session.close_if_subscribed()]
         if isinstance(message, Published):
@@ -138,18 +146,20 @@ class Subscribers:
         return (message.connection,)
 
     def with_receiver_count(self, call: Call) -> str:
-        """What is answered to a call where the leader says 0: to PUBLISH, how many listen here."""
+        """Return the client's reply to a call that the leader answered with 0: for PUBLISH, the number of local
+        receivers.
+        """
         if ascii_lower(call.arguments[0]) != "publish":
             return ZERO_REPLY
         return replies.integer(sum(1 for _ in self.subscriptions.told(((call.arguments[1], ""),))))
 
     @property
     def has_pending(self) -> bool:
-        """Whether anybody waits for something to change."""
+        """True if any `CHANGES` request is pending."""
         return bool(self._waiting)
 
     def look(self, now: Instant) -> Instant | None:
-        """Report the deadlines that have passed to the store, and return the next end of a wait."""
+        """Report the deadlines that have passed to the store, and return the time of the next timeout, if any."""
         for pending in self._waiting.values():
             follow = pending.follow
             waits, is_overdue = follow.waits and now < pending.waits_until, pending.current_by <= now

@@ -1,4 +1,4 @@
-"""Clients' connections without their sockets: what a connection knows, what its node answers, and the order of answers.
+"""Client sessions without sockets: per-connection state, locally handled commands, and the order of replies.
 
 ```python
 session = Session(id=1, node=node, address="127.0.0.1:5000", password=None)
@@ -8,5 +8,5 @@ for number, call in session.calls():  # [(1, Call(db=0, protocol=2, arguments=("
 session.outgoing()  # b"+PONG\\r\\n:1\\r\\n"
 ```
 
-`Session` says when to call what; `node.py` is the port behind which a node says of itself what only it knows.
+`Session` documents the calling sequence. `NodePort` supplies the information that only the node has.
 """

@@ -12,7 +12,7 @@ class SessionClock:
 
 @dataclass(slots=True)
 class Activity:
-    """When a connection was made, when it last sent data, and the name of its last command."""
+    """The times at which a connection was opened and last sent data, and the name of its last command."""
 
     clock: SessionClock = field(default_factory=SessionClock)
     connected_at: float = field(init=False)
@@ -24,7 +24,7 @@ class Activity:
 
     @property
     def age_s(self) -> int:
-        """Whole seconds since the connection was made."""
+        """Age of the connection, in whole seconds."""
         return int(self.clock.now - self.connected_at)
 
     @property

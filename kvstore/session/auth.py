@@ -1,4 +1,4 @@
-"""The users that a node knows: what its own password opens, and what the cluster has been told by `ACL SETUSER`."""
+"""Authentication and ACL checks against a node's copy of the users."""
 
 import hmac
 import math
@@ -14,22 +14,26 @@ from messages.ids import Instant
 
 
 class Users:
-    """`records` says of each user, by name, what `ACL LIST` does; it is replaced when they change."""
+    """A node's copy of the ACL users. `records` maps each name to its rules, as in `ACL LIST`; it is replaced when the
+    users change.
+    """
 
     def __init__(self, password: bytes | None = None) -> None:
-        """`password` is that of `default`, as long as that user has no other."""
+        """Use `password`, the node's own, for the user `default` unless ACL rules give that user another one."""
         self.records: Mapping[str, str] = {}
         self.are_known = False
-        """Whether the leader has confirmed `records` since this process started; until then they decide nothing."""
+        """True once the leader has confirmed `records` since this process started; until then no login is decided on
+        them.
+        """
         self.is_leader_unreachable = True
-        """Whether no leader is reachable to confirm them."""
+        """True while no leader is reachable to confirm the users."""
         self.confirmed_at = Instant(-math.inf)
-        """The time of the newest `ConfirmUsers` that is fulfilled."""
+        """The timestamp of the latest `ConfirmUsers` message for which the confirmation has completed."""
         self._password: Final = None if password is None else password_hash(password.decode("latin-1"))
 
     @property
     def allows_anonymous(self) -> bool:
-        """Whether who says nothing is `default`."""
+        """True if a client that does not authenticate is logged in as `default`."""
         content = self.records.get(DEFAULT)
         if content is None:
             return self._password is None
@@ -37,11 +41,13 @@ class Users:
         return user.is_on and (user.is_nopass or (not user.passwords and self._password is None))
 
     def admits(self, name: str, password: str) -> bool:
-        """Whether that is the user's password; it takes as long when there is no such user."""
+        """Check a user's password. The check takes equally long for an unknown user, so timing reveals no user
+        names.
+        """
         return self.admits_hash(name, password_hash(password))
 
     def admits_hash(self, name: str, given: str) -> bool:
-        """Like `admits`, for the hash of a password."""
+        """Check a user's password like `admits`, given the hash of the password."""
         content = self.records.get(name, "on ~* &* +@all" if name == DEFAULT else "off resetchannels -@all")
         user = user_from(content)
         fits = [hmac.compare_digest(given, each) for each in user.passwords or ("",)]
@@ -50,17 +56,17 @@ class Users:
         return user.is_on and (user.is_nopass or any(fits))
 
     def has(self, name: str) -> bool:
-        """Whether there is such a user."""
+        """Return True if a user of this name exists."""
         return name == DEFAULT or name in self.records
 
     def check(self, name: str, command: Command, arguments: tuple[str, ...]) -> None:
-        """Raise `CommandError` for what a user may not ask for."""
+        """Raise `CommandError` if the user's ACL rules forbid this command with these arguments."""
         rights = permissions_of(name, self.records)
         if rights is not None:
             rights.check(command, arguments)
 
     def may(self, name: str, *call: str) -> bool:
-        """Whether a user may ask for that."""
+        """Return True if the user's ACL rules permit `call`, a command with its arguments."""
         try:
             self.check(name, find(call), call)
         except CommandError:
@@ -68,7 +74,7 @@ class Users:
         return True
 
     def may_all(self, name: str) -> bool:
-        """Whether nothing is forbidden to a user."""
+        """Return True if the user has unrestricted permissions."""
         try:
             rights = permissions_of(name, self.records)
         except CommandError:

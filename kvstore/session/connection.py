@@ -1,4 +1,4 @@
-"""What a node knows of a connection, and the commands that concern nothing else."""
+"""Per-connection state, and the handlers of the commands that concern only that state (HELLO, AUTH, CLIENT, ...)."""
 
 from dataclasses import dataclass, field
 from typing import Final
@@ -30,7 +30,7 @@ _HELLO_FIRST: Final = (
 
 @dataclass(slots=True, kw_only=True)
 class Connection:
-    """A client's choices; `users` are those that the node knows, and `address` is where the client is."""
+    """The state of one client connection. `users` is the node's copy of the ACL users; `address` is the client's."""
 
     node: NodePort
     id: int
@@ -38,13 +38,13 @@ class Connection:
     users: Users
     user: str = DEFAULT
     is_authenticated: bool = False
-    """Whether the client has given a password, or needs none."""
+    """True if the client has authenticated, or needs no password."""
     has_failed_auth: bool = False
-    """Whether it has just given a wrong one."""
+    """True from a failed authentication until its delay has passed or its error reply is sent."""
     credential: str | None = field(default=None, repr=False)
-    """The hash of the password that it logged in with; None when it gave none."""
+    """The hash of the password that the client logged in with; None if it gave none."""
     is_confirmed: bool = True
-    """Whether `is_authenticated` was decided on users that the leader has confirmed."""
+    """True if `is_authenticated` was decided on users that the leader has confirmed."""
     protocol: Protocol = 2
     db: int = 0
     name: str = ""
@@ -53,23 +53,23 @@ class Connection:
     activity: Activity = field(default_factory=Activity)
     is_closing: bool = False
     allows_stale_reads: bool = False
-    """Whether reads may be old, so that this node answers them by itself."""
+    """True after READONLY: this node may serve reads from its own, possibly stale, state."""
     queue: list[tuple[str, ...]] | None = None
-    """What was asked for since MULTI; None outside of a transaction."""
+    """The commands queued since MULTI; None outside a transaction."""
     transaction_bytes: int = 0
     is_aborted: bool = False
-    """Whether something was refused since MULTI, so that EXEC does nothing."""
+    """True if a command was rejected since MULTI, so that EXEC fails with EXECABORT."""
     confirms_exec: bool = False
-    """Whether a queued command needs users that are confirmed at the time of EXEC."""
+    """True if a queued command requires the users to be confirmed with the leader at the time of EXEC."""
     subscriptions: Subscriptions = field(default_factory=Subscriptions)
-    """Those of all clients of the node."""
+    """The subscriptions of all clients of the node, shared between connections."""
     subscription_count: int = 0
-    """To so many channels and patterns."""
+    """Number of channels and patterns that this client is subscribed to."""
     watched: dict[tuple[int, str], str] = field(default_factory=dict)
-    """The number that the last change of a key had when it was looked at, by database and key."""
+    """By database and key, the version (the number of its last change) that a key had at the time of WATCH."""
 
     def reset(self) -> None:
-        """Be as in the beginning; a library is the same afterwards."""
+        """Restore the state of a new connection, as RESET does; the library name and version are kept."""
         self.user, self.is_authenticated = DEFAULT, self.users.allows_anonymous
         self.credential, self.is_confirmed = None, False
         self.protocol, self.db, self.name, self.allows_stale_reads = 2, 0, "", False
@@ -78,20 +78,20 @@ class Connection:
         self.forget_transaction()
 
     def forget_transaction(self) -> None:
-        """Be as before MULTI and WATCH."""
+        """Discard the queued commands and the watched keys."""
         self.queue, self.transaction_bytes, self.is_aborted, self.watched = None, 0, False, {}
         self.confirms_exec = False
 
     def authenticate(self, user: str, password: str) -> None:
-        """Check what a client gives to be let in."""
-        if self.has_failed_auth or not self.users.admits(user, password):  # a transaction has one guess
+        """Log the client in as `user`, or raise `CommandError` if the password is wrong."""
+        if self.has_failed_auth or not self.users.admits(user, password):  # a transaction gets only one attempt
             self.has_failed_auth = True
             raise CommandError(_AUTH_FAILED)
         self.user, self.is_authenticated = user, True
         self.credential, self.is_confirmed = password_hash(password), False
 
     def check_login(self, *, is_final: bool) -> None:
-        """Decide an unconfirmed login again, on the users as they are now."""
+        """Check an unconfirmed login again, against the current users; with `is_final`, mark it as confirmed."""
         if not self.is_confirmed:
             given, users = self.credential, self.users
             self.is_authenticated = users.allows_anonymous if given is None else users.admits_hash(self.user, given)
@@ -99,20 +99,20 @@ class Connection:
 
     @property
     def call_user(self) -> str | UnsetType:
-        """The user that a call names."""
+        """The user name to put into a `Call`; unset for `default`."""
         return UNSET if self.user == DEFAULT else self.user
 
     def check(self, command: Command, arguments: tuple[str, ...]) -> None:
-        """Raise `CommandError` for what this client may not ask for; one whose user was removed has to leave."""
+        """Raise `CommandError` if the client may not run this command; close the connection if its user was deleted."""
         if "no_auth" in command.flags:
             return
         self.is_closing = self.is_closing or not self.users.has(self.user)
         self.users.check(self.user, command, arguments)
 
     def describe(self, *, is_blocked: bool = False) -> str:
-        """A line of CLIENT LIST, with all fields of Redis 7.2, which client libraries require.
+        """Return this connection's line of CLIENT LIST, with all fields of Redis 7.2, which client libraries require.
 
-        Sessions know neither their socket nor its buffers, so those fields have fixed values.
+        Sessions have no access to the socket or its buffers, so those fields have fixed values.
         """
         channels, patterns = (len(self.subscriptions.names(self.id, kind)) for kind in "sp")
         states = {
@@ -134,7 +134,7 @@ class Connection:
 
 
 def hello(connection: Connection, arguments: tuple[str, ...]) -> str:
-    """HELLO [protocol [AUTH user password] [SETNAME name]]."""
+    """Handle HELLO [protocol [AUTH user password] [SETNAME name]]."""
     protocol = _protocol(arguments[1]) if len(arguments) > 1 else connection.protocol
     name = _hello_options(connection, arguments[2:])
     if not connection.is_authenticated:
@@ -167,7 +167,7 @@ def _protocol(text: str) -> Protocol:
 
 
 def _hello_options(connection: Connection, options: tuple[str, ...]) -> str | None:
-    """Let the client in, if it asks for that; the name that it wants."""
+    """Process the options of HELLO: authenticate if AUTH is given, and return the name from SETNAME, if any."""
     name = None
     while options:
         match ascii_lower(options[0]), len(options):
@@ -183,14 +183,16 @@ def _hello_options(connection: Connection, options: tuple[str, ...]) -> str | No
 
 
 def _printable(text: str, what: str) -> str:
-    """Such a text can stand in a line of CLIENT LIST."""
+    """Return `text` if it is safe in a line of CLIENT LIST (printable ASCII, no spaces); otherwise raise
+    `CommandError`.
+    """
     if not all("!" <= character <= "~" for character in text):
         raise CommandError(f"ERR {what} cannot contain spaces, newlines or special characters.")
     return text
 
 
 def auth(connection: Connection, arguments: tuple[str, ...]) -> str:
-    """AUTH [user] password."""
+    """Handle AUTH [user] password."""
     if len(arguments) > 3:
         raise CommandError(SYNTAX)
     if len(arguments) == 2 and connection.users.allows_anonymous:
@@ -199,13 +201,13 @@ def auth(connection: Connection, arguments: tuple[str, ...]) -> str:
     return OK
 
 
-def whoami(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
-    """ACL WHOAMI."""
+def whoami(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - handler signature
+    """Handle ACL WHOAMI: reply with the name of the connection's user."""
     return replies.bulk(connection.user)
 
 
 def select(connection: Connection, arguments: tuple[str, ...]) -> str:
-    """SELECT database."""
+    """Handle SELECT database."""
     db = parse_integer(arguments[1])
     if not 0 <= db < DATABASES:
         raise CommandError("ERR DB index is out of range")
@@ -213,85 +215,85 @@ def select(connection: Connection, arguments: tuple[str, ...]) -> str:
     return OK
 
 
-def echo(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
-    """ECHO message."""
+def echo(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - handler signature
+    """Handle ECHO message."""
     return replies.bulk(arguments[1])
 
 
-def quit_(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
-    """QUIT."""
+def quit_(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - handler signature
+    """Handle QUIT: close the connection after the reply."""
     connection.is_closing = True
     return OK
 
 
-def reset(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
-    """RESET."""
+def reset(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - handler signature
+    """Handle RESET: restore the state of a new connection."""
     connection.reset()
     return "+RESET\r\n"
 
 
-def readonly(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
-    """READONLY."""
+def readonly(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - handler signature
+    """Handle READONLY: allow stale reads, which this node serves locally."""
     connection.allows_stale_reads = True
     return OK
 
 
-def readwrite(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
-    """READWRITE."""
+def readwrite(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - handler signature
+    """Handle READWRITE: make reads linearizable again."""
     connection.allows_stale_reads = False
     return OK
 
 
-def changes(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
-    """CHANGES in a transaction, where nothing can be waited for."""
+def changes(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - handler signature
+    """Reject CHANGES inside a transaction, where a command cannot block."""
     raise CommandError("ERR CHANGES is not allowed in transactions")
 
 
-def multi(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
-    """MULTI."""
+def multi(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - handler signature
+    """Handle MULTI: start queuing commands."""
     if connection.queue is not None:
         raise CommandError("ERR MULTI calls can not be nested")
     connection.queue = []
     return OK
 
 
-def discard(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
-    """DISCARD."""
+def discard(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - handler signature
+    """Handle DISCARD: drop the queued commands and the watched keys."""
     if connection.queue is None:
         raise CommandError("ERR DISCARD without MULTI")
     connection.forget_transaction()
     return OK
 
 
-def unwatch(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
-    """UNWATCH."""
+def unwatch(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - handler signature
+    """Handle UNWATCH: stop watching all keys."""
     connection.watched, connection.transaction_bytes = {}, 0
     return OK
 
 
-def client_id(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
-    """CLIENT ID."""
+def client_id(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - handler signature
+    """Handle CLIENT ID: reply with the number of the connection."""
     return replies.integer(connection.id)
 
 
-def client_info(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
-    """CLIENT INFO."""
+def client_info(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - handler signature
+    """Handle CLIENT INFO: reply with this connection's line of CLIENT LIST."""
     return replies.verbatim(connection.describe(), connection.protocol)
 
 
-def client_getname(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
-    """CLIENT GETNAME."""
+def client_getname(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - handler signature
+    """Handle CLIENT GETNAME: reply with the connection's name, or null."""
     return replies.bulk_or_null(connection.name or None, connection.protocol)
 
 
 def client_setname(connection: Connection, arguments: tuple[str, ...]) -> str:
-    """CLIENT SETNAME name."""
+    """Handle CLIENT SETNAME name."""
     connection.name = _printable(arguments[2], "Client names")
     return OK
 
 
 def client_setinfo(connection: Connection, arguments: tuple[str, ...]) -> str:
-    """CLIENT SETINFO LIB-NAME name, or LIB-VER version."""
+    """Handle CLIENT SETINFO LIB-NAME name and CLIENT SETINFO LIB-VER version."""
     option = ascii_lower(arguments[2])
     match option:
         case "lib-name":
@@ -303,8 +305,8 @@ def client_setinfo(connection: Connection, arguments: tuple[str, ...]) -> str:
     return OK
 
 
-def client_no_evict(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
-    """CLIENT NO-EVICT ON, or OFF."""
+def client_no_evict(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - handler signature
+    """Handle CLIENT NO-EVICT ON|OFF, which is accepted for compatibility and has no effect."""
     if ascii_lower(arguments[2]) not in {"on", "off"}:
         raise CommandError(SYNTAX)
     return OK

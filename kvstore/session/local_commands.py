@@ -1,6 +1,6 @@
-"""Which function answers what the node answers by itself.
+"""Commands that a node handles without the leader: their dispatch table, and INFO, CONFIG GET, CLIENT LIST and RAFT.
 
-The commands with which clients ask about the node: most of what they look for is the same on every one.
+Most values of INFO and CONFIG GET are constants that client libraries look for; the node supplies the rest.
 """
 
 from collections.abc import Callable, Mapping
@@ -38,11 +38,11 @@ _CONFIG: Final[Mapping[str, str]] = {
     "save": "",
     "timeout": "0",
 }
-"""What is written is durable when it is answered, as if these were Redis' settings."""
+"""Defaults for CONFIG GET: the Redis settings that match this server, where a write is durable before its reply."""
 
 
 def info(connection: Connection, arguments: tuple[str, ...]) -> str:
-    """INFO [section ...]."""
+    """Handle INFO [section ...]."""
     told = connection.node.info()
     wanted = {ascii_lower(section) for section in arguments[1:]} or _ALL_SECTIONS
     sections = [name for name in dict.fromkeys((*_INFO, *told)) if name in wanted or wanted & _ALL_SECTIONS]
@@ -55,7 +55,7 @@ def _section(name: str, told: Mapping[str, Mapping[str, object]]) -> str:
 
 
 def config_get(connection: Connection, arguments: tuple[str, ...]) -> str:
-    """CONFIG GET pattern [pattern ...]."""
+    """Handle CONFIG GET pattern [pattern ...]."""
     settings = {**_CONFIG, **connection.node.config()}
     patterns = [matcher(ascii_lower(pattern)) for pattern in arguments[2:]]
     found = [name for name in settings if any(matches(name) for matches in patterns)]
@@ -63,12 +63,12 @@ def config_get(connection: Connection, arguments: tuple[str, ...]) -> str:
 
 
 def raft(connection: Connection, arguments: tuple[str, ...]) -> str:
-    """RAFT INVITE or MEMBERS, RAFT PROMOTE, REMOVE or TRANSFER node wish, RAFT UPGRADE wish: `typed-raft` asks so."""
+    """Handle RAFT INVITE, MEMBERS, PROMOTE, REMOVE, TRANSFER and UPGRADE, which the `typed-raft` command sends."""
     return replies.bulk(connection.node.manage((ascii_lower(arguments[1]), *arguments[2:])))
 
 
 def client_list(connection: Connection, arguments: tuple[str, ...]) -> str:
-    """CLIENT LIST [TYPE type | ID id [id ...]]."""
+    """Handle CLIENT LIST [TYPE type | ID id [id ...]]."""
     clients = connection.node.clients()
     match [ascii_lower(argument) for argument in arguments[2:]]:
         case []:
@@ -139,4 +139,4 @@ LOCAL_HANDLERS: Final[Mapping[str, LocalHandler]] = {
     "unsubscribe": pubsub.unsubscribe,
     "unwatch": connection.unwatch,
 }
-"""A row of the table without a function stands here."""
+"""Handlers by command name, for every entry of the command table that has no `run` function."""

@@ -1,6 +1,6 @@
-"""Which requests wait until the node has confirmed its users with the leader, and what happens when it cannot.
+"""The login gate: holds requests until the node has confirmed its users with the leader, or rejects them if it cannot.
 
-A node's copy of the users may be out of date: after a restart, while it catches up, or behind a partition. So a login
+A node's copy of the users may be out of date: after a restart, while it catches up, or during a partition. So a login
 is checked against users that were confirmed after the client sent it, which makes it linearizable like a read.
 """
 
@@ -13,7 +13,9 @@ from kvstore.execution.spec import Command
 from kvstore.session.connection import Connection
 
 ALWAYS_CONFIRMED: Final = frozenset({"auth", "hello", "raft|invite"})
-"""Commands that wait on a confirmed connection, too. An invitation grants access to all data without the leader."""
+"""Commands that need a new confirmation of the users even if the connection's login is confirmed. RAFT INVITE is one
+because an invitation grants access to all data without the leader.
+"""
 
 _DIAGNOSTIC: Final = frozenset(
     {
@@ -22,18 +24,20 @@ _DIAGNOSTIC: Final = frozenset(
         *("raft|members", "raft|promote", "raft|remove", "raft|transfer", "raft|upgrade"),
     }
 )
-"""Commands that the last known users suffice for: they show no data, and only a leader acts on those of RAFT."""
+"""Commands that may run on the last known users: they reveal no data, and only a leader acts on the RAFT ones."""
 
 _SETS_MODE: Final = frozenset({"hello", "select", "multi", "reset", "quit"})
-"""When one of these is refused, the connection closes: requests pipelined after it would have another meaning."""
+"""Commands whose rejection closes the connection, because requests pipelined after them would change their meaning."""
 
 
 class PendingError(Exception):
-    """A request cannot begin before the users are confirmed."""
+    """Raised when a request cannot start until the leader has confirmed the users."""
 
 
 class Pending(NamedTuple):
-    """The request at `position` of its connection waits; `received` requests had arrived by then."""
+    """A request that waits for the users to be confirmed: its position on the connection, and the number of requests
+    received by then.
+    """
 
     position: int
     received: int
@@ -41,22 +45,24 @@ class Pending(NamedTuple):
 
 
 class LoginGate:
-    """Holds back the requests of one connection until a confirmation of the users covers them."""
+    """A gate that holds back one connection's requests until the users were confirmed after these requests arrived."""
 
     def __init__(self, *, is_enabled: bool) -> None:
-        """Unless it `is_enabled`, the node's users always count as current."""
+        """Create a gate; if `is_enabled` is false, the node's users always count as current."""
         self.pending: Pending | None = None
         self._covered: float = 0 if is_enabled else math.inf
-        """The position of the last request that the latest outcome applies to."""
+        """The position of the last request that the latest confirmation, successful or not, applies to."""
         self._error: str | None = None
-        """Why that confirmation failed; None when it succeeded."""
+        """The error of the latest confirmation; None if it succeeded."""
 
     def is_current(self, position: int) -> bool:
-        """Whether the users were confirmed after the request at `position` arrived."""
+        """Return True if the users were confirmed after the request at `position` arrived."""
         return position <= self._covered and self._error is None
 
     def check(self, connection: Connection, command: Command, position: int, received: int) -> None:
-        """Check the connection's login for a request; raises `PendingError`, or `CommandError`."""
+        """Check the connection's login for a request. Raises `PendingError` if it must wait, `CommandError` if it is
+        rejected.
+        """
         if self.is_current(position):
             connection.check_login(is_final=True)
             return
@@ -71,20 +77,20 @@ class LoginGate:
         connection.check_login(is_final=False)
 
     def resolve(self, error: str | None) -> None:
-        """End the wait: the users are confirmed, or `error` says why not."""
+        """End the wait for confirmation; `error` is None on success, and otherwise the reason for the failure."""
         pending, self.pending = self.pending, None
         assert pending is not None
         waited_briefly = error is not None and pending.is_diagnostic
         self._covered, self._error = pending.position if waited_briefly else pending.received, error
 
     def forget(self) -> None:
-        """Let no earlier confirmation cover another request."""
+        """Invalidate earlier confirmations, so that the next checked request needs a new one."""
         if self._covered < math.inf:
             self._covered = 0
 
 
 def _is_diagnostic(connection: Connection, command: Command) -> bool:
     if connection.queue is not None and command.name not in {"exec", "watch"}:
-        return True  # it is only queued
+        return True  # the command is only queued
     name = command.name
     return name != "client|list" and (name in _DIAGNOSTIC or name.partition("|")[0] in _DIAGNOSTIC)

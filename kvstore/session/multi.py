@@ -1,4 +1,4 @@
-"""Commands that are asked for one by one, and take effect together."""
+"""The session's side of MULTI, EXEC and WATCH: queues commands, and turns them into one call for the leader."""
 
 from copy import copy
 from typing import Final
@@ -14,12 +14,12 @@ from messages.call import Call, Transaction, Watched
 from messages.sizes import PART_BYTES_MAX, call_bytes
 
 NOT_QUEUED: Final = frozenset({"discard", "exec", "multi", "quit", "reset", "watch"})
-"""All else waits for EXEC."""
+"""Commands that run immediately inside MULTI; all others are queued until EXEC."""
 _ABORTED: Final = "EXECABORT Transaction discarded because of previous errors."
 
 
 def enqueue(connection: Connection, arguments: tuple[str, ...]) -> str:
-    """Keep a command until EXEC."""
+    """Queue a command until EXEC, and return the QUEUED reply."""
     assert connection.queue is not None
     try:
         _add_bytes(connection, call_bytes(arguments))
@@ -31,7 +31,9 @@ def enqueue(connection: Connection, arguments: tuple[str, ...]) -> str:
 
 
 def watch(connection: Connection, arguments: tuple[str, ...]) -> None:
-    """Take note of what WATCH will hold, once it is known what the keys are like."""
+    """Validate a WATCH and count its keys towards the transaction size limit, before the leader reports their
+    versions.
+    """
     if connection.queue is not None:
         raise CommandError("ERR WATCH inside MULTI is not allowed")
     new = {key for key in arguments[1:] if (connection.db, key) not in connection.watched}
@@ -44,13 +46,16 @@ def _add_bytes(connection: Connection, size: int) -> None:
 
 
 def _check_size(size: int) -> None:
-    """All of a transaction goes to the leader at once."""
+    """Reject a transaction of `size` bytes if it does not fit into one message to the leader."""
     if size > PART_BYTES_MAX:
-        raise CommandError(f"ERR a transaction takes at most {PART_BYTES_MAX} bytes: nothing of it was done")
+        raise CommandError(f"ERR transaction exceeds the limit of {PART_BYTES_MAX} bytes; no command was executed")
 
 
 def abort_transaction(connection: Connection, name: str, refusal: CommandError) -> CommandError:
-    """What to say when a command is refused before it is even asked for; an EXEC like that ends the transaction."""
+    """Mark the open transaction, if any, as aborted because a command was rejected, and return the error to reply with.
+
+    If the rejected command is EXEC, the transaction is discarded.
+    """
     if ascii_lower(name) == "exec":
         connection.forget_transaction()
         if str(refusal).startswith("UNAVAILABLE"):
@@ -61,7 +66,9 @@ def abort_transaction(connection: Connection, name: str, refusal: CommandError) 
 
 
 def build_exec_call(connection: Connection) -> tuple[Call, Connection]:
-    """What EXEC asks for, and what the connection is like when that was done."""
+    """End the transaction. Return the call for the leader, and the connection state that applies if the call
+    executes.
+    """
     queue, watched, is_aborted = connection.queue, connection.watched, connection.is_aborted
     size = connection.transaction_bytes
     if queue is None:
@@ -93,19 +100,22 @@ def _queued_call(connection: Connection, after: Connection, arguments: tuple[str
     if command.run is not None:
         return Call(db=after.db, protocol=after.protocol, arguments=arguments)
     try:
-        connection.check(command, arguments)  # rights may have changed since it was queued
+        connection.check(command, arguments)  # permissions may have changed since it was queued
         return LOCAL_HANDLERS[command.name](after, arguments)
     except CommandError as refusal:
         return replies.error(str(refusal))
 
 
 def was_executed(answer: str) -> bool:
-    """Whether EXEC has done what it was asked for."""
+    """Return True if this reply to EXEC shows that the transaction was executed."""
     return answer.startswith("*") and answer != replies.null_array(2)
 
 
 def record_watched(connection: Connection, arguments: tuple[str, ...], db: int, answer: str) -> str:
-    """Watch what WATCH has looked at; a key that is watched already is still held against what was seen first."""
+    """Record the key versions from the leader's reply to WATCH, and return the reply for the client.
+
+    A key that is already watched keeps its first version.
+    """
     if answer[0] != "+":
         return answer
     for key, number in zip(arguments[1:], answer[1:-2].split(" "), strict=True):

@@ -1,48 +1,48 @@
-"""What only the node knows that a client is connected to."""
+"""The interface through which sessions get information about their node and manage the cluster."""
 
 from collections.abc import Iterable, Mapping
 from typing import Protocol
 
 
 class NodePort(Protocol):
-    """The port through which sessions ask; it answers at once, from what it has."""
+    """A session's interface to its node. All methods return immediately, from local state."""
 
     def info(self) -> Mapping[str, Mapping[str, object]]:
-        """Facts for INFO, by section (`server`, `memory`, `keyspace`, ... in lower case) and name."""
+        """Return the fields for INFO, by section (`server`, `memory`, `keyspace`, ... in lower case) and name."""
 
     def config(self) -> Mapping[str, str]:
-        """Settings for CONFIG GET, in Redis' names and units."""
+        """Return the settings for CONFIG GET, with Redis' names and units."""
 
     def clients(self) -> Iterable[str]:
-        """`Session.description` of each connection to this node."""
+        """Return the CLIENT LIST line of each connection to this node."""
 
     def missing(self) -> str:
-        """Which nodes are not heard, where so many are that nobody can lead; else empty."""
+        """Return a text that names the unreachable nodes if they prevent a majority; otherwise an empty string."""
 
     def manage(self, words: tuple[str, ...]) -> str:
-        """What has come of a wish that concerns the cluster's members, as JSON; `words` are those behind RAFT."""
+        """Run a cluster administration request and return its outcome as JSON; `words` are the arguments after RAFT."""
 
 
 class StubNode:
-    """Knows nothing of itself; for tests, and for a start."""
+    """A `NodePort` that has no information, for tests and replay."""
 
     def info(self) -> Mapping[str, Mapping[str, object]]:
-        """Nothing."""
+        """Return no INFO fields."""
         return {}
 
     def config(self) -> Mapping[str, str]:
-        """Nothing."""
+        """Return no settings."""
         return {}
 
     def clients(self) -> Iterable[str]:
-        """Nobody."""
+        """Return no connections."""
         return ()
 
     def missing(self) -> str:
-        """Nobody."""
+        """Report no unreachable nodes."""
         return ""
 
     def manage(self, words: tuple[str, ...]) -> str:
-        """There are no members."""
+        """Ignore the administration request, and return an empty JSON object."""
         del words
         return "{}"

@@ -1,7 +1,7 @@
-"""What a client sends at once, without waiting for answers: simple commands are asked for together.
+"""Pipeline batching: consecutive simple commands of one client go to the leader as a single call.
 
-For the leader that is a transaction, which costs it much less than each command by itself. Whatever a transaction may
-not do, each command still may: what was refused as a whole is asked for one by one.
+The leader executes the batch as a transaction, which is much cheaper than separate commands. If the transaction is
+rejected as a whole, its commands are sent again one by one, because each may still succeed on its own.
 """
 
 from collections.abc import Collection
@@ -19,19 +19,21 @@ from kvstore.session.connection import Connection
 from messages.call import Call, Transaction
 
 BATCH_COMMANDS_MAX: Final = 500
-"""So many commands at most: others want their turn, too, and answers to changes are to be short enough for the log."""
+"""Maximum number of commands in a batch, so that other clients get their turn and write replies fit into the log."""
 
 CHARACTERS_MAX: Final = 500_000
-"""... with so many characters, and those of one more."""
+"""Size of a batch's arguments, in characters, beyond which no further command is added."""
 
 _FEW_ARGUMENTS: Final = 5
-"""So many arguments fit into a message to the leader, even if each is as long as any may be."""
+"""Number of arguments that always fit into a message to the leader, even if each has the maximum length."""
 
 _KEY_COMMANDS: Final = frozenset({"del", "unlink", "persist", "expire", "pexpire", "expireat", "pexpireat"})
 
 
 def _is_simple(command: Command) -> bool:
-    """Whether it is quick, and brings nothing that other clients wait for: these are served between two commands."""
+    """Return True if the command is fast and cannot unblock other clients, which must be served between two
+    commands.
+    """
     if command.run is None or command.subcommands or command.may_write:
         return False
     is_quick = "fast" in command.flags and ("readonly" in command.flags or command in (*HASHES, *SETS))
@@ -47,7 +49,7 @@ _SIMPLE: Final = {
 
 
 def _is_ordinary(connection: Connection) -> bool:
-    """Whether all that is to be done with a simple command of that client is to pass it on."""
+    """Return True if this client's simple commands can be forwarded without any further check."""
     return not (
         connection.queue is not None
         or connection.subscription_count
@@ -61,7 +63,7 @@ def _is_ordinary(connection: Connection) -> bool:
 
 
 def single_call(connection: Connection, request: Request) -> Call | None:
-    """The call for a simple command that comes alone, as most do; None where there is more to be checked."""
+    """Return the call for a simple command that arrives alone (the fast path); None if it needs the full checks."""
     command = _SIMPLE.get(request[0])
     if command is None or not command.takes(len(request)) or not _is_ordinary(connection):
         return None
@@ -71,7 +73,9 @@ def single_call(connection: Connection, request: Request) -> Call | None:
 
 
 def build_batch(connection: Connection, requests: Collection[Request], most: int) -> Transaction | None:
-    """Up to `most` requests that can be asked for together; None when one of these cannot, or there is but one."""
+    """Combine the first requests, at most `most`, into a transaction; None if one is not simple or there is
+    only one.
+    """
     if most < 2 or not _is_ordinary(connection):
         return None
     db, protocol = connection.db, connection.protocol
@@ -90,12 +94,15 @@ def build_batch(connection: Connection, requests: Collection[Request], most: int
 
 
 def batch_call(connection: Connection, batch: Transaction) -> Call:
-    """What the leader is asked."""
+    """Return the EXEC call that carries a batch to the leader."""
     return Call(db=connection.db, protocol=connection.protocol, arguments=("EXEC",), transaction=batch)
 
 
 def split_reply(answer: str, count: int) -> str | None:
-    """What a client is sent that has not asked for a transaction; None when nothing was done, as for lack of room."""
+    """Convert the reply to a batch into the replies to its `count` commands.
+
+    Return None if the batch was rejected as a whole, for example at the memory limit.
+    """
     if answer[0] == "*":
         return answer[answer.index("\n") + 1 :]
     if answer.startswith(("-UNKNOWN", "-UNAVAILABLE")):

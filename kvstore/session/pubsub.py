@@ -1,4 +1,4 @@
-"""The commands with which clients listen to channels."""
+"""Handlers of SUBSCRIBE, UNSUBSCRIBE, PUBSUB and PING, and the restrictions on subscribed clients."""
 
 from typing import Final
 
@@ -9,14 +9,16 @@ from kvstore.session.connection import Connection
 from kvstore.session.subscriptions import Message
 
 ALLOWED: Final = frozenset({"subscribe", "unsubscribe", "psubscribe", "punsubscribe", "ping", "quit", "reset"})
-"""What a client of RESP2 may ask while it listens: anything else could not be told from messages."""
+"""Commands allowed to a subscribed RESP2 client; replies to others could not be distinguished from messages."""
 
 AFTER_EARLIER_REPLIES: Final = ALLOWED - {"ping", "quit", "reset"}
-"""To subscribe, or not any more, waits for all answers before it: messages would overtake them."""
+"""Commands that start only after all earlier requests have their replies, so that no message overtakes a reply."""
 
 
 def check(connection: Connection, name: str) -> None:
-    """Refuse what a client may not ask while it listens, and to listen when that is not sure to take effect."""
+    """Reject commands that a subscribed client may not send, and subscribing in a transaction, which may not
+    execute.
+    """
     if connection.queue is not None and name.endswith("subscribe"):
         raise CommandError(f"ERR {name.upper()} is not allowed in transactions")
     if connection.protocol == 2 and connection.subscription_count and name.partition("|")[0] not in ALLOWED:
@@ -27,7 +29,7 @@ def check(connection: Connection, name: str) -> None:
 
 
 def is_still_permitted(connection: Connection) -> bool:
-    """Whether its user may still hear all that it listens to."""
+    """Return True if the connection's user still has permission for all its channels and patterns."""
     return all(
         connection.users.may(connection.user, command, *names)
         for command, kind in (("SUBSCRIBE", "s"), ("PSUBSCRIBE", "p"))
@@ -36,20 +38,20 @@ def is_still_permitted(connection: Connection) -> bool:
 
 
 def encode_message(connection: Connection, message: Message) -> str:
-    """A message, as its client is told of it."""
+    """Encode a pub/sub message in the connection's protocol version."""
     _, channel, text, pattern = message
     words = ("message", channel, text) if pattern is None else ("pmessage", pattern, channel, text)
     return replies.push([replies.bulk(word) for word in words], connection.protocol)
 
 
 def _confirmation(connection: Connection, kind: str, name: str | None) -> str:
-    """What is listened to now, or no more, and how much that makes in all."""
+    """Encode the confirmation of one subscribe or unsubscribe, with the client's total number of subscriptions."""
     word = replies.bulk_or_null(name, connection.protocol)
     return replies.push([replies.bulk(kind), word, replies.integer(connection.subscription_count)], connection.protocol)
 
 
 def subscribe(connection: Connection, arguments: tuple[str, ...]) -> str:
-    """SUBSCRIBE channel [channel ...], and PSUBSCRIBE pattern [pattern ...]."""
+    """Handle SUBSCRIBE channel [channel ...] and PSUBSCRIBE pattern [pattern ...]."""
     reply, kind = "", ascii_lower(arguments[0])
     for name in arguments[1:]:
         connection.subscription_count += connection.subscriptions.add(connection.id, kind[0], name)
@@ -58,7 +60,7 @@ def subscribe(connection: Connection, arguments: tuple[str, ...]) -> str:
 
 
 def unsubscribe(connection: Connection, arguments: tuple[str, ...]) -> str:
-    """UNSUBSCRIBE [channel ...], and PUNSUBSCRIBE [pattern ...]; without any, all."""
+    """Handle UNSUBSCRIBE [channel ...] and PUNSUBSCRIBE [pattern ...]; without arguments, unsubscribe from all."""
     reply, kind = "", ascii_lower(arguments[0])
     which = "p" if kind[0] == "p" else "s"
     for name in arguments[1:] or connection.subscriptions.names(connection.id, which):
@@ -68,7 +70,7 @@ def unsubscribe(connection: Connection, arguments: tuple[str, ...]) -> str:
 
 
 def ping(connection: Connection, arguments: tuple[str, ...]) -> str:
-    """PING [message], which looks like a message to a client of RESP2 that listens."""
+    """Handle PING [message]; a subscribed RESP2 client gets the reply in the form of a pub/sub message."""
     if len(arguments) > 2:
         raise wrong_arity("ping")
     if connection.protocol == 2 and connection.subscription_count:
@@ -77,7 +79,7 @@ def ping(connection: Connection, arguments: tuple[str, ...]) -> str:
 
 
 def channels(connection: Connection, arguments: tuple[str, ...]) -> str:
-    """PUBSUB CHANNELS [pattern]."""
+    """Handle PUBSUB CHANNELS [pattern]."""
     if len(arguments) > 3:
         raise CommandError("ERR unknown subcommand or wrong number of arguments for 'CHANNELS'. Try PUBSUB HELP.")
     found = connection.subscriptions.channels(arguments[2] if len(arguments) == 3 else "*")
@@ -85,11 +87,11 @@ def channels(connection: Connection, arguments: tuple[str, ...]) -> str:
 
 
 def numsub(connection: Connection, arguments: tuple[str, ...]) -> str:
-    """PUBSUB NUMSUB [channel ...]."""
+    """Handle PUBSUB NUMSUB [channel ...]."""
     counted = ((replies.bulk(each), replies.integer(connection.subscriptions.count(each))) for each in arguments[2:])
     return replies.array([word for pair in counted for word in pair])
 
 
-def numpat(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - as all of them
-    """PUBSUB NUMPAT."""
+def numpat(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - handler signature
+    """Handle PUBSUB NUMPAT: reply with the number of subscribed patterns."""
     return replies.integer(connection.subscriptions.patterns)

@@ -1,4 +1,6 @@
-"""One client's connection, without its socket: bytes in, calls to be worked out, bytes out."""
+"""The protocol state machine of one client connection, without its socket: bytes in, calls for the leader,
+bytes out.
+"""
 
 from collections import deque
 from collections.abc import Callable
@@ -19,6 +21,7 @@ from kvstore.resp.text import ascii_lower
 from kvstore.session import multi, pipeline, pubsub
 from kvstore.session.activity import Activity, SessionClock
 from kvstore.session.auth import Users
+from kvstore.session.backpressure import IN_FLIGHT_MAX, SHORT_REPLY_MAX, UNREAD_MAX, Backpressure
 from kvstore.session.connection import Connection
 from kvstore.session.local_commands import LOCAL_HANDLERS
 from kvstore.session.logins import ALWAYS_CONFIRMED, LoginGate, PendingError
@@ -28,39 +31,29 @@ from messages.call import Call
 from messages.sizes import PART_BYTES_MAX, call_bytes
 
 _HTTP_WORDS: Final = frozenset({"post", "host:"})
-"""How a web page would speak that sends requests to an address of this machine; whatever follows must not be done."""
+"""First words of HTTP request lines. They close the connection, so that a web page cannot make a browser send
+commands.
+"""
 _USER_CHANGES: Final = frozenset({"acl|setuser", "acl|deluser"})
-IN_FLIGHT_MAX: Final = 10_000
-UNREAD_MAX: Final = 8 * 1024 * 1024
-"""Who has so many bytes still to read is worked for when that is done."""
 
 SAFE_REQUEST_BYTES: Final = 1_000_000
-"""A request of so many bytes is never too long for the way to the leader."""
-
-SHORT_REPLY_MAX: Final = 64 * 1024
-"""While its answers are no longer, a client is worked for before it has them: nobody knows how long others are."""
-
-_DOUBLINGS_MAX: Final = 16
-"""So often one answer to many requests can double that number."""
-
-QUEUED_REQUESTS_MAX: Final = 100_000
-"""Until then, so many of its requests are read and wait: many clients send all that they want before they read."""
+"""Request size in bytes up to which a request always fits into a message to the leader, so no exact check is needed."""
 
 
 class Session:
-    """Takes what a client sends, and gives out what is to be sent to it, in the order of its requests.
+    """One client's session: parses its requests, and produces its replies in request order.
 
     ```
     session.receive(data)
     for number, call in session.calls():  # after `receive`, and after `answer`, as long as there are any
-        ...                               # to be worked out in this order
+        ...                               # execute them in this order
     session.answer(number, text)          # in any order
     send(session.outgoing())              # and close the connection, if `session.is_over`
     ```
 
-    A client that does not wait for its answers is not read on beyond `in_flight_max` requests, and fewer while answers
-    are long: while `should_pause_reading`, leave what it sends in the socket. Nor is one worked for that does not read them, beyond
-    `UNREAD_MAX`: let `receive` know, by nothing, when so much was sent and has left.
+    At most `in_flight_max` requests are in flight, and fewer while replies are long (see `Backpressure`). Do not read
+    the socket while `should_pause_reading` is true. No request starts after `UNREAD_MAX` bytes of output, until
+    `receive(b"")` reports that the output buffer has drained.
     """
 
     def __init__(
@@ -71,7 +64,7 @@ class Session:
         address: str = "",
         password: bytes | None = None,
         users: Users | None = None,
-        limits: Limits = Limits(),  # noqa: B008 - it cannot be changed
+        limits: Limits = Limits(),  # noqa: B008 - immutable
         in_flight_max: int = IN_FLIGHT_MAX,
         initial_window: int = IN_FLIGHT_MAX,
         batch_max: int = 1,
@@ -79,10 +72,11 @@ class Session:
         subscriptions: Subscriptions | None = None,
         confirms_login: bool = False,
     ) -> None:
-        """Until the first answer, nobody knows how long they are, so `initial_window` requests are worked out.
+        """Create a session that starts at most `initial_window` requests before the first reply shows how long replies
+        are.
 
-        Up to `batch_max` simple requests that come at once are one call (`pipelines`). Without `users`, there is
-        only `default`, with that password. With `confirms_login`, a login waits while `gate.pending` is set.
+        Up to `batch_max` pipelined simple requests become one call (see `pipeline`). Without `users`, the only user is
+        `default`, with `password`. With `confirms_login`, a login waits while `gate.pending` is set.
         """
         users = users or Users(password)
         self._connection = Connection(
@@ -97,62 +91,67 @@ class Session:
         )
         self.gate: Final = LoginGate(is_enabled=confirms_login)
         self._limits: Final = limits
-        self._in_flight_max: Final = in_flight_max
-        self._open_max = min(initial_window, in_flight_max)
-        """So many requests may wait for their answers: twice as many with each short one, and one after a long one."""
+        self._backpressure: Final = Backpressure(window=min(initial_window, in_flight_max), window_max=in_flight_max)
         self._batch_max: Final = batch_max
         self._reader: Final = RequestParser()
         self._requests: Final[deque[Request]] = deque()
-        """What was read and is not begun yet."""
+        """Requests that were parsed and have not started yet."""
         self._received = 0
-        """The number of requests that were ever read."""
+        """Total number of requests parsed on this connection."""
         self._started = 0
         self._replied = 0
-        """So many requests have their answers in `_outgoing`, in order."""
+        """Number of requests whose replies were appended, in order, to `_outgoing`."""
         self._out_of_order: Final[dict[int, str]] = {}
-        """Answers that wait for those before them, by number."""
+        """By request number, replies that wait for the replies to earlier requests."""
         self._outgoing: list[str] = []
         self._deferred: Final[dict[int, list[str]]] = {}
-        """Pub/sub messages that are sent once that many requests have their replies."""
+        """Pub/sub messages that are held back, keyed by the number of requests that must have their replies first."""
         self._awaited: tuple[int, Callable[[str], str]] | None = None
-        """A request that must be answered before any other is begun, and what its answer does to the connection."""
+        """The number of a request that must complete before any other starts, and a callback that processes its
+        reply.
+        """
         self._is_blocking = False
-        """Whether the client waits for something to take, which may take long."""
+        """True while a blocking request is in flight."""
         self._blocked_in: tuple[str, ...] = ()
-        """The request that it waits in, if it does."""
+        """The arguments of the latest blocking request."""
         self._is_evicted = False
-        """Whether the connection closes without a reply to that request."""
+        """True if the connection closes without a reply to its blocking request."""
         self._was_delayed = False
-        """Whether the next request holds a password that was none before."""
+        """True if the next request is a failed authentication that has served its delay and is being tried again."""
         self._protocol_error: str | None = None
-        """What was wrong with the bytes behind the last request."""
-        self._unread = 0
-        """So many bytes were sent since it is known that the client has read all."""
+        """The protocol error in the bytes after the last valid request, if any."""
         self._unbatched = 0
-        """So many requests are to be asked for one by one: together they were refused."""
+        """Number of requests to send one by one, because they were rejected as a batch."""
         self._awaited_count = 1
-        """So many requests the awaited answer is for; 0 when they are to be asked for one by one."""
+        """Number of requests that the awaited reply covers; 0 if their batch was rejected and they are sent again
+        singly.
+        """
         self.is_half_closed = False
-        """Whether the client has closed its sending side: the session ends after the last reply."""
+        """True if the client has closed its sending side; the session then ends after the last reply."""
         self._batched_replies = 0
-        """Requests that were answered with the one before them."""
+        """Number of replies that `_replied` omits because it counts a batch as one request."""
 
     @property
     def description(self) -> str:
-        """A line of CLIENT LIST."""
+        """This connection's line of CLIENT LIST."""
         return self._connection.describe(is_blocked=self._is_blocking)
 
     @property
     def has_failed_auth(self) -> bool:
-        """Whether the client has given what is no password here: nothing more is done for it until `end_auth_delay`."""
+        """True after a failed authentication; no further request starts until `end_auth_delay` is called."""
         return self._connection.has_failed_auth
 
     def end_auth_delay(self) -> None:
-        """It has waited, and this node may have heard of that password meanwhile."""
+        """Resume after the delay for a failed authentication. The password is tried again, as the users may have
+        changed.
+        """
         self._connection.has_failed_auth = False
 
     def close_if_unauthorized(self) -> bool:
-        """Close the connection if its user was removed, or has lost the right to what it subscribes to or waits for."""
+        """Close the connection if its user was deleted or has lost permission for a subscription or a blocking request.
+
+        Return True if the connection is closed for that reason.
+        """
         connection = self._connection
         users, user = connection.users, connection.user
         if self._is_blocking:
@@ -174,7 +173,10 @@ class Session:
         self.gate.forget()
 
     def close_if_subscribed(self) -> bool:
-        """Whether it does: only a connection that ends tells a client that it may miss messages."""
+        """Close the connection if it has subscriptions, and return True if so.
+
+        A closed connection is the only way to signal to a subscriber that it may have missed messages.
+        """
         if not self._connection.subscription_count:
             return False
         self._connection.is_closing = True
@@ -182,46 +184,43 @@ class Session:
 
     @property
     def answered(self) -> int:
-        """So many requests were ever answered."""
+        """Total number of requests on this connection that have received a reply."""
         return self._replied + self._batched_replies
 
     @property
     def has_more(self) -> bool:
-        """Whether `calls` has anything to do."""
+        """True if a request or a protocol error is waiting to be processed by `calls`."""
         return bool(self._requests) or self._protocol_error is not None
 
     @property
     def should_pause_reading(self) -> bool:
-        """Whether to leave what the client sends in its socket, until it was answered more.
-
-        One that waits for something to take is read on: otherwise nobody would notice that it leaves.
-        """
+        """True if the socket should not be read until more replies were sent (backpressure)."""
         if not self._requests:
             return False
-        return (self._unread < UNREAD_MAX and not self._is_blocking) or len(self._requests) >= QUEUED_REQUESTS_MAX
+        return self._backpressure.should_pause_reading(len(self._requests), is_blocking=self._is_blocking)
 
     @property
     def is_over(self) -> bool:
-        """Whether to close the connection, as soon as `outgoing` is sent."""
+        """True if the connection is to be closed once the bytes from `outgoing` are sent."""
         is_ending = self._connection.is_closing or (self.is_half_closed and not self.has_more)
         return is_ending and (self._replied == self._started or self._is_evicted)
 
     @property
     def is_blocked(self) -> bool:
-        """Whether the only request without a reply is a blocking one."""
+        """True if the only request without a reply is a blocking one."""
         return self._is_blocking and self._started - self._replied == 1
 
     def has_unanswered_before(self, number: int) -> bool:
-        """Whether a request before that one has no answer yet."""
+        """Return True if a request before request `number` has no reply yet."""
         return self._replied < number
 
     def receive(self, data: bytes) -> None:
-        """Take what the client has sent, in whatever pieces; nothing, when it has read all that it was sent."""
+        """Parse bytes from the client, split at any point. Empty `data` signals that the output buffer has drained."""
         if data:
             activity = self._connection.activity
             activity.received_at = activity.clock.now
         else:
-            self._unread = 0
+            self._backpressure.unread_bytes = 0
         if self._connection.is_closing or self._protocol_error is not None:
             return
         before = len(self._requests)
@@ -234,9 +233,15 @@ class Session:
         self._received += len(self._requests) - before
 
     def calls(self) -> list[tuple[int, Call]]:
-        """What is to be worked out next, in this order, each with its number; what the node knows is answered."""
+        """Start the next requests: reply to local commands, and return the calls to execute, in order, with their
+        numbers.
+        """
         requests = self._requests
-        is_idle = self._started == self._replied and self._unread < UNREAD_MAX and self._protocol_error is None
+        is_idle = (
+            self._started == self._replied
+            and self._backpressure.unread_bytes < UNREAD_MAX
+            and self._protocol_error is None
+        )
         if is_idle and len(requests) == 1 and not self._unbatched:
             call = pipeline.single_call(self._connection, requests[0])
             if call is not None:
@@ -252,8 +257,8 @@ class Session:
         while (
             requests
             and self._awaited is None
-            and self._started - self._replied < self._open_max
-            and self._unread < UNREAD_MAX
+            and self._started - self._replied < self._backpressure.window
+            and self._backpressure.unread_bytes < UNREAD_MAX
             and not self._connection.has_failed_auth
             and self.gate.pending is None
             and (self._started == self._replied or ascii_lower(requests[0][0]) not in pubsub.AFTER_EARLIER_REPLIES)
@@ -286,8 +291,8 @@ class Session:
         return found
 
     def _begin_batch(self, number: int) -> Call | None:
-        """Ask for all that waits as for one, and go on when that is answered, if it is of the simple kind."""
-        most = min(self._open_max - (number - self._replied), self._batch_max)
+        """Start the queued requests as one batch if they are simple commands; later requests wait for its reply."""
+        most = min(self._backpressure.window - (number - self._replied), self._batch_max)
         taken = pipeline.build_batch(self._connection, self._requests, most)
         if taken is None:
             return None
@@ -308,7 +313,7 @@ class Session:
         return pipeline.batch_call(self._connection, taken)
 
     def _begin(self, number: int, arguments: tuple[str, ...]) -> Call | None:
-        """Answer a request, or say what is to be worked out for it."""
+        """Start a request: reply to it locally and return None, or return the call to execute."""
         connection = self._connection
         command = self._find(arguments)
         connection.activity.command = command.name
@@ -325,12 +330,12 @@ class Session:
         else:
             if sum(map(len, arguments)) > SAFE_REQUEST_BYTES and call_bytes(arguments) > PART_BYTES_MAX:
                 raise CommandError(
-                    f"ERR a request takes at most {PART_BYTES_MAX} bytes between nodes: ask for less at once"
+                    f"ERR request exceeds the limit of {PART_BYTES_MAX} bytes; split it into smaller ones"
                 )
             if command.name == "watch":
                 self._watch(number, arguments)
             elif command.name in _USER_CHANGES:
-                self._awaited = number, lambda answer: answer  # who comes next may be one of them
+                self._awaited = number, lambda answer: answer  # the next request may log in as the changed user
             if "blocking" in command.flags:
                 return self._begin_blocking(number, arguments)
             is_read = "readonly" in command.flags and not command.may_write
@@ -346,11 +351,11 @@ class Session:
 
     @property
     def _position(self) -> int:
-        """The position, from 1, of the request that is being begun."""
+        """The position on the connection, counted from 1, of the request that is being started."""
         return self._received - len(self._requests)
 
     def _find(self, arguments: tuple[str, ...]) -> Command:
-        """What is refused already here breaks a transaction, for it cannot be whole any more."""
+        """Look up a command and check that the client may run it. A rejection aborts the open transaction, if any."""
         connection = self._connection
         try:
             command = find(arguments)
@@ -361,7 +366,7 @@ class Session:
             ):
                 self.gate.check(connection, command, self._position, self._received)
             if not connection.is_authenticated and "no_auth" not in command.flags:
-                raise CommandError(NO_AUTH)  # noqa: TRY301 - refused like all else
+                raise CommandError(NO_AUTH)  # noqa: TRY301 - handled like the other errors
             if connection.users.records or connection.user != DEFAULT:
                 connection.check(command, arguments)
             if connection.subscription_count or connection.queue is not None:
@@ -371,7 +376,7 @@ class Session:
         return command
 
     def _begin_transaction(self, number: int) -> Call:
-        """Go on when it is known whether it was done, if later requests depend on that."""
+        """Start EXEC. If the transaction changes the connection's state, later requests wait for its outcome."""
         call, after = multi.build_exec_call(self._connection)
 
         def adopt_state(answer: str) -> str:
@@ -386,13 +391,13 @@ class Session:
         return call
 
     def _watch(self, number: int, arguments: tuple[str, ...]) -> None:
-        """Go on when it is known what the keys are like."""
+        """Start WATCH; later requests wait until the leader has reported the versions of the keys."""
         connection, db = self._connection, self._connection.db
         multi.watch(connection, arguments)
         self._awaited = number, lambda answer: multi.record_watched(connection, arguments, db, answer)
 
     def _begin_blocking(self, number: int, arguments: tuple[str, ...]) -> Call:
-        """Go on when there was something to take, or time is over."""
+        """Start a blocking command; later requests wait until it is served or times out."""
         patience_ms, connection = blocking.timeout_ms_of(arguments), self._connection
         self._awaited = number, lambda answer: answer
         self._is_blocking, self._blocked_in = patience_ms is not None, arguments
@@ -406,7 +411,7 @@ class Session:
         )
 
     def _begin_changes(self, number: int, arguments: tuple[str, ...]) -> Call:
-        """Go on when there was something to tell, or time is over; the node knows by itself what has changed."""
+        """Start CHANGES, which this node serves locally; later requests wait until it has changes or times out."""
         connection, waits_ms = self._connection, parse_changes(arguments).block_ms
         self._awaited = number, lambda answer: answer
         self._is_blocking, self._blocked_in = True, arguments
@@ -419,7 +424,10 @@ class Session:
         )
 
     def _reply_error(self, number: int, name: str, refusal: CommandError) -> None:
-        """Say why; but to a browser nothing. A password is not called wrong by users that may be out of date."""
+        """Reply with an error, or close the connection without a reply if the request is HTTP.
+
+        A password is not reported as wrong on the basis of users that may be out of date.
+        """
         if self.has_failed_auth and not self.gate.is_current(self._position):
             refusal = CommandError("; ".join(filter(None, (UNCONFIRMED, self._connection.node.missing()))))
         self._connection.has_failed_auth = False
@@ -441,17 +449,18 @@ class Session:
             self._outgoing.append(text)
 
     def answer(self, number: int, text: str) -> None:
-        """Take the answer to a request, a character a byte."""
+        """Accept the reply to request `number`, in any order; `text` is RESP with one character per byte."""
         count = 1
         if self._awaited is not None and self._awaited[0] == number:
             text = self._awaited[1](text)
             self._awaited = None
             self._is_blocking = False
             count, self._awaited_count = self._awaited_count, 1
+        backpressure = self._backpressure
         if not count or len(text) > SHORT_REPLY_MAX * count:
-            self._open_max = 1
-        elif self._open_max < self._in_flight_max:
-            self._open_max = min(self._open_max << min(count, _DOUBLINGS_MAX), self._in_flight_max)
+            backpressure.shrink()
+        elif backpressure.window < backpressure.window_max:
+            backpressure.grow(count)
         if number != self._replied:
             self._out_of_order[number] = text
             return
@@ -466,10 +475,10 @@ class Session:
             self._outgoing += self._deferred.pop(self._replied, ())
 
     def outgoing(self) -> bytes:
-        """What is to be sent now; each byte once."""
+        """Return and clear the bytes that are ready to be sent to the client."""
         if not self._outgoing:
             return b""
         data = "".join(self._outgoing).encode("latin-1")
         self._outgoing.clear()
-        self._unread += len(data)
+        self._backpressure.unread_bytes += len(data)
         return data

@@ -1,4 +1,4 @@
-"""Who listens to which channels, among the clients of one node."""
+"""The pub/sub subscriptions of one node's clients."""
 
 from collections.abc import Iterable, Iterator
 from typing import Final, NamedTuple
@@ -7,7 +7,9 @@ from kvstore.execution.glob import matcher
 
 
 class Message(NamedTuple):
-    """What a connection is to be told; `pattern` is the one that has matched, if it listens to patterns."""
+    """A pub/sub message for one connection; `pattern` is the pattern that matched, or None for a channel
+    subscription.
+    """
 
     connection: int
     channel: str
@@ -16,7 +18,7 @@ class Message(NamedTuple):
 
 
 class Subscriptions:
-    """Connections by channel and by pattern, in the order in which they came."""
+    """Subscribed connections by channel and by pattern, in order of subscription."""
 
     def __init__(self) -> None:
         self._channels: Final[dict[str, dict[int, None]]] = {}
@@ -26,14 +28,16 @@ class Subscriptions:
         return self._patterns if kind == "p" else self._channels
 
     def add(self, connection: int, kind: str, name: str) -> bool:
-        """It listens to a channel, or, where `kind` is `p`, to all whose names match a pattern; whether that is new."""
+        """Subscribe a connection to a channel, or to a pattern if `kind` is `p`; return True if the subscription is
+        new.
+        """
         subscribers = self._of(kind).setdefault(name, {})
         is_new = connection not in subscribers
         subscribers[connection] = None
         return is_new
 
     def remove(self, connection: int, kind: str, name: str) -> bool:
-        """It does so no more; whether it did."""
+        """Unsubscribe a connection from a channel or pattern; return True if it was subscribed."""
         subscribers = self._of(kind).get(name, {})
         did = connection in subscribers
         subscribers.pop(connection, None)
@@ -42,31 +46,31 @@ class Subscriptions:
         return did
 
     def forget(self, connection: int) -> None:
-        """It listens to nothing any more."""
+        """Remove all subscriptions of a connection."""
         for kind in "sp":
             for name in self.names(connection, kind):
                 self.remove(connection, kind, name)
 
     def names(self, connection: int, kind: str) -> list[str]:
-        """All that it listens to."""
+        """Return the channels that a connection is subscribed to, or its patterns if `kind` is `p`."""
         return [name for name, subscribers in self._of(kind).items() if connection in subscribers]
 
     def channels(self, pattern: str) -> list[str]:
-        """Those to which anybody listens by their names."""
+        """Return the channels that match `pattern` and have a subscriber, not counting pattern subscriptions."""
         matches = matcher(pattern)
         return [channel for channel in self._channels if matches(channel)]
 
     def count(self, channel: str) -> int:
-        """So many listen to a channel by its name."""
+        """Return the number of subscribers of a channel, not counting pattern subscriptions."""
         return len(self._channels.get(channel, ()))
 
     @property
     def patterns(self) -> int:
-        """So many patterns are listened to."""
+        """Number of distinct patterns that have a subscriber."""
         return len(self._patterns)
 
     def told(self, messages: Iterable[tuple[str, str]]) -> Iterator[Message]:
-        """Who is told what, of channels and texts."""
+        """Yield a `Message` for each subscription that matches one of the published (channel, text) pairs."""
         for channel, text in messages:
             for connection in self._channels.get(channel, ()):
                 yield Message(connection, channel, text, None)

@@ -1,4 +1,4 @@
-"""The store: applies what is committed, and, while its node leads, works out what clients of any node ask."""
+"""The store actor: applies committed entries and, while its node is the leader, executes the requests of all nodes."""
 
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Final, assert_never
@@ -15,6 +15,7 @@ from kvstore.executor import BatchExecutor
 from kvstore.keyspace.records import MESSAGE
 from kvstore.store.change_buffer import expand
 from kvstore.store.change_feed import ChangeFeed
+from kvstore.store.key_expiry import EXPIRY_BACKLOG_INTERVAL_S, EXPIRY_INTERVAL_S
 from kvstore.store.leader import CLIENT_REPLY_CHARACTERS_MAX, LeaderState
 from kvstore.store.snapshot_writer import SnapshotWriter
 from kvstore.store.state import AppliedState
@@ -41,23 +42,22 @@ from messages.store import Follow, Forwarded, Identified, Look, StoreMessage, Ti
 from messages.timer import Rang
 from messages.wire import Answers
 
-EXPIRY_INTERVAL_S: Final = 0.1
-"""A leader looks so often for keys whose time is over."""
-
-EXPIRY_BACKLOG_INTERVAL_S: Final = 0.012
-"""... and while there are more of them than one entry removes: clients are served in between."""
-
 CLOCKS_WAIT_S: Final = 1.5
-"""A new leader that has never compared the clocks of a majority waits this long for them, then uses those it has."""
+"""Maximum time, in seconds, that a new leader waits for the clock readings of a majority before it uses those
+it has.
+"""
 
 SNAPSHOT_RECORDS: Final = 500
-"""A snapshot takes in so many changed records at the latest: nothing else becomes durable while a disk takes them."""
+"""Number of changed records that triggers a snapshot; it is small because no entry becomes durable during that
+write.
+"""
 
 
 class Store(Actor):
-    """Owns the records, and the requests of the term that its node leads (`LeaderState`).
+    """The actor that owns the applied state and, on the leader, the requests of the current term (`LeaderState`).
 
-    Followers only apply changes, and tell their gateway what became of its requests: an entry says which were done.
+    A follower only applies changes. Each entry lists the requests that it executed, which the store reports to its
+    gateway.
     """
 
     def __init__(
@@ -85,7 +85,9 @@ class Store(Actor):
         timer: Timer,
         memory_max: int | None = None,
     ) -> None:
-        """`process` names this one among all that ever run as node `me`; records take `memory_max` bytes at most."""
+        """Create the store. `process` is unique among all runs of node `me`; `memory_max` limits the records,
+        in bytes.
+        """
         super().__init__()
         self._me: Final = me
         self._process: Final = process
@@ -97,22 +99,26 @@ class Store(Actor):
         self._gateway: Final = gateway
         self._alarm: Final = Alarm(timer)
         self._expires_at = Instant(0.0)
-        """When a leader is to look for keys whose time is over."""
+        """The time of the leader's next check for expired keys."""
         self._asked_at = Instant(0.0)
-        """When it was asked last. What has stood behind a wait comes with an older time than what has ended that."""
+        """The latest request timestamp. It keeps time monotonic: a request queued after a blocking one has an older
+        timestamp.
+        """
         self._memory_max: Final = memory_max
         self._records = AppliedState()
         self._staged = AppliedState()
-        """What came so far of a snapshot that is to take the place of all this."""
+        """The chunks received so far of a snapshot that will replace the applied state."""
         self._feed: Final = ChangeFeed(gateway)
         self._term = Term(0)
         self._leader: NodeId | None = None
         self._is_certain = True
-        """Whether every entry since the last `Serving` was seen."""
+        """False if a snapshot has skipped entries since the last `Serving`, so that request outcomes may have been
+        missed.
+        """
         self._announced_term = Term(0)
-        """The gateway knows who leads this term."""
+        """The latest term whose leader was announced to the gateway."""
         self._announced_leader: NodeId | None = None
-        """Whom the gateway passes requests on to."""
+        """The leader that the gateway currently forwards to; None while none is reachable."""
         self._leading: LeaderState | None = None
         self._announced_users: Mapping[str, str] = self._records.keyspace.users
         self._usable = Usable()
@@ -121,7 +127,7 @@ class Store(Actor):
         """The end of a new leader's wait for the clocks of a majority."""
 
     def on_receive(self, message: StoreMessage) -> None:
-        """Apply, or work out."""
+        """Dispatch a committed entry, a request, a snapshot chunk, or a change of leadership or time."""
         match message:
             case Forwarded() | Look() | Follow() | Identified():
                 self._on_request(message)
@@ -140,19 +146,19 @@ class Store(Actor):
             case Rang():
                 self._on_timer(message)
             case Read():
-                raise AssertionError("nobody asks a store as the contract's clients do")
+                raise AssertionError("the store does not serve reads of the simulator protocol")
             case _:
                 assert_never(message)
 
-    # --- what is committed -------------------------------------------------------------------------------------
+    # --- committed entries -------------------------------------------------------------------------------------
 
     def _apply(self, message: Apply) -> None:
-        """Each entry once, in log order (Raft §5.3), and then what waited for it."""
+        """Apply each entry once, in log order (Raft §5.3), then serve the requests that waited for these entries."""
         records = self._records
         if message.first != records.last_applied + 1:
-            raise AssertionError("applied in log order, without gaps")
+            raise AssertionError("entries must be applied in log order, without gaps")
         if self._leading is not None and message.entries[-1].term > self._leading.term:
-            self._leading = None  # another leader has decided about the entry under way, so the log says what was done
+            self._leading = None  # a later leader has decided the entry in flight, so outcomes come from the log
         for entry in message.entries:
             before = records.changed_bytes
             changes = () if entry.batch is UNSET else entry.batch.changes
@@ -179,20 +185,20 @@ class Store(Actor):
         self._feed.wake(records.keyspace)
 
     def _settle(self, term: Term, answers: tuple[Answered, ...]) -> None:
-        """Let the gateway know what was done of what its clients asked; a leader answers by itself."""
+        """Report to the gateway which of its requests an entry has executed; a leader replies directly instead."""
         own = tuple(answer for answer in answers if answer.asker == self._process)
         if own:
             self._gateway.tell(Settled(term=term, answered=own))
 
     def _take_chunk(self, message: TakeChunk) -> None:
-        """All that was applied is in the snapshot that a leader sent, or that was here before, with more (Raft §7)."""
+        """Stage a snapshot chunk, from the leader or from disk; the last chunk replaces the applied state (Raft §7)."""
         chunk = message.chunk
         if chunk.offset == 0:
             self._staged = AppliedState()
         self._staged.add(chunk.records)
         if chunk.done:
             if chunk.last_included_index <= self._records.last_applied:
-                raise AssertionError("what was applied is never taken back")
+                raise AssertionError("a snapshot must be newer than the applied state")
             self._staged.include(chunk.last_included_index)
             self._records, self._staged = self._staged, AppliedState()
             self._snapshot_writer.forget()
@@ -205,7 +211,7 @@ class Store(Actor):
             self._feed.wake(self._records.keyspace)
 
     def _announce_users(self) -> None:
-        """Let the gateway know who may come, and for what, when that is news."""
+        """Send the ACL users to the gateway if they have changed."""
         users = self._records.keyspace.users
         if users is not self._announced_users:
             if users != self._announced_users:
@@ -213,7 +219,9 @@ class Store(Actor):
             self._announced_users = users
 
     def _read_locally(self, message: Look) -> None:
-        """Answer from what is applied, if that is new enough; whether a key's time is over is for the leader to say."""
+        """Execute stale reads on the applied state if it is recent enough. Reads of expired keys are left to the
+        leader.
+        """
         answers: tuple[str, ...] = ()
         if self._records.last_applied >= message.applied:
             now_ms = max(message.unix_ms, self._unix_ms(message.at))
@@ -227,7 +235,7 @@ class Store(Actor):
             answers = _execute_reads(message.calls, batch)
         self._gateway.tell(Seen(connection=message.connection, answers=answers))
 
-    # --- who leads ---------------------------------------------------------------------------------------------
+    # --- leadership --------------------------------------------------------------------------------------------
 
     def _lead(self, message: Leadership | Usable) -> None:
         if isinstance(message, Usable):
@@ -244,7 +252,9 @@ class Store(Actor):
             self._gateway.tell(LeaderHeard(leader=heard))
 
     def _serve(self) -> None:
-        """Once an entry of the term is applied, all that older leaders have committed is, too (Raft §8)."""
+        """Start serving a term once one of its entries is applied: all entries of earlier leaders then are, too (Raft
+        §8).
+        """
         leader, term = self._leader, self._term
         if leader is None or term != self._records.last_term:
             return
@@ -272,7 +282,7 @@ class Store(Actor):
     # --- requests -----------------------------------------------------------------------------------------------
 
     def _on_request(self, message: Forwarded | Look | Follow | Identified) -> None:
-        """Take what is for this term; who asks in another one will hear who leads."""
+        """Handle a request. Forwarded requests are ignored unless this node leads their term; the sender will retry."""
         if isinstance(message, Look):
             self._read_locally(message)
         elif isinstance(message, Follow):
@@ -288,7 +298,7 @@ class Store(Actor):
             self._leading.confirmed(message.number)
 
     def _on_timer(self, message: Rang) -> None:
-        """Go on with what is done a little at a time, for the sake of clients."""
+        """Continue key expiry and snapshot writing, which run in small steps so that clients are not delayed."""
         if not self._alarm.has_rung(message):
             return
         if self._leading is not None:
@@ -297,7 +307,7 @@ class Store(Actor):
             self._alarm.ring_by(self._snapshot_writer.next_at)
 
     def _expire(self, leading: LeaderState, at: Instant) -> None:
-        """Have the keys removed whose time is over, many at once: a key is there until an entry removes it."""
+        """Run the leader's expiry check if it is due, and schedule the next. A key exists until an entry deletes it."""
         if at >= self._expires_at:
             has_more = leading.expire(at, self._unix_ms(at), self._time.uncertainty_ms)
             self._expires_at = Instant(at + (EXPIRY_BACKLOG_INTERVAL_S if has_more else EXPIRY_INTERVAL_S))
@@ -311,7 +321,7 @@ class Store(Actor):
             self._serve()
 
     def _waits_for_clocks(self) -> bool:
-        """Whether a new leader must not serve yet: it has only just started, and its own clock may be wrong."""
+        """Return True if a new leader must not serve yet: it has only just started, and its own clock may be wrong."""
         if self._time.has_majority:
             return False
         if self._clocks_due is None:
@@ -321,35 +331,37 @@ class Store(Actor):
     def _unix_ms(self, at: Instant) -> int:
         return self._time.unix_ms + int((at - self._time.at) * 1000)
 
-    # --- for who watches, on the actor's thread ----------------------------------------------------------------
+    # --- for monitoring; read on the actor's thread ------------------------------------------------------------
 
     @property
     def leads(self) -> tuple[Term, NodeId | None]:
-        """The newest term that this node knows, and who leads it."""
+        """The latest term that this node knows, and its leader if known."""
         return self._term, self._leader
 
     @property
     def last_applied(self) -> LogIndex:
-        """The index of the last entry that is in the records (Raft Figure 2)."""
+        """The index of the last applied entry (Raft Figure 2)."""
         return self._records.last_applied
 
     def saves_soon(self, at: Instant) -> bool:
-        """Whether the log store is about to hear of more that the snapshot is to take in."""
+        """Return True if snapshot steps are queued for the log store and none is overdue."""
         return self._snapshot_writer.is_in_time(at)
 
     @property
     def records(self) -> AppliedState:
-        """All of them as they are now."""
+        """The current applied state."""
         return self._records
 
 
 def _messages(changes: Iterable[Change]) -> Iterator[tuple[str, str]]:
-    """Channels, and what was said there."""
+    """Yield the (channel, text) pair of each pub/sub message among an entry's changes."""
     return ((name.split("/", 2)[2], text or "") for name, text in changes if name.startswith(MESSAGE))
 
 
 def _execute_reads(calls: tuple[Call, ...], batch: BatchExecutor) -> tuple[str, ...]:
-    """All answers, or none: when not all are this node's to give, or they are too long to be kept for a client."""
+    """Execute reads locally and return all replies; return none if a read needs the leader or the replies are
+    too long.
+    """
     found: list[str] = []
     characters = 0
     for call in calls:

@@ -1,4 +1,4 @@
-"""Who waits for something to be under a key: each is served in the order of asking, as soon as it is there."""
+"""Clients blocked in BLPOP and similar commands, served in arrival order as soon as their key has data."""
 
 from collections import deque
 from collections.abc import Callable, Iterator
@@ -14,7 +14,7 @@ ClientId = TypeVar("ClientId")
 
 
 class _Blocked(NamedTuple):
-    """What somebody has asked for, and what is to be there before it is asked for again."""
+    """A blocked call, the keys and type that it waits for, and its position in the arrival order."""
 
     call: Call
     waits: BlockedCommand
@@ -22,10 +22,11 @@ class _Blocked(NamedTuple):
 
 
 class BlockedClients(Generic[ClientId]):
-    """Where somebody waits for a key, nothing of what is waited for is there: whatever brings it serves them at once.
+    """The leader's queues of blocked clients, by key.
 
-    So nobody who asks later comes first, and what is given is in the same entry of the log as what has brought it.
-    Where that has no room for all, the next entries begin with the others.
+    A write that gives a key data serves the clients blocked on it immediately. So no later request can overtake them,
+    and their pops are in the same log entry as that write. If the entry is full, the next entries start with the
+    remaining clients.
     """
 
     def __init__(self) -> None:
@@ -33,9 +34,9 @@ class BlockedClients(Generic[ClientId]):
         self._by_key: Final[dict[tuple[int, str], dict[ClientId, None]]] = {}
         self._places: Final = count()
         self._served: Final[dict[ClientId, _Blocked]] = {}
-        """Since `begin`."""
+        """The clients served in the current batch, kept for `roll_back`."""
         self._ready = deque[tuple[int, str]]()
-        """Keys whose waiters are still to be served."""
+        """Keys that have data and whose blocked clients are still to be served."""
         self._ready_before: tuple[tuple[int, str], ...] = ()
 
     def __len__(self) -> int:
@@ -46,11 +47,11 @@ class BlockedClients(Generic[ClientId]):
 
     @property
     def has_ready(self) -> bool:
-        """Whether the last batch had no room for all who could be served."""
+        """True if the last batch was full before all clients that could be unblocked were served."""
         return bool(self._ready)
 
     def add(self, client_id: ClientId, call: Call, waits: BlockedCommand) -> None:
-        """Somebody has found nothing, and waits from now on."""
+        """Block a client whose call has found no data."""
         self._enter(client_id, _Blocked(call, waits, next(self._places)))
 
     def _enter(self, client_id: ClientId, waiting: _Blocked) -> None:
@@ -59,12 +60,12 @@ class BlockedClients(Generic[ClientId]):
             self._by_key.setdefault((waiting.call.db, key), {})[client_id] = None
 
     def begin(self) -> None:
-        """Another batch is worked out: who was served so far stays so."""
+        """Start a new batch; clients served in earlier batches can no longer be rolled back."""
         self._ready_before = tuple(self._ready)
         self._served.clear()
 
     def roll_back(self) -> None:
-        """Nothing has come of that batch: those whom it has served wait again, each at his old place."""
+        """Undo the current batch: the clients that it served are blocked again, in their original order."""
         self._ready = deque(self._ready_before)
         self._by_key.clear()
         for client_id, waiting in sorted((self._waiting | self._served).items(), key=lambda each: each[1].place):
@@ -72,7 +73,7 @@ class BlockedClients(Generic[ClientId]):
         self._served.clear()
 
     def leave(self, client_id: ClientId) -> Call | None:
-        """Somebody waits no longer; what he has asked for, if he did wait."""
+        """Remove a client from the queues, and return its call; None if it was not blocked."""
         found = self._waiting.pop(client_id, None)
         if found is None:
             return None
@@ -90,9 +91,9 @@ class BlockedClients(Generic[ClientId]):
         is_reachable: Callable[[ClientId], bool] = lambda _: True,
         has_capacity: Callable[[], bool] = lambda: True,
     ) -> Iterator[tuple[ClientId, str]]:
-        """Give those who wait what the last call has brought, and say what each is answered.
+        """Serve the clients that the last call has unblocked, and yield each with its reply.
 
-        What is given to one may bring something for another. Who is not heard is passed over, and keeps waiting.
+        Serving one client may unblock another. A client whose node is unreachable is skipped and stays blocked.
         """
         ready = self._ready
         if self._waiting:

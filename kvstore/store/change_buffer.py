@@ -17,7 +17,7 @@ from messages.snapshot import Change
 from messages.store import Follow
 
 REPLY_CHARACTERS: Final = 1_000_000
-"""Size of a reply at which no further entry is added."""
+"""Size of a `CHANGES` reply, in characters, at which no further entry is added."""
 
 SCANNED_CHANGES_MAX: Final = 20_000
 """Number of records read for a request with a cursor at which no further entry is read."""
@@ -26,7 +26,7 @@ _RENAMED_BYTES_MAX: Final = COLLECTION_BYTES + RENAMED_MEMBERS_MAX * MEMBER_BYTE
 
 
 class Expanded(NamedTuple):
-    """The changes of an entry, completed with what only the state before it can say."""
+    """The changes of an entry, plus the removals and members that can only be derived from the state before it."""
 
     changes: tuple[Change, ...]
     added_characters: int = 0
@@ -42,16 +42,16 @@ class _Entry(NamedTuple):
 
 
 class Found(NamedTuple):
-    """The encoded changes up to the entry `last`."""
+    """The result of reading the buffer: the encoded changes up to the entry at index `last`."""
 
     last: LogIndex
     items: list[str]
     unlisted: list[str]
-    """Record names of the collections among them whose members are missing."""
+    """Record names of the changed collections whose members are not included in `items`."""
 
 
 class ChangeBuffer:
-    """Entries by index, without gaps, up to the last that was applied."""
+    """A bounded buffer of the changes of the latest entries, without gaps, up to the last applied one."""
 
     def __init__(self) -> None:
         self.last = LogIndex(0)
@@ -62,7 +62,7 @@ class ChangeBuffer:
 
     @property
     def first(self) -> LogIndex:
-        """The index of the first entry that is kept, or will be."""
+        """The index of the oldest buffered entry; `last + 1` if the buffer is empty."""
         return LogIndex(self.last - len(self._entries) + 1)
 
     def add(
@@ -91,7 +91,7 @@ class ChangeBuffer:
         self.last = last
 
     def term_of(self, index: int) -> Term:
-        """The term of an entry from `first - 1` to `last`."""
+        """Return the term of the entry at `index`, which must be between `first - 1` and `last`."""
         return self._term_before if index < self.first else self._entries[index - self.first].term
 
     def _after(self, index: int) -> Iterator[tuple[int, _Entry]]:
@@ -102,7 +102,9 @@ class ChangeBuffer:
         return enumerate(reversed([*islice(reversed(self._entries), kept)]), self.first + start)
 
     def read(self, since: LogIndex, follow: Follow) -> Found:
-        """The changes after `since`, which is at least `first - 1`, in whole entries up to the limits of a reply."""
+        """Return the changes after index `since` (at least `first - 1`), in whole entries, up to the limits of one
+        reply.
+        """
         items: list[str] = []
         unlisted: list[str] = []
         last, characters, scanned = since, 0, 0
@@ -157,7 +159,7 @@ def _is_followed(name: str, follow: Follow) -> bool:
 
 
 def _items(index: int, changes: tuple[Change, ...], follow: Follow) -> Iterator[str]:
-    """One item for each followed key that an entry changes."""
+    """Yield one encoded item for each key that an entry changes within the request's database and prefix."""
     keys: list[Change] = []
     for name, content in changes:
         if name.startswith(KEY):

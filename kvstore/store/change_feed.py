@@ -21,10 +21,10 @@ LAGGING: Final = "UNAVAILABLE this node lags behind the leader: try another node
 
 
 class ChangeFeed:
-    """Replies from the local state, and has the gateway get the leader's commit index where that is not enough.
+    """The server of `CHANGES` requests. It replies from local state, and asks for the leader's commit index if needed.
 
-    The commit index tells a position from the future from one that this node has yet to reach. With a cursor, it also
-    makes "now" and "nothing has changed" linearizable.
+    The commit index distinguishes a position beyond the end of the log from one that this node has yet to reach. With a
+    cursor, it also makes "now" and "nothing has changed" linearizable.
     """
 
     def __init__(self, gateway: Address[Followed | CommitIndexNeeded]) -> None:
@@ -36,7 +36,7 @@ class ChangeFeed:
         self._held: Final[dict[int, Follow]] = {}
         """By connection, the request that waits for a change, for the commit index, or for this node to reach it."""
         self._asking: Final[set[int]] = set()
-        """The connections among them for which the commit index was requested."""
+        """The connections with a held request for which the commit index was requested."""
         self._ahead: Final[set[int]] = set()
         """The connections whose position is beyond this node's log, and not yet known to be within the leader's."""
 
@@ -45,7 +45,7 @@ class ChangeFeed:
         self._cluster = cluster[:CLUSTER_DIGITS]
 
     def add(self, entry: Entry, expanded: Expanded, characters: int) -> None:
-        """Record the next entry, whose own changes take `characters`."""
+        """Buffer the next applied entry; `characters` is the size of its changes before expansion."""
         self._buffer.add(expanded.changes, characters + expanded.added_characters, entry.term, expanded.unlisted)
         if entry.configuration is not UNSET:
             self._configured = self._buffer.last
@@ -55,7 +55,7 @@ class ChangeFeed:
         self._buffer.skip(last, term)
 
     def request(self, message: Follow, keyspace: Keyspace) -> None:
-        """Take a new request, or an update of one that is held."""
+        """Serve a new `CHANGES` request, or an update of a held one."""
         held = self._held.get(message.connection)
         if held is not None and held.number == message.number:
             self._serve(replace(message, since=held.since, cursor=held.cursor), keyspace)
@@ -82,7 +82,7 @@ class ChangeFeed:
         self._ahead.discard(connection)
 
     def _refusal(self, follow: Follow) -> str | None:
-        """The error for a position from which this node cannot continue."""
+        """Return the error reply if this node cannot continue from the request's position; otherwise None."""
         buffer, since, cursor = self._buffer, follow.since, follow.cursor or Cursor()
         if since is None:
             return None
@@ -108,7 +108,7 @@ class ChangeFeed:
         return replies.error(f"{'ERR' if follow.cursor is None else 'RESYNC'} {cause}")
 
     def _reply(self, follow: Follow, keyspace: Keyspace) -> str | Follow:
-        """The reply, or the request as it is to be held."""
+        """Return the reply, or the updated request if it must be held."""
         since, cursor = follow.since, follow.cursor
         is_ahead = since is not None and since > self._buffer.last
         if follow.committed is not None:
@@ -144,7 +144,7 @@ class ChangeFeed:
         return replies.array([replies.bulk(format_cursor(last, cursor)), replies.array(items), is_complete])
 
     def _is_current(self, follow: Follow) -> bool:
-        """Whether this node has applied all that was committed when the request arrived."""
+        """Return True if this node has applied all entries that were committed when the request arrived."""
         return follow.committed is not None and self._buffer.last >= follow.committed
 
     def _hold_until_current(self, follow: Follow) -> str | Follow:

@@ -1,4 +1,4 @@
-"""What a leader remembers of the nodes that pass requests on to it, for as long as its term lasts."""
+"""Request deduplication on the leader: a sequence number and a reply cache per gateway, kept for one term."""
 
 from collections.abc import Iterator
 from typing import Final
@@ -10,17 +10,20 @@ from messages.ids import Instant, NodeId
 from messages.wire import Forward
 
 BLOCKED_REPLY_CHARACTERS: Final = 64_000_000
-"""So much of what those are answered in the end is kept until it has arrived, and one answer more."""
+"""Maximum size of the cached replies to blocked requests, in characters per gateway; one more reply may exceed it."""
 
 OUT_OF_ORDER_MAX: Final = 100
-"""So many messages may wait for one before them; large ones travel by a way of their own, and may be late."""
+"""Maximum number of messages buffered after a gap in sequence numbers; large messages travel separately and may be
+late.
+"""
 
 
 class RequestDeduplicator:
-    """One process of a node: which of its requests were taken, and what those were answered that it may still miss.
+    """The deduplication state for one gateway process: its highest accepted sequence number, and unacknowledged
+    replies.
 
-    Requests are taken in the order of their numbers, each once. So what one client asks takes effect in its order, and
-    nothing twice, whatever is sent again.
+    Requests are accepted in the order of their sequence numbers, each once. So a client's requests take effect in
+    order, and none takes effect twice, whatever is resent.
     """
 
     def __init__(self, name: str, node: NodeId) -> None:
@@ -29,15 +32,17 @@ class RequestDeduplicator:
         self.taken = 0
         self._answers: Final[dict[int, str]] = {}
         self._blocked_replies: Final[dict[int, str]] = {}
-        """Answers to requests that had to wait."""
+        """Cached replies to requests that were blocked, by sequence number."""
         self._blocked_characters = 0
         self._settled = 0
         self.last_contact_at = Instant(0.0)
-        """When it has said something last."""
+        """The time of the latest message from this gateway."""
         self._out_of_order: Final[dict[int, Forward]] = {}
 
     def take(self, forward: Forward) -> Iterator[tuple[int, Asked]]:
-        """Those requests that are new, and have none missing before them."""
+        """Yield the requests that are new and next in sequence, with their numbers; buffer a message that follows a
+        gap.
+        """
         self._settle(forward.settled)
         if forward.waiting is not UNSET:
             self._settle_blocked(forward.settled, frozenset(forward.waiting))
@@ -53,7 +58,7 @@ class RequestDeduplicator:
             waiting = self._next() if self._out_of_order else None
 
     def _next(self) -> Forward | None:
-        """One that came early, and begins with what was taken by now, or right behind it."""
+        """Remove and return a buffered message that no longer follows a gap, if there is one."""
         first = min(self._out_of_order)
         return None if first > self.taken + 1 else self._out_of_order.pop(first)
 
@@ -62,23 +67,27 @@ class RequestDeduplicator:
             self._out_of_order[forward.first] = forward
 
     def _settle(self, settled: int) -> None:
-        """Answers up to that number have arrived."""
+        """Drop the cached replies up to sequence number `settled`, which the gateway has acknowledged."""
         for number in range(self._settled + 1, min(settled, self.taken) + 1):
             self._settled = number
             self._answers.pop(number, None)
 
     def _settle_blocked(self, settled: int, waiting: frozenset[int]) -> None:
-        """What was settled, and is not waited for any more, has arrived, or nobody wants it."""
+        """Drop the cached replies to blocked requests that are acknowledged and that the gateway no longer lists as
+        waiting.
+        """
         for number in [each for each in self._blocked_replies if each <= settled and each not in waiting]:
             self._drop_blocked_reply(number)
 
     def answered(self, number: int, answer: str) -> None:
-        """Keep an answer until it has arrived; who is told once more that he waits knows that already."""
+        """Cache a reply until it is acknowledged. A repeated notice that a request is blocked needs no caching."""
         if number > self._settled:
             self._answers[number] = answer
 
     def given(self, number: int, answer: str) -> None:
-        """The same for a request that had to wait: its asker counts it as settled since it knows that."""
+        """Cache the final reply to a blocked request, separately: the gateway acknowledged its number when it
+        blocked.
+        """
         while self._blocked_characters > BLOCKED_REPLY_CHARACTERS:
             self._drop_blocked_reply(next(iter(self._blocked_replies)))
         self._blocked_replies[number] = answer
@@ -88,9 +97,9 @@ class RequestDeduplicator:
         self._blocked_characters -= len(self._blocked_replies.pop(number))
 
     def has_lost(self, number: int) -> bool:
-        """Whether the answer to a request that had to wait is not kept any more."""
+        """Return True if no reply is cached for this formerly blocked request."""
         return number not in self._blocked_replies
 
     def answers(self) -> tuple[tuple[int, str], ...]:
-        """All that may not have arrived."""
+        """Return all cached replies, which may not have arrived, in the order of their sequence numbers."""
         return tuple(sorted((self._answers | self._blocked_replies).items()))

@@ -1,13 +1,9 @@
-"""A term that this node leads: requests of all nodes, worked out one batch after another on what is committed.
-
-A request that a leader has taken, and how it comes by its answer.
-
-Answers, in as many messages as they need.
+"""Request execution on the leader: runs the requests of all nodes in batches on the committed state, and sends the
+replies.
 """
 
 from collections import defaultdict, deque
 from collections.abc import Iterable, Iterator
-from itertools import accumulate
 from typing import Final, TypeAlias
 
 import msgspec
@@ -17,65 +13,63 @@ from structlog.typing import FilteringBoundLogger
 from actors.ports import Datagrams
 from kvstore.commands.table import may_change
 from kvstore.execution.blocking import BlockedCommand
-from kvstore.execution.notifications import EVENTS, expiry_notifications
 from kvstore.executor import BatchExecutor
 from kvstore.resp.replies import error, null_array
 from kvstore.store.blocked_clients import BlockedClients
 from kvstore.store.deduplication import RequestDeduplicator
+from kvstore.store.key_expiry import KeyExpiry
 from kvstore.store.state import AppliedState
 from messages import batch as entries
 from messages.address import Address
 from messages.attachments import LONG
 from messages.batch import Answered
 from messages.call import Call
-from messages.forwarding import WAITS, Asked
+from messages.forwarding import LOST, WAITS, Asked
 from messages.ids import Instant, LogIndex, NodeId, Term
 from messages.leadership import Confirm, Propose, Usable
-from messages.snapshot import Change
 from messages.wire import Answers, Forward
 
+BATCH_REQUESTS: Final = 10_000
+"""Maximum number of requests in one log entry."""
+
+BATCH_CHARACTERS: Final = 4_000_000
+"""Size of a batch's arguments, in characters, at which no further request is added."""
+
+BATCH_BYTES: Final = 8_000_000
+"""Size of an entry, in bytes, at which no further request is added; the last may add up to `sizes.PART_BYTES_MAX`."""
+
+BATCH_STEPS: Final = 2_000_000
+"""Number of script steps in a batch at which no further request is added, because other actors share the thread."""
+
+GATEWAY_TIMEOUT_S: Final = 3.0
+"""Seconds without a message from a gateway after which its blocked clients are skipped, as they may be gone."""
+
 REPLY_CHUNK_BYTES: Final = 8_000_000
-"""A message holds answers of so many bytes, and one more."""
+"""Size of a message of replies, in bytes, at which no further reply is added."""
 
 REPLY_FRAME_BYTES: Final = 128
-"""More than everything around an answer can take, in a message or in an entry."""
-
-Reply: TypeAlias = tuple[int, str]
-"""The number of a request, and what it is answered."""
-
-
-def chunk_replies(answers: Iterable[Reply]) -> Iterator[tuple[Reply, ...]]:
-    """All of them, in their order; at least one portion, so that something is said."""
-    chunk: list[Reply] = []
-    size = 0
-    for answer in answers:
-        if size >= REPLY_CHUNK_BYTES:
-            yield tuple(chunk)
-            chunk, size = [], 0
-        chunk.append(answer)
-        size += REPLY_FRAME_BYTES + bytes_at_most(answer[1])
-    yield tuple(chunk)
-
-
-def bytes_at_most(text: str) -> int:
-    """No fewer than a text takes in a message: long ones are attached, and JSON takes up to six bytes for a byte."""
-    return len(text) if len(text) >= LONG else 6 * len(text)
-
-
-CLIENT_REPLY_CHARACTERS_MAX: Final = 64 * 1024 * 1024
-"""A client that asks for much without reading gets answers of so many characters, and one more."""
+"""Upper bound on the encoding overhead of one reply in a message or a log entry, in bytes."""
 
 LOGGED_REPLY_MAX: Final = 4096
-"""A longer answer is not kept in the log: if the leader dies, who asked hears that it was done, and not more."""
+"""Maximum length of a reply that is stored in the log. If a longer one is lost with the leader, the client gets
+`LOST`.
+"""
+
+CLIENT_REPLY_CHARACTERS_MAX: Final = 64 * 1024 * 1024
+"""Size of one client's replies in a batch, in characters, at which its further requests are rejected."""
 
 REPLIES_TOO_LONG: Final = "ERR the answers before this one are too long to be kept: read them first, and then ask again"
+"""The error for a request beyond `CLIENT_REPLY_CHARACTERS_MAX`. Trails record it, so replay depends on its text."""
+
+Reply: TypeAlias = tuple[int, str]
+"""The sequence number of a request, and its reply."""
 
 Client: TypeAlias = tuple[str, int]
-"""The process of a node, and a connection to it."""
+"""A client's identity: the name of the gateway process, and the connection number."""
 
 
 class AcceptedRequest(msgspec.Struct, frozen=True, kw_only=True, eq=False):
-    """What a node passed on, and which client it is for: what one client asks takes effect in order."""
+    """A request that has passed deduplication, with its gateway, its sequence number and its client."""
 
     asker: RequestDeduplicator
     number: int
@@ -84,65 +78,15 @@ class AcceptedRequest(msgspec.Struct, frozen=True, kw_only=True, eq=False):
 
 
 Executed: TypeAlias = tuple[AcceptedRequest, str]
-"""A request, and its answer."""
-
-
-def execute_request(request: AcceptedRequest, batch: BatchExecutor, reply_sizes: dict[Client, int]) -> str:
-    """Execute a request, unless its client has too many replies in this batch."""
-    before = reply_sizes.get(request.client, 0)
-    if before >= CLIENT_REPLY_CHARACTERS_MAX:
-        return error(REPLIES_TOO_LONG)
-    answer = batch.execute(request.asked.call)
-    reply_sizes[request.client] = before + len(answer)
-    return answer
-
-
-def logged_replies(done: list[Executed]) -> tuple[Answered, ...]:
-    """What an entry says of the requests that were done in it."""
-    return tuple(
-        Answered(
-            asker=request.asker.name,
-            number=request.number,
-            answer=answer if len(answer) <= LOGGED_REPLY_MAX else None,
-        )
-        for request, answer in done
-    )
-
-
-def logged_bytes(answer: str) -> int:
-    """What an answer takes in an entry at most."""
-    return REPLY_FRAME_BYTES + (6 * len(answer) if len(answer) <= LOGGED_REPLY_MAX else 0)
-
-
-BATCH_REQUESTS: Final = 10_000
-"""An entry holds the changes of so many requests at most."""
-
-BATCH_CHARACTERS: Final = 4_000_000
-"""... and of arguments of so many characters, but for a single longer request."""
-
-BATCH_BYTES: Final = 8_000_000
-"""... and takes so much of a message between nodes, and what one more request changes (`sizes.PART_BYTES_MAX`)."""
-
-BATCH_STEPS: Final = 2_000_000
-"""... and has taken so many steps of scripts, and those of one more: others need the thread, too."""
-
-LOST: Final = "UNKNOWN this was done, but its answer was lost with the leader"
-
-EXPIRED_MAX: Final = 500
-EXPIRED_CHARACTERS: Final = 1_000_000
-"""So many keys, with names of so many characters, are removed at once when their time is over: others wait for that."""
-
-
-GATEWAY_TIMEOUT_S: Final = 3.0
-"""Who waits at a node that was not heard for so long is passed over until it is: maybe nobody is there any more."""
+"""An executed request and its reply."""
 
 
 class LeaderState:
-    """Works requests out and answers them, once what they rest on is known to hold.
+    """The leader's state for one term: it executes requests, and replies once their results are certain.
 
-    What changes anything waits until its entry is committed, what only reads, until leadership is confirmed (Raft §8).
-    One entry is under way at a time, and the next batch is worked out on what it has made; so nothing has to be taken
-    back, and no answer tells what was never committed. Meanwhile, reads of clients that wait for no change are served.
+    A write is answered when its entry is committed, and a read when leadership is confirmed (Raft §8). One entry is in
+    flight at a time, and the next batch executes on its result. So the applied state never has to be rolled back, and
+    no reply reveals uncommitted data. Meanwhile, reads are served for clients that have no write pending.
     """
 
     def __init__(
@@ -156,7 +100,7 @@ class LeaderState:
         consensus: Address[Propose | Confirm],
         gateway: Address[Answers],
         memory_max: int | None,
-        usable: Usable = Usable(),  # noqa: B008  # it cannot be changed
+        usable: Usable = Usable(),  # noqa: B008 # immutable
     ) -> None:
         self.term: Final = term
         self._me: Final = me
@@ -167,35 +111,36 @@ class LeaderState:
         self._gateway: Final = gateway
         self._memory_max: Final = memory_max
         self.usable = usable
-        """What is new, and all members know."""
+        """The data version that all members support, which determines the commands that may run."""
         self._gateways: Final[dict[str, RequestDeduplicator]] = {}
         self._waiting: Final[deque[AcceptedRequest]] = deque()
-        """Those that may change something, and those behind them of the same clients."""
+        """Requests that wait for the next batch: possible writes, and any later requests of the same clients."""
         self._busy: Final[dict[Client, int]] = {}
-        """So many of each client's requests wait, or are in the entry under way."""
+        """By client, the number of its requests that are waiting or in the entry in flight."""
         self._blocked: Final = BlockedClients[tuple[str, int]]()
-        """Those that have found nothing, by asker and number."""
+        """The blocked requests, identified by gateway name and sequence number."""
         self._parked: Final[dict[tuple[str, int], AcceptedRequest]] = {}
         self._ended: Final[dict[tuple[str, int], Call]] = {}
-        """What those of them have asked for that wait no longer, and were not told so yet."""
+        """The calls of blocked requests that were cancelled and whose cancellation has no reply yet."""
         self._in_flight: tuple[LogIndex, list[Executed]] | None = None
         self._last_batch: tuple[list[AcceptedRequest], list[Executed]] = [], []
-        """What was taken into it, in order, and which of these it has parked."""
+        """The requests of the latest batch, in order, and those of them that blocked."""
         self._unconfirmed: Final[deque[tuple[int, list[Executed]]]] = deque()
         self._confirmations = 0
         self._now = (Instant(0.0), 0, 0)
         """Monotonic time, cluster time, and its uncertainty in milliseconds."""
-        self._is_expiring = False
-        """Whether the next entry is to remove keys whose time is over."""
-        self._has_overdue = False
-        """Whether the last one that did so has left some."""
+        self._expiry: Final = KeyExpiry(records.keyspace)
         self._is_yielding = False
-        """Whether scripts have kept the thread for long: until the alarm rings, it is for what other nodes say."""
+        """True after scripts have used up `BATCH_STEPS`: no batch runs until the next timer, so peer messages get
+        handled.
+        """
 
-    # --- what is asked -----------------------------------------------------------------------------------------
+    # --- incoming requests -------------------------------------------------------------------------------------
 
     def take(self, forwards: Iterable[Forward], at: Instant, unix_ms: int, uncertainty_ms: int = 0) -> None:
-        """Take requests that came at `at`, in the order in which each node numbered them."""
+        """Accept forwarded requests that arrived at `at`, in each gateway's sequence order, and start executing
+        them.
+        """
         self._now = (at, unix_ms, uncertainty_ms)
         reads: list[AcceptedRequest] = []
         for forward in forwards:
@@ -211,7 +156,7 @@ class LeaderState:
                     self._wait(request)
                 else:
                     reads.append(request)
-            if forward.first <= asker.taken + 1:  # else it may have said who waits no longer, and that is on its way
+            if forward.first <= asker.taken + 1:  # after a gap, a cancellation may still be in transit
                 self._note_contact(asker, at)
             if not forward.asked:
                 self._send_replies(asker, (*self._lost(asker, forward), *next(chunk_replies(asker.answers()))))
@@ -229,23 +174,27 @@ class LeaderState:
         self._waiting.append(request)
         self._busy[request.client] = self._busy.get(request.client, 0) + 1
 
-    # --- waiting for something to take -------------------------------------------------------------------------
+    # --- blocked clients ---------------------------------------------------------------------------------------
 
     def _park(self, request: AcceptedRequest, waits: BlockedCommand) -> None:
-        """Nothing is there to be taken: the request is answered when there is, before all that come later."""
+        """Block a request that has found no data; it is served when data arrives, before any later request."""
         client_id = request.asker.name, request.number
         self._parked[client_id] = request
         self._blocked.add(client_id, request.asked.call, waits)
 
     def _note_contact(self, asker: RequestDeduplicator, at: Instant) -> None:
-        """If it was silent for long, its clients were passed over, and something may be there by now."""
+        """Record contact with a gateway. If it had timed out, retry its blocked requests, which were skipped
+        meanwhile.
+        """
         was_silent, asker.last_contact_at = at - asker.last_contact_at > GATEWAY_TIMEOUT_S, at
         for client_id, request in tuple(self._parked.items()) if was_silent else ():
             if request.asker is asker and self._blocked.leave(client_id) is not None:
-                self._wait(request)  # it stays parked until it is answered, or its answer would count as lost
+                self._wait(request)  # it stays parked until it is answered, or its reply would count as lost
 
     def _lost(self, asker: RequestDeduplicator, forward: Forward) -> Iterator[Reply]:
-        """Requests whose client waits though they were answered, and nobody knows what."""
+        """Yield a `LOST` error for each request that the gateway still waits for, but whose reply has left the
+        cache.
+        """
         for number in () if forward.waiting is UNSET else forward.waiting:
             is_told = (asker.name, number) in self._parked or not asker.has_lost(number)
             if number <= forward.settled and not is_told:
@@ -255,7 +204,7 @@ class LeaderState:
         return self._now[0] - self._parked[client_id].asker.last_contact_at <= GATEWAY_TIMEOUT_S
 
     def _serve(self, batch: BatchExecutor, done: list[Executed], kept: int) -> int:
-        """Add those who wait for what has come to `done`, whose answers take `kept` bytes; how many they take then."""
+        """Serve unblocked clients and append them to `done`; return `kept`, the logged size of its replies, updated."""
 
         def has_capacity() -> bool:
             return batch.bytes + kept < BATCH_BYTES
@@ -268,19 +217,23 @@ class LeaderState:
         return kept
 
     def _end(self, request: AcceptedRequest, number: int) -> str:
-        """Time is over, or the client has gone; if nothing was given to it by now, nothing will be."""
+        """Cancel blocked request `number` after a timeout or disconnect; return a null reply, or `WAITS` if already
+        served.
+        """
         call = self._leave((request.asker.name, number))
         return WAITS if call is None else null_array(call.protocol)
 
     def _leave(self, client_id: tuple[str, int]) -> Call | None:
-        """It is to be given nothing any more; what it has asked for, if it has been given nothing."""
+        """Stop serving a blocked request, and return its call; None if it was already served."""
         call = self._blocked.leave(client_id) or self._ended.get(client_id)
         if call is not None:
             self._ended[client_id] = call
         return call
 
     def _unpark(self, request: AcceptedRequest, answer: str) -> bool:
-        """Keep what one is answered that had to wait until it has arrived; whether this request is that one."""
+        """Cache the final reply to a blocked request; return True if `request` is that request and not its
+        cancellation.
+        """
         number = request.number if request.asked.ends is UNSET else request.asked.ends
         self._ended.pop((request.asker.name, number), None)
         if self._parked.pop((request.asker.name, number), None) is None:
@@ -288,7 +241,7 @@ class LeaderState:
         request.asker.given(number, answer)
         return request.asked.ends is UNSET
 
-    # --- working out -------------------------------------------------------------------------------------------
+    # --- execution ---------------------------------------------------------------------------------------------
 
     def _batch(self) -> BatchExecutor:
         return BatchExecutor(
@@ -302,18 +255,20 @@ class LeaderState:
         )
 
     def _read(self, requests: list[AcceptedRequest]) -> None:
-        """Read from what is committed; a key whose time is over is removed first, as by a change."""
+        """Execute reads on the committed state. If one finds an expired key, queue them as writes, which delete it
+        first.
+        """
         batch = self._batch()
         reply_sizes: dict[Client, int] = {}
         done = [(request, execute_request(request, batch, reply_sizes)) for request in requests]
-        if batch.changes:  # whatever waits of the same clients was asked later
+        if batch.changes:  # any waiting requests of the same clients arrived later
             self._waiting.extendleft(reversed(requests))
             self._occupy(requests)
         else:
             self._confirm(done, batch)
 
     def _execute_waiting(self) -> None:
-        """Work out what waits, up to a bound, unless the last batch is still to be committed."""
+        """Execute waiting requests in bounded batches, unless an entry is still in flight."""
         while (self._waiting or self._blocked.has_ready) and self._in_flight is None and not self._is_yielding:
             batch, characters = self._batch(), 0
             reply_sizes: dict[Client, int] = {}
@@ -359,12 +314,14 @@ class LeaderState:
         after = self._records.last_applied
         answers = logged_replies(done)
         self._in_flight = (LogIndex(after + 1), done)
-        overdue = self._overdue(batch) if batch.bytes < BATCH_BYTES else ()
-        made = entries.Batch(changes=overdue + batch.changes + self._said_of(overdue), answers=answers)
+        overdue = self._expiry.deletions(self._now[1], batch) if batch.bytes < BATCH_BYTES else ()
+        made = entries.Batch(changes=overdue + batch.changes + self._expiry.notifications(overdue), answers=answers)
         self._consensus.tell(Propose(term=self.term, after=after, batch=made, needs=batch.needs, at=self._now[0]))
 
     def _confirm(self, done: list[Executed], batch: BatchExecutor) -> None:
-        """Answer when this node is known to have led when the last of these was asked (Raft §8)."""
+        """Request confirmation that this node was still the leader when these requests arrived, before replying (Raft
+        §8).
+        """
         self._audit_failures(batch)
         self._confirmations += 1
         self._unconfirmed.append((self._confirmations, done))
@@ -375,44 +332,33 @@ class LeaderState:
             self._audit.error("command.failed", command=failure.call.arguments[0], error=repr(failure.error))
 
     def expire(self, at: Instant, unix_ms: int, uncertainty_ms: int = 0) -> bool:
-        """Remove keys whose time is over, with what clients change or by themselves; whether to ask soon for more."""
+        """Delete expired keys, in the next batch or in an entry of their own; return True if more may be left to
+        delete.
+        """
         self._now = (at, unix_ms, uncertainty_ms)
-        self._is_expiring = True
+        self._expiry.request_check()
         self._is_yielding = False
         self._execute_waiting()
         self._expire_some()
-        return self._is_expiring or self._has_overdue
+        return self._expiry.has_more
 
     def _expire_some(self) -> None:
-        if self._in_flight is None and (overdue := self._overdue()):
+        if self._in_flight is None and (overdue := self._expiry.deletions(self._now[1])):
             after = self._records.last_applied
             self._in_flight = (LogIndex(after + 1), [])
-            made = entries.Batch(changes=overdue + self._said_of(overdue), answers=())
+            made = entries.Batch(changes=overdue + self._expiry.notifications(overdue), answers=())
             self._consensus.tell(Propose(term=self.term, after=after, batch=made, at=self._now[0]))
 
-    def _said_of(self, overdue: tuple[Change, ...]) -> tuple[Change, ...]:
-        return expiry_notifications(overdue, self._records.keyspace.settings.get(EVENTS, "")) if overdue else ()
-
-    def _overdue(self, batch: BatchExecutor | None = None) -> tuple[tuple[str, None], ...]:
-        """What removes some of the keys whose time is over, but for those that `batch` changes."""
-        if not self._is_expiring:
-            return ()
-        names = self._records.keyspace.expired(self._now[1], EXPIRED_MAX)
-        fitting = sum(1 for characters in accumulate(map(len, names)) if characters <= EXPIRED_CHARACTERS)
-        self._is_expiring, self._has_overdue = False, len(names) == EXPIRED_MAX or fitting < len(names)
-        changed = frozenset[str]() if batch is None else frozenset(name for name, _ in batch.changes)
-        return tuple((name, None) for name in names[:fitting] if name not in changed)
-
-    # --- answers -----------------------------------------------------------------------------------------------
+    # --- replies -----------------------------------------------------------------------------------------------
 
     def overtaken(self, index: LogIndex) -> None:
-        """Other members took the place in the log that the batch under way was for: it is worked out anew."""
+        """Execute the batch in flight again if a membership change has taken its log index, `index`."""
         if self._in_flight is not None and self._in_flight[0] == index:
             self._waiting.extendleft(reversed(self._roll_back(self._in_flight[1])))
             self._in_flight = (index, [])
 
     def _roll_back(self, done: list[Executed]) -> list[AcceptedRequest]:
-        """Let all wait as they did before the batch under way; its requests, but for those that have left since."""
+        """Undo the batch in flight, and return its requests for another execution, except those cancelled since."""
         if not done:
             return []
         taken, parked = self._last_batch
@@ -424,7 +370,9 @@ class LeaderState:
         return again
 
     def applied(self, index: LogIndex) -> None:
-        """Everything up to `index` is committed, and applied: answer those who waited for it, and go on."""
+        """Reply to the batch in flight if it is applied now that the log is applied up to `index`, and start the next
+        batch.
+        """
         if self._in_flight is not None and index >= self._in_flight[0]:
             _, done = self._in_flight
             self._in_flight = None
@@ -434,7 +382,7 @@ class LeaderState:
             self._expire_some()
 
     def confirmed(self, number: int) -> None:
-        """This node led when that confirmation was asked for, and so at all before."""
+        """Reply to the reads that waited for leadership confirmation `number` or an earlier one."""
         while self._unconfirmed and self._unconfirmed[0][0] <= number:
             self._reply(self._unconfirmed.popleft()[1])
 
@@ -449,7 +397,7 @@ class LeaderState:
                 busy[request.client] = others
 
     def _reply(self, done: list[Executed]) -> None:
-        """Tell each node what it asked; and keep that until it has arrived."""
+        """Send each gateway its replies, and cache them until they are acknowledged."""
         by_gateway: defaultdict[RequestDeduplicator, list[Reply]] = defaultdict(list)
         for request, answer in done:
             if not self._parked or answer == WAITS or not self._unpark(request, answer):
@@ -474,3 +422,56 @@ class LeaderState:
             self._gateway.tell(message)
         else:
             self._datagrams.send(message)
+
+
+def execute_request(request: AcceptedRequest, batch: BatchExecutor, reply_sizes: dict[Client, int]) -> str:
+    """Execute a request and return its reply, or an error if its client's replies in this batch are already too
+    long.
+    """
+    before = reply_sizes.get(request.client, 0)
+    if before >= CLIENT_REPLY_CHARACTERS_MAX:
+        return error(REPLIES_TOO_LONG)
+    answer = batch.execute(request.asked.call)
+    reply_sizes[request.client] = before + len(answer)
+    return answer
+
+
+def logged_replies(done: list[Executed]) -> tuple[Answered, ...]:
+    """Return the records by which a log entry lists the requests that it executed, with their replies if these are
+    short.
+    """
+    return tuple(
+        Answered(
+            asker=request.asker.name,
+            number=request.number,
+            answer=answer if len(answer) <= LOGGED_REPLY_MAX else None,
+        )
+        for request, answer in done
+    )
+
+
+def logged_bytes(answer: str) -> int:
+    """Return an upper bound on the size of a reply in a log entry, in bytes."""
+    return REPLY_FRAME_BYTES + (6 * len(answer) if len(answer) <= LOGGED_REPLY_MAX else 0)
+
+
+def chunk_replies(answers: Iterable[Reply]) -> Iterator[tuple[Reply, ...]]:
+    """Split replies into chunks that each fit into a message, in order; yield at least one chunk, even if it is
+    empty.
+    """
+    chunk: list[Reply] = []
+    size = 0
+    for answer in answers:
+        if size >= REPLY_CHUNK_BYTES:
+            yield tuple(chunk)
+            chunk, size = [], 0
+        chunk.append(answer)
+        size += REPLY_FRAME_BYTES + bytes_at_most(answer[1])
+    yield tuple(chunk)
+
+
+def bytes_at_most(text: str) -> int:
+    """Return an upper bound on a text's size in a message: long texts are attached raw, and JSON needs up to 6 bytes
+    each.
+    """
+    return len(text) if len(text) >= LONG else 6 * len(text)

@@ -1,4 +1,4 @@
-"""What the last snapshot lacks, told to the log store in steps, between which it has time for what clients write."""
+"""Paced snapshot writing: sends changed records to the log store in steps, so that it can append entries in between."""
 
 from collections import deque
 from typing import Final, NamedTuple
@@ -8,24 +8,25 @@ from messages.ids import Instant
 from messages.log_store import SaveSnapshot
 
 STEP_S: Final = 0.2
-"""The next step comes so long after the last one."""
+"""Interval between two snapshot steps, in seconds."""
 
 WAITING_BYTES_MAX: Final = 64_000_000
 WRITTEN_MAX: Final = 5_000
-"""So much may wait, and so many records that are not just removed: beyond it, steps come as fast as there are new ones.
+"""Maximum backlog, in bytes and in written (not deleted) records; beyond it, steps are sent as fast as they are added.
 
-Whoever writes much is slowed down by that, rather than those who come later.
+This slows down the clients that write heavily, rather than those that come later.
 """
 
 MERGED_RECORDS_MAX: Final = 500
-"""Steps that change so few records are one."""
+"""Maximum number of changed records for which two consecutive steps are merged into one."""
 
 
 class SnapshotWriter:
-    """Holds steps back that come fast, as when a million keys expire: each keeps the disk busy for some milliseconds.
+    """A queue that paces bursts of snapshot steps, as when a million keys expire: each occupies the disk for
+    milliseconds.
 
-    Nobody waits for them: until a step is durable, the older snapshot and the log say the same (Raft §7). Small ones
-    become one.
+    No request waits for a step: until it is durable, the older snapshot and the log hold the same state (Raft §7).
+    Small steps are merged.
     """
 
     def __init__(self, log_store: Address[SaveSnapshot]) -> None:
@@ -33,14 +34,14 @@ class SnapshotWriter:
         self._waiting: Final[deque[_Step]] = deque()
         self._bytes = self._written = 0
         self.next_at = Instant(0.0)
-        """When the next step is due, if there is one."""
+        """The earliest time at which the next step is sent."""
 
     def is_in_time(self, at: Instant) -> bool:
-        """Whether steps wait, and none of them for too long."""
+        """Return True if steps are queued and the next one is not overdue."""
         return bool(self._waiting) and at < self.next_at + STEP_S
 
     def add(self, step: SaveSnapshot, size: int) -> None:
-        """The step behind the last one, which has so many bytes."""
+        """Queue a step of `size` bytes, and send the oldest steps immediately if the backlog exceeds its limits."""
         new = _Step(step, size, sum(content is not None for _, content in step.changes))
         self._bytes += size
         self._written += new.written
@@ -57,27 +58,27 @@ class SnapshotWriter:
         self._log_store.tell(step.message)
 
     def send_due(self, at: Instant) -> bool:
-        """Tell the next step if it is due; whether more wait."""
+        """Send the next step to the log store if it is due; return True if more are queued."""
         if self._waiting and at >= self.next_at:
             self._send_first()
             self.next_at = Instant(at + STEP_S)
         return bool(self._waiting)
 
     def forget(self) -> None:
-        """Another snapshot has all of it."""
+        """Discard the queued steps, because an installed snapshot includes their changes."""
         self._waiting.clear()
         self._bytes = self._written = 0
 
 
 class _Step(NamedTuple):
-    """One that waits, with its bytes, and the records that it writes, as they were counted."""
+    """A queued snapshot step, with the bytes and written records that it adds to the backlog."""
 
     message: SaveSnapshot
     bytes: int
     written: int
 
     def joined_with(self, later: "_Step") -> "_Step":
-        """Both as one: of a record, the later change counts."""
+        """Merge this step with a later one; for a record in both, the later change wins."""
         changes = {**dict(self.message.changes), **dict(later.message.changes)}
         message = SaveSnapshot(last_included_index=later.message.last_included_index, changes=tuple(changes.items()))
         return _Step(message, self.bytes + later.bytes, self.written + later.written)

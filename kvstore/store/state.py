@@ -1,4 +1,4 @@
-"""What the log says so far: the records of all keys, the terms of its entries; and what a snapshot lacks of it."""
+"""The applied state: the keyspace that results from the committed log, and its changes since the last snapshot."""
 
 from collections.abc import Iterable
 from typing import Final
@@ -13,16 +13,19 @@ from messages.ids import LogIndex, Term
 from messages.snapshot import Change, Record
 
 GARBAGE_RECORDS_MIN: Final = 250
-"""So many records that no client sees any more are removed from the disk with each snapshot, if there are as many."""
+"""Minimum number of garbage records (invisible to clients) that each snapshot deletes from disk, if there are that
+many.
+"""
 
 _FRAME_CHARACTERS: Final = 50
-"""What a record needs besides its text, about."""
+"""Approximate overhead of a record beyond its name and content, in characters."""
 
 
 class AppliedState:
-    """Owns the keyspace and the index last applied, and knows which records have changed since the last snapshot.
+    """The keyspace and the last applied index, with the records that have changed since the last snapshot.
 
-    Entries are only changes, so they are applied without knowing any command (Raft §7: each replica takes its own).
+    Entries contain only record changes, so applying them runs no command. Each replica takes its own snapshots (Raft
+    §7).
     """
 
     def __init__(self) -> None:
@@ -34,23 +37,23 @@ class AppliedState:
     def _begin_changes(self) -> None:
         self._saved_index = self.last_applied
         self._changed: dict[str, bool] = {}
-        """Records by name, and whether there was one behind the last change."""
+        """The names of the changed records, each with True if the record exists after its latest change."""
         self._changed_terms: list[Record] = []
         self._changed_members: tuple[Record, ...] = ()
         self.changed_bytes = 0
 
     @property
     def changed_entries(self) -> int:
-        """So many entries were applied since the last snapshot."""
+        """Number of entries applied since the last snapshot."""
         return self.last_applied - self._saved_index
 
     @property
     def changed_records(self) -> int:
-        """So many records have changed since then."""
+        """Number of records changed since the last snapshot."""
         return len(self._changed)
 
     def apply(self, entry: Entry) -> None:
-        """Apply the entry behind the last one."""
+        """Apply the next log entry."""
         index = self.last_applied = LogIndex(self.last_applied + 1)
         if entry.term > self.last_term:
             self.last_term = entry.term
@@ -66,28 +69,30 @@ class AppliedState:
             self.changed_bytes += len(name) + len(content or "") + _FRAME_CHARACTERS
 
     def take_changes(self) -> tuple[Change, ...]:
-        """What makes the last snapshot one of all that was applied by now (Raft §7)."""
+        """Return the changes that bring the last snapshot up to the applied state (Raft §7), and start tracking
+        anew.
+        """
         content = self.keyspace.content
         changed = [
             (name, content(name) if is_there else None)
             for name, is_there in self._changed.items()
             if not name.startswith(MESSAGE)
         ]
-        limit = max(GARBAGE_RECORDS_MIN, 2 * len(self._changed))  # or ever more would be left over, also in memory
+        limit = max(GARBAGE_RECORDS_MIN, 2 * len(self._changed))  # or garbage would pile up, also in memory
         left_over = [(name, None) for name in self.keyspace.take_garbage(limit) if name not in self._changed]
         changes = (*self._changed_terms, *self._changed_members, *changed, *left_over)
         self._begin_changes()
         return changes
 
-    # --- a snapshot that comes from elsewhere ------------------------------------------------------------------
+    # --- loading a snapshot ------------------------------------------------------------------------------------
 
     def add(self, records: Iterable[Record]) -> None:
-        """Take in records of a snapshot, in the order of their names, before anything is applied."""
+        """Load records of a snapshot, in the order of their names, before any entry is applied."""
         records = tuple(records)
         self.keyspace.apply(records)
         self.last_term = max((self.last_term, *(term for _, term in terms_in(records))))
 
     def include(self, last_included: LogIndex) -> None:
-        """That was all: the snapshot includes all entries up to `last_included`."""
+        """Finish loading a snapshot, which includes all entries up to `last_included`."""
         self.last_applied = last_included
         self._begin_changes()

@@ -21,14 +21,14 @@ from messages.snapshot import Change
 from messages.store import Cursor, Follow
 
 PAGE_RECORDS: Final = 1_000
-"""Number of keys and members that are read for one page, about; keys outside the prefix count."""
+"""Approximate number of keys and members that are read for one page, including keys outside the prefix."""
 
 PAGE_CHARACTERS: Final = 1_000_000
-"""Size of a page at which no further key or member is added."""
+"""Size of a page, in characters, at which no further key or member is added."""
 
 
 def with_pending(cursor: Cursor, names: Iterable[str]) -> Cursor:
-    """The cursor with these key records to be read again, from their first members on."""
+    """Return the cursor with these key records marked to be read again, starting at their first members."""
     pending, member = [*cursor.pending], cursor.member
     for at in map(scan_position, names):
         if pending and at == pending[0][0]:
@@ -40,7 +40,7 @@ def with_pending(cursor: Cursor, names: Iterable[str]) -> Cursor:
 
 
 class Page:
-    """One page of the keys that `follow` asks for; `database` is the state at `index`."""
+    """One page of the keys that the `CHANGES` request `follow` covers; `database` is the state at log index `index`."""
 
     def __init__(self, database: Database, index: int, follow: Follow) -> None:
         self.items: Final[list[str]] = []
@@ -66,7 +66,9 @@ class Page:
         return replace(cursor, pending=tuple(pending), member=member)
 
     def _read_keys(self, start: int, end: int, member: int) -> tuple[int, int]:
-        """Return the places of the key and of the member at which to continue."""
+        """Read the keys at scan positions `start` to `end`; return the key and member positions at which to
+        continue.
+        """
         names, after = self._database.scan(start, min(end - start, PAGE_RECORDS - self._records))
         for at, same_place in groupby(names, scan_position):
             if at >= end:
@@ -79,7 +81,9 @@ class Page:
         return after, 0
 
     def _read_place(self, names: list[str], member: int) -> int:
-        """Read the keys of one place, which is nearly always one key; return the place of the first unread member."""
+        """Read the keys at one scan position, nearly always a single key; return the position of the first unread
+        member.
+        """
         unread = SCAN_POSITIONS
         for name in names:
             if name.startswith(self._prefix):
@@ -95,9 +99,11 @@ class Page:
         return unread
 
     def _read_members(self, owner: str, start: int, found: list[Change]) -> int:
-        """Add members from the place `start` on to `found`, at least one; return the place of the first unread one."""
+        """Add at least one member, from scan position `start` on, to `found`; return the position of the first unread
+        one.
+        """
         members = self._database.collections.of(owner)
-        assert members is not None, "a key refers to them"
+        assert members is not None, "the collection of an existing key exists"
         names, after = members.scan(start, max(PAGE_RECORDS - self._records, 1))
         for at, same_place in groupby(names, scan_position):
             if found and self._is_full:

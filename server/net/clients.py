@@ -14,7 +14,7 @@ from typing import Final, Literal, TypeAlias
 
 from structlog.typing import FilteringBoundLogger
 
-from kvstore.session.session import UNREAD_MAX
+from kvstore.session.backpressure import UNREAD_MAX
 from messages.gateway import Connected, Disconnected, Received
 from messages.ids import Instant
 from server.net.hello import MAGIC, TLS_FIRST_BYTE

@@ -93,8 +93,8 @@ LIFETIMES: Final = (
     Mutant(
         name="cleaning-up-forgets-who-waits",
         file="kvstore/store/leader.py",
-        right="        if self._in_flight is None and (overdue := self._overdue()):\n",
-        wrong="        if overdue := self._overdue():\n",
+        right="        if self._in_flight is None and (overdue := self._expiry.deletions(self._now[1])):\n",
+        wrong="        if overdue := self._expiry.deletions(self._now[1]):\n",
         bug="A leader that removes keys forgets the batch that is being committed.",
         shows="Keys end while clients write, and these are never answered.",
     ),
@@ -108,11 +108,11 @@ LIFETIMES: Final = (
     ),
     Mutant(
         name="deadline-of-another-key",
-        file="kvstore/store/leader.py",
+        file="kvstore/store/key_expiry.py",
         right="        return tuple((name, None) for name in names[:fitting] if name not in changed)\n",
         wrong="""\
         if names:
-            names = [name for name, _ in self._records.keyspace.records() if name > min(names)][:1] or names
+            names = [name for name, _ in self._keyspace.records() if name > min(names)][:1] or names
         return tuple((name, None) for name in names if name not in changed)
 """,
         bug="When the time of a key is over, its neighbour is removed.",
@@ -122,12 +122,12 @@ LIFETIMES: Final = (
         name="cleaning-up-takes-what-is-new",
         file="kvstore/store/leader.py",
         right="""\
-self._overdue(batch) if batch.bytes < BATCH_BYTES else ()
-        made = entries.Batch(changes=overdue + batch.changes + self._said_of(overdue), answers=answers)
+self._expiry.deletions(self._now[1], batch) if batch.bytes < BATCH_BYTES else ()
+        made = entries.Batch(changes=overdue + batch.changes + self._expiry.notifications(overdue), answers=answers)
 """,
         wrong="""\
-self._overdue() if batch.bytes < BATCH_BYTES else ()
-        made = entries.Batch(changes=batch.changes + overdue + self._said_of(overdue), answers=answers)
+self._expiry.deletions(self._now[1]) if batch.bytes < BATCH_BYTES else ()
+        made = entries.Batch(changes=batch.changes + overdue + self._expiry.notifications(overdue), answers=answers)
 """,
         bug="What a client sets anew is removed with the key of that name whose time was over.",
         shows="A key was set, and is gone at once.",

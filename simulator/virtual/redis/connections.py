@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from kvstore.session.session import UNREAD_MAX
+from kvstore.session.backpressure import UNREAD_MAX
 from messages.address import Address
 from messages.gateway import Connected, Disconnected, Received, Traffic
 from simulator.virtual.world.environment import Environment

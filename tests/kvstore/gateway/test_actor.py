@@ -1,10 +1,11 @@
 """What a gateway passes on to the leader of a term, and how it numbers that."""
 
 from kvstore.gateway.actor import REPLY_TIMEOUT_S, Gateway
-from kvstore.gateway.pending import LOST, NOT_EXECUTED, READ_LOST, RETRY_AFTER_S, UNKNOWN
+from kvstore.gateway.pending import NOT_EXECUTED, READ_LOST, RETRY_AFTER_S, UNKNOWN
 from kvstore.resp import replies
 from kvstore.session.node_port import StubNode
 from messages.batch import Answered
+from messages.forwarding import LOST
 from messages.gateway import Connected, Received, Serving, Settled, Traffic
 from messages.ids import Instant, NodeId, Term
 from messages.timer import Rang

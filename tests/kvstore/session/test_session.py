@@ -5,8 +5,9 @@ from random import Random
 import pytest
 from msgspec import UNSET
 
+from kvstore.session.backpressure import UNREAD_MAX
 from kvstore.session.node_port import StubNode
-from kvstore.session.session import UNREAD_MAX, Session
+from kvstore.session.session import Session
 from messages.call import Call
 from tests.kvstore.commands.reference import request
 

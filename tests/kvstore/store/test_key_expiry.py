@@ -2,7 +2,8 @@
 
 import pytest
 
-from kvstore.store.leader import EXPIRED_MAX, LeaderState
+from kvstore.store.key_expiry import EXPIRED_MAX
+from kvstore.store.leader import LeaderState
 from kvstore.store.state import AppliedState
 from messages.batch import Batch
 from messages.call import Call

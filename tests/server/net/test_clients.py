@@ -9,7 +9,7 @@ from functools import partial
 import pytest
 
 from actors.clock import now
-from kvstore.session.session import UNREAD_MAX
+from kvstore.session.backpressure import UNREAD_MAX
 from messages.gateway import Connected, Disconnected, Received
 from messages.ids import Instant
 from server.net.clients import LINGER_S, TOO_MANY_CLIENTS, UNIDENTIFIED_MAX, ClientLimits
