@@ -1,9 +1,9 @@
-"""How some nodes become a cluster: started in any order, minutes apart, all of them come to the same names.
+"""Cluster bootstrap: nodes started in any order, even minutes apart, derive the same cluster id and node ids.
 
-Each has written a random name for its directory, `disk`, before anybody hears of it. It asks all addresses of
-`--cluster` for theirs until all have answered in the same round. The name of the cluster and those of its nodes follow
-from the sorted disks, so nobody has to agree with anybody, whoever crashes in between. Who is asked later says what was
-founded, and whoever belongs to it takes that over.
+Each node stores a random disk id for its data directory before it contacts any other. It then asks all addresses of
+`--cluster` for their disk ids, until all have replied in the same round. The cluster id and the node ids are derived
+from the sorted disk ids, so no consensus is needed, and any node may crash at any point. A node that has finished
+replies with the member list, which a slower node on that list adopts.
 """
 
 import fcntl
@@ -32,11 +32,14 @@ from server.peers.identity import Identity, IdentityFile, identity_of
 from util.log_message import Level, LogMessage
 
 RETRY_DELAY_S: Final = (0.1, 0.4)
-"""Between two rounds, from - to."""
+"""Range of the random delay in seconds between two rounds of bootstrap requests."""
 
 SINGLE_NODE_WAIT_S: Final = 1.0
-"""So long a node that is to be a cluster of its own listens first. The members of a cluster that has lost the node of
-this address look for it every half second (`server.peers.outbound`)."""
+"""Seconds that a new single-node cluster waits for a peer that expects a member at its address.
+
+If an existing cluster has lost the node at this address, its members dial it at least every half second
+(`server.peers.outbound`).
+"""
 
 
 def bootstrap_node(
@@ -50,14 +53,13 @@ def bootstrap_node(
     disk: str | None = None,
     log: Callable[[str], None],
 ) -> Identity:
-    """Who the node of `directory` is; at its first start, wait for all others of `cluster`. Raises ClusterError.
+    """Return the identity of the node in `directory`; at its first start, form a cluster or join one.
 
-    With `joining`, it founds nothing, and waits until a cluster that there is has taken it in. With `disk`, the
-    directory must have that name.
+    Forming a cluster blocks until all nodes of `cluster` are up. With `joining`, it blocks instead until an existing
+    cluster has added this node. If `disk` is given, the directory must have that disk id. Raises ClusterError.
 
-    What the directory knows counts afterwards; a new `address` is for the caller to keep (`IdentityFile.keep`), once nobody
-    else can be using the directory. `log` is told, in a sentence each, for whom this node waits, and what
-    is wrong with others.
+    At later starts the stored identity is used. The caller must save a changed `address` (`IdentityFile.save`), once no
+    other process can be using the directory. `log` receives messages about the nodes that are missing or misconfigured.
     """
     identity_file = IdentityFile(directory, disk)
     if disk not in {None, identity_file.disk}:
@@ -67,10 +69,10 @@ def bootstrap_node(
         others = cluster if joining is None else joining.places
         check_advertised(address, others if known is None else ())
         if known is not None:
-            who = known
+            identity = known
         elif joining is not None:
             identity_file.mark_joining()
-            who = joining.enter(
+            identity = joining.enter(
                 JoiningNode(disk=identity_file.disk, address=address, listener=listener, tls=tls, log=log)
             )
         elif identity_file.is_joining:
@@ -78,19 +80,19 @@ def bootstrap_node(
                 f"{directory} belongs to no cluster yet, and was to join one: start it as before, or name a new one."
             )
         else:
-            who = _form_cluster(
+            identity = _form_cluster(
                 identity_file.disk, address, cluster or (address,), restored_fingerprint(directory), listener, tls, log
             )
-            who = who.at_version(restored_version(directory))
-        who = replace(who, members={**who.members, who.node: address})
+            identity = identity.at_version(restored_version(directory))
+        identity = replace(identity, members={**identity.members, identity.node: address})
         if known is None:
-            identity_file.save(who, has_begun=False)
-    return who
+            identity_file.save(identity, has_begun=False)
+    return identity
 
 
 @contextmanager
 def _locked(directory: Path) -> Iterator[None]:
-    """One process at a time; behind the founding, the storage has a lock of its own."""
+    """Lock the directory against other processes during bootstrap; afterwards the storage has its own lock."""
     descriptor = os.open(directory, os.O_RDONLY)
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -116,15 +118,18 @@ def _form_cluster(
         disk=disk, address=str(address), cluster=tuple(sorted({str(each) for each in cluster})), restored=restored
     )
     with BootstrapResponder(listener, me, tls, log) as responder:
-        who = InitialClusterBootstrap(me, tls, log).run()
-        missed = responder.missed(SINGLE_NODE_WAIT_S) if len(who.members) == 1 else None
-    if missed is not None:
-        raise ClusterError(_lost_member_error(missed, address))
-    return who
+        identity = InitialClusterBootstrap(me, tls, log).run()
+        lost_member = responder.wait_for_link(SINGLE_NODE_WAIT_S) if len(identity.members) == 1 else None
+    if lost_member is not None:
+        raise ClusterError(_lost_member_error(lost_member, address))
+    return identity
 
 
 def _lost_member_error(link: LinkRequest, address: Address) -> str:
-    """Clients of this address would find an empty store, and what they write would be in no other."""
+    """Return the error text for a new directory at an address where an existing cluster expects a member.
+
+    If the node started, clients of this address would see an empty store, and their writes would not reach the cluster.
+    """
     member, node = link.sender.address, link.to
     return (
         f"{member} looks for node {node} of its cluster at {address}, and this directory is new. If that node has lost "
@@ -134,25 +139,28 @@ def _lost_member_error(link: LinkRequest, address: Address) -> str:
 
 
 class InitialClusterBootstrap:
-    """Asks the others who they are, again and again."""
+    """Polls the other initial members for their disk ids, until the cluster's identity can be derived."""
 
     def __init__(self, me: BootstrapRequest, tls: Tls | None, log: Callable[[str], None]) -> None:
         self._me: Final = me
         self._tls: Final = tls
         self._log: Final = log
-        self._said: Final[set[str]] = set()
+        self._logged: Final[set[str]] = set()
         self._others: Final = tuple(Address.parse(each) for each in me.cluster if each != me.address)
         self._is_waiting = False
 
     def run(self) -> Identity:
-        """Return when everybody is there."""
-        while (who := self._round()) is None:
+        """Block until all initial members have replied in one round, or one reports the formed cluster."""
+        while (identity := self._round()) is None:
             self._is_waiting = True
             time.sleep(random.uniform(*RETRY_DELAY_S))
-        return who
+        return identity
 
     def _round(self) -> Identity | None:
-        """Only who is there now counts: an earlier answer may have come from a directory that is gone."""
+        """Query all other nodes once; returns None if any is missing.
+
+        Replies of earlier rounds do not count, since their data directories may have been replaced since.
+        """
         disks = {self._me.address: self._me.disk}
         for other in self._others:
             reply = self._ask(other)
@@ -160,20 +168,20 @@ class InitialClusterBootstrap:
                 return self._joined(other, reply)
             if isinstance(reply, BootstrapRequest):
                 if objection := _objection(self._me, str(other), reply, disks):
-                    self._object(objection)
+                    self._handle_conflict(objection)
                 else:
                     disks[str(other)] = reply.disk
         if len(disks) == len(self._me.cluster):
             return _derive_identity(disks, self._me.disk)
-        self._tell(f"Waiting for {', '.join(each for each in self._me.cluster if each not in disks)}.")
+        self._log_once(f"Waiting for {', '.join(each for each in self._me.cluster if each not in disks)}.")
         return None
 
     def _ask(self, other: Address) -> HelloReply | None:
-        """None: he is not there yet."""
+        """Send the bootstrap request to one node; returns None if it is unreachable or refuses."""
         try:
             stream, reply = dial(other, self._me, self._tls)
         except RefusedError as error:
-            self._object(str(error))
+            self._handle_conflict(str(error))
         except ClusterError:
             pass
         else:
@@ -181,32 +189,37 @@ class InitialClusterBootstrap:
             return reply
         return None
 
-    def _object(self, objection: str) -> None:
-        """Who comes is refused, and who waits already goes on waiting, for somebody who is right."""
+    def _handle_conflict(self, objection: str) -> None:
+        """Fail on a conflict in the first round, and only log it later.
+
+        So the node that starts last exits, and those already waiting keep waiting for a correctly configured one.
+        """
         if not self._is_waiting:
             raise ClusterError(f"{objection}.")
-        self._tell(f"{objection}.", "warning")
+        self._log_once(f"{objection}.", "warning")
 
-    def _tell(self, sentence: str, level: Level = "info") -> None:
-        if sentence not in self._said:
-            self._said.add(sentence)
-            self._log(LogMessage(level, "bootstrap.waiting", sentence))
+    def _log_once(self, text: str, level: Level = "info") -> None:
+        if text not in self._logged:
+            self._logged.add(text)
+            self._log(LogMessage(level, "bootstrap.waiting", text))
 
     def _joined(self, other: Address, founded: ClusterInfo) -> Identity:
-        """The cluster was founded while this node was away; or without it."""
+        """Adopt the identity from a cluster that is already formed; raises ClusterError if this node is not a
+        member.
+        """
         if wrong := protocol_mismatch(founded.protocol, str(other), self._me.address):
             raise ClusterError(f"{wrong}.")
-        who = identity_of(founded.cluster, self._me.disk, founded.members, founded.configuration)
-        if who is None:
+        identity = identity_of(founded.cluster, self._me.disk, founded.members, founded.configuration)
+        if identity is None:
             raise ClusterError(
                 f"{other} belongs to cluster {founded.cluster[:8]} already, and this directory is new to it; "
                 "start this node with the directory that it had, or with --join instead of --cluster."
             )
-        return who
+        return identity
 
 
 def _objection(me: BootstrapRequest, address: str, other: BootstrapRequest, disks: Mapping[str, str]) -> str | None:
-    """Why no cluster can be founded with the node that answers at `address`; None when it can."""
+    """Return the reason why no cluster can be formed with the node that replied at `address`, or None."""
     if wrong := protocol_mismatch(other.protocol, address, me.address):
         return wrong
     if other.disk in disks.values():
@@ -228,12 +241,14 @@ def _objection(me: BootstrapRequest, address: str, other: BootstrapRequest, disk
 
 
 def _derive_identity(disks: Mapping[str, str], disk: str) -> Identity:
-    """All names follow from the disks, whoever works them out."""
+    """Derive the cluster id and the node ids from the sorted disk ids, so that every node gets the same result."""
     ordered = sorted((each, address) for address, each in disks.items())
     founders = tuple(
         MemberInfo(node=NodeId(f"{number:04X}"), disk=each, address=address)
         for number, (each, address) in enumerate(ordered, start=1)
     )
-    who = identity_of(hashlib.sha256("".join(each for each, _ in ordered).encode()).hexdigest()[:32], disk, founders)
-    assert who is not None
-    return who
+    identity = identity_of(
+        hashlib.sha256("".join(each for each, _ in ordered).encode()).hexdigest()[:32], disk, founders
+    )
+    assert identity is not None
+    return identity

@@ -1,7 +1,7 @@
-"""How a new directory becomes a member of a cluster that there is: it asks until it is one, and founds nothing.
+"""Joining an existing cluster: a new node repeats its join request until it is a member, and never forms a cluster.
 
-Whoever is asked says where the leader is, and the leader puts the newcomer into the log. A newcomer is known by its
-directory, so it may ask as often as it likes, of whomever it likes, and be ended and started again in between.
+Any member redirects it to the leader, which appends the new configuration to the log. The request is idempotent,
+because the node is identified by its disk id: it may be repeated, sent to any member, and interrupted by a restart.
 """
 
 import random
@@ -24,19 +24,22 @@ from server.peers.identity import Identity, identity_of
 from util.log_message import LogMessage
 
 RETRY_DELAY_S: Final = (0.1, 0.3)
-"""Between two questions, from - to."""
+"""Range of the random delay in seconds between two join attempts."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class JoinByAddress:
-    """Which nodes to ask, any of them; whether to vote in the end; and whom to replace, by name, if anybody."""
+    """The `JoinMethod` of `--join`: sends the join request to any of the members at `places`.
+
+    With `votes`, the node becomes a voter once it has caught up. `replaces` is the id of a member that it replaces.
+    """
 
     places: tuple[Address, ...]
     votes: bool = True
     replaces: NodeId | None = None
 
     def enter(self, joining_node: "JoiningNode") -> Identity:
-        """Return when it is a member; raises ClusterError when it is refused."""
+        """Block until the node is a member, and return its identity; raises ClusterError if it is refused."""
         disk, address = joining_node.disk, str(joining_node.address)
         joiner = JoinRequest(disk=disk, address=address, votes=self.votes, replaces=self.replaces, knows=NEWEST)
         with BootstrapResponder(
@@ -50,7 +53,7 @@ class JoinByAddress:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class JoiningNode:
-    """A new directory, and what it has to become a member with."""
+    """The node that wants to join: its disk id, address, listening socket, TLS contexts and operator's log."""
 
     disk: str
     address: Address
@@ -60,18 +63,18 @@ class JoiningNode:
 
 
 class JoinMethod(Protocol):
-    """A way to become a member of a cluster that there is; `places` are the nodes that are asked."""
+    """A way to join an existing cluster: by the address of a member, or by an invitation."""
 
     @property
     def places(self) -> tuple[Address, ...]:
-        """Any of them, or all."""
+        """The addresses of the members to contact; they need not be all members."""
 
     def enter(self, joining_node: JoiningNode) -> Identity:
-        """Return when it is a member; raises ClusterError when it is refused."""
+        """Block until the node is a member, and return its identity; raises ClusterError if it is refused."""
 
 
 class _JoinLoop:
-    """Asks one node after the other, the leader first where somebody has said who that is."""
+    """Sends a join request to each given member in turn, and to the leader first once its address is known."""
 
     def __init__(
         self, joiner: JoinRequest, places: tuple[Address, ...], tls: Tls | None, log: Callable[[str], None]
@@ -81,47 +84,49 @@ class _JoinLoop:
         self._tls: Final = tls
         self._log: Final = log
         self._leader: Address | None = None
-        self._said = ""
+        self._last_logged = ""
 
     def run(self) -> Identity:
-        """Return when this is a member."""
+        """Retry until the node is a member, and return its identity."""
         while True:
-            for place in dict.fromkeys((*(() if self._leader is None else (self._leader,)), *self._places)):
-                reply = self._ask(place)
+            for address in dict.fromkeys((*(() if self._leader is None else (self._leader,)), *self._places)):
+                reply = self._ask(address)
                 if isinstance(reply, ClusterInfo):
-                    return self._identity(place, reply)
+                    return self._identity(address, reply)
                 if isinstance(reply, RetryLater):
-                    self._leader = Address.parse(reply.leader) if reply.leader else place
-                    self._tell(f"Waiting for {place}: {reply.reason or 'it looks for the leader'}.")
+                    self._leader = Address.parse(reply.leader) if reply.leader else address
+                    self._log_change(f"Waiting for {address}: {reply.reason or 'it looks for the leader'}.")
                     break
             time.sleep(random.uniform(*RETRY_DELAY_S))
 
-    def _ask(self, place: Address) -> HelloReply | None:
-        """None: it cannot be asked now."""
+    def _ask(self, address: Address) -> HelloReply | None:
+        """Send the join request to one node; returns None after a temporary failure, and raises ClusterError if
+        refused.
+        """
         try:
-            stream, reply = dial(place, self._joiner, self._tls)
+            stream, reply = dial(address, self._joiner, self._tls)
         except RefusedError as error:
             if str(error).endswith("belongs to no cluster yet"):
-                self._tell(f"{error}.")
+                self._log_change(f"{error}.")
                 return None
             if str(error).endswith(ONLY_TLS):
-                raise ClusterError(f"{error}: give --tls, or what `typed-raft invite {place}` prints.") from None
+                raise ClusterError(f"{error}: give --tls, or what `typed-raft invite {address}` prints.") from None
             raise ClusterError(f"{error}.") from None
         except ClusterError as error:
             self._leader = None
-            self._tell(f"Waiting for {error}.")
+            self._log_change(f"Waiting for {error}.")
             return None
         stream.close()
         return reply
 
-    def _identity(self, place: Address, founded: ClusterInfo) -> Identity:
-        who = identity_of(founded.cluster, self._joiner.disk, founded.members, founded.configuration)
-        if who is None:
-            raise ClusterError(f"{place} says that this node is a member, and does not know it.")
-        return who
+    def _identity(self, address: Address, founded: ClusterInfo) -> Identity:
+        identity = identity_of(founded.cluster, self._joiner.disk, founded.members, founded.configuration)
+        if identity is None:
+            raise ClusterError(f"{address} says that this node is a member, and does not know it.")
+        return identity
 
-    def _tell(self, sentence: str) -> None:
-        """What has not changed is said once."""
-        if sentence != self._said:
-            self._said = sentence
-            self._log(LogMessage("info", "join.waiting", sentence))
+    def _log_change(self, text: str) -> None:
+        """Log `text`, unless it repeats the previous message."""
+        if text != self._last_logged:
+            self._last_logged = text
+            self._log(LogMessage("info", "join.waiting", text))

@@ -1,4 +1,4 @@
-"""Answers whoever comes while a cluster is being founded, or joined."""
+"""The responder that serves a node's port while the node is still forming or joining a cluster."""
 
 import socket
 import threading
@@ -15,20 +15,20 @@ from server.peers.listener import SWEEP_S, Listener
 from trail import audit_log
 
 LOADING: Final = b"-LOADING this node belongs to no cluster yet\r\n"
-"""Clients may repeat what they wanted: nothing of it was done."""
+"""The error reply to clients during bootstrap. The command was not executed, so a retry is safe."""
 
 
 class BootstrapResponder:
-    """Tells other founders who this one is, and clients that they are too early, on a thread of its own."""
+    """A thread that replies to bootstrap requests with this node's disk id, and to clients with `LOADING`."""
 
     def __init__(
         self, listener: socket.socket, me: BootstrapRequest, tls: Tls | None, log: Callable[[str], None]
     ) -> None:
         self._me: Final = me
-        self._port: Final = Listener(
+        self._listener: Final = Listener(
             listener,
-            host=self,
-            heard=lambda _node, _address: None,
+            handler=self,
+            on_linked=lambda _node, _address: None,
             frame_bytes_max=HELLO_BYTES_MAX,
             limits=ClientLimits(),
             tls=tls,
@@ -37,8 +37,8 @@ class BootstrapResponder:
         )
         self._thread: Final = threading.Thread(target=self._run, name="reception", daemon=True)
         self._is_over = False
-        self._missed: LinkRequest | None = None
-        self._is_missed: Final = threading.Event()
+        self._link_request: LinkRequest | None = None
+        self._link_requested: Final = threading.Event()
 
     def __enter__(self) -> "BootstrapResponder":
         self._thread.start()
@@ -48,29 +48,31 @@ class BootstrapResponder:
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
         self._is_over = True
-        self._port.wake()
+        self._listener.wake()
         self._thread.join()
-        self._port.close()
+        self._listener.close()
 
-    def missed(self, seconds: float) -> LinkRequest | None:
-        """Who looks for a member of its cluster here, if anybody does within so long."""
-        self._is_missed.wait(seconds)
-        return self._missed
+    def wait_for_link(self, seconds: float) -> LinkRequest | None:
+        """Wait at most `seconds` for a peer that expects a member of its cluster at this address; returns its hello."""
+        self._link_requested.wait(seconds)
+        return self._link_request
 
     def reply(self, hello: Hello, owner: str | None = None) -> HelloReply:
-        """Who this node is, to those who ask; who wants a link may be ahead of it."""
+        """Reply to a bootstrap request, and refuse all others. A link request may come from a node that
+        finished first.
+        """
         del owner
         if isinstance(hello, BootstrapRequest):
             return self._me
         if isinstance(hello, LinkRequest):
-            self._missed = hello
-            self._is_missed.set()
+            self._link_request = hello
+            self._link_requested.set()
         return Refusal(reason=f"{self._me.address} belongs to no cluster yet")
 
     def _run(self) -> None:
-        clients = self._port.clients
+        clients = self._listener.clients
         while not self._is_over:
-            self._port.take(SWEEP_S)
+            self._listener.poll(SWEEP_S)
             events = tuple(clients.events)
             clients.events.clear()
             for event in events:

@@ -1,4 +1,4 @@
-"""Where connections come in."""
+"""The acceptor: takes new TCP connections from a listening socket without blocking."""
 
 import socket
 import sys
@@ -13,11 +13,11 @@ from server.net.poller import READ, Poller
 ACCEPTS_PER_POLL: Final = 128
 
 KEEPALIVE_IDLE_S: Final = 60
-"""Who is silent for so long is asked by the system whether he is still there; after three such questions he is not."""
+"""TCP keepalive: idle seconds before the first probe. The connection is dropped after three unanswered probes."""
 
 
 def _set_socket_options(listener: socket.socket) -> None:
-    """What is accepted inherits it: answers leave at once, and who has gone without a word is noticed."""
+    """Set options that accepted sockets inherit: TCP_NODELAY for prompt replies, keepalive to detect dead peers."""
     listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     listener.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     if sys.platform == "linux":
@@ -27,16 +27,17 @@ def _set_socket_options(listener: socket.socket) -> None:
 
 
 class Acceptor:
-    """Accepts connections for `take`; when the system has no room for one more, it is shut until `open` is called.
+    """Accepts connections and passes each to `on_accept`.
 
-    Whoever comes meanwhile waits in the listener's queue.
+    When the system cannot accept another one, the acceptor pauses until `resume` is called. Meanwhile new connections
+    wait in the listen backlog.
     """
 
     def __init__(
         self,
         listener: socket.socket,
         poller: Poller,
-        take: Callable[[socket.socket, Instant], None],
+        on_accept: Callable[[socket.socket, Instant], None],
         audit: FilteringBoundLogger,
     ) -> None:
         listener.setblocking(False)
@@ -44,33 +45,35 @@ class Acceptor:
         poller.register(listener.fileno(), READ)
         self._listener: Final = listener
         self._poller: Final = poller
-        self._take: Final = take
+        self._on_accept: Final = on_accept
         self._audit: Final = audit
-        self._is_shut = False
+        self._is_paused = False
 
-    def look(self, at: Instant) -> None:
-        """Accept who has come, up to a bound."""
+    def accept_ready(self, at: Instant) -> None:
+        """Accept the waiting connections, at most `ACCEPTS_PER_POLL`."""
         for _ in range(ACCEPTS_PER_POLL):
             try:
                 stream, _address = self._listener.accept()
             except BlockingIOError:
                 return
             except ConnectionError:
-                continue  # gone before it was accepted
+                continue  # reset before it was accepted
             except OSError as error:
-                self._shut(error)
+                self._pause(error)
                 return
             stream.setblocking(False)
-            self._take(stream, at)
+            self._on_accept(stream, at)
 
-    def open(self) -> None:
-        """Accept again."""
-        if self._is_shut:
-            self._is_shut = False
+    def resume(self) -> None:
+        """Poll the listening socket again, if a failed `accept` has paused it."""
+        if self._is_paused:
+            self._is_paused = False
             self._poller.modify(self._listener.fileno(), READ)
 
-    def _shut(self, error: OSError) -> None:
-        """Most often there are too many open files; to look again at once would bring nothing."""
-        self._is_shut = True
+    def _pause(self, error: OSError) -> None:
+        """Stop polling the listening socket. The usual cause is too many open files, so an immediate retry
+        would fail.
+        """
+        self._is_paused = True
         self._poller.modify(self._listener.fileno(), 0)
         self._audit.warning("door.shut", error=error.strerror)

@@ -1,4 +1,4 @@
-"""Where a node is reached: a name or an IP address, and a port."""
+"""The network address of a node: a host name or IP address, and a port."""
 
 from dataclasses import dataclass
 from typing import Final
@@ -7,15 +7,15 @@ from server.net.errors import ClusterError
 
 PORT_MAX: Final = 65_535
 HOST_MAX: Final = 253
-"""No name that can be resolved is longer (RFC 1035)."""
+"""Maximum length of a DNS name, in characters (RFC 1035)."""
 
 _SEPARATORS: Final = frozenset(" ,/")
-"""They stand between addresses, and in invitations."""
+"""Characters that a host must not contain, because they are delimiters in address lists and invitations."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
 class Address:
-    """What a node tells the others, and its clients: names are resolved whenever somebody dials."""
+    """The host and port that a node advertises to peers and clients. Names are resolved again for every connection."""
 
     host: str
     port: int
@@ -25,7 +25,7 @@ class Address:
 
     @classmethod
     def parse(cls, text: str) -> "Address":
-        """`db1:7001`, `10.0.0.1:7001` or `[::1]:7001`; raises ClusterError."""
+        """Parse `db1:7001`, `10.0.0.1:7001` or `[::1]:7001`; raises ClusterError."""
         host, colon, port = text.strip().rpartition(":")
         if host.startswith("[") and host.endswith("]"):
             host = host[1:-1]

@@ -1,4 +1,4 @@
-"""The address of a node, seen from itself: what it can tell others, and where it listens."""
+"""A node's own address: validation of the address that it advertises, and binding of its listening socket."""
 
 import errno
 import ipaddress
@@ -11,11 +11,11 @@ from server.net.errors import ClusterError
 from server.net.tls import Tls
 
 BACKLOG: Final = 1024
-"""So many may come at once; the system allows less, or more."""
+"""Requested maximum number of connections that wait to be accepted; the system may apply another limit."""
 
 
 def is_loopback(host: str) -> bool:
-    """Whether only this machine knows `host` by that name."""
+    """Return True if `host` is a loopback address or a `localhost` name, which other machines cannot reach."""
     try:
         return ipaddress.ip_address(host).is_loopback
     except ValueError:
@@ -23,7 +23,7 @@ def is_loopback(host: str) -> bool:
 
 
 def loopback_warning(address: Address) -> str | None:
-    """What to say to who wants other machines to join a node at `address`, where they cannot reach it."""
+    """Return advice for the operator if other machines cannot join a node at `address` because it is loopback."""
     if not is_loopback(address.host):
         return None
     return (
@@ -33,8 +33,8 @@ def loopback_warning(address: Address) -> str | None:
 
 
 def check_advertised(address: Address, others: Iterable[Address]) -> None:
-    """Raise ClusterError when `others` could not reach this node at `address`."""
-    if address.host in {"0.0.0.0", "::", "0", "*"}:  # noqa: S104  # it is refused
+    """Raise ClusterError if the nodes at `others` could not reach this node at `address`."""
+    if address.host in {"0.0.0.0", "::", "0", "*"}:  # noqa: S104 # the wildcard address is rejected, not bound
         raise ClusterError(
             f"{address} says where to listen, and not where others find this node; "
             f"name an address or a name of this machine, such as {socket.gethostname()}:{address.port}."
@@ -49,12 +49,12 @@ def check_advertised(address: Address, others: Iterable[Address]) -> None:
 
 
 def local_address_towards(host: Address, port: int) -> Address:
-    """Where this machine is, as seen from `host`: by the way that the system would take there. Nothing is sent."""
+    """Return `port` at the local IP address that the system would use to reach `host`. No packet is sent."""
     try:
-        (family, kind, _, _, place), *_ = socket.getaddrinfo(host.host, host.port, type=socket.SOCK_DGRAM)
-        with socket.socket(family, kind) as way:
-            way.connect(place)
-            return Address(host=way.getsockname()[0], port=port)
+        (family, kind, _, _, target), *_ = socket.getaddrinfo(host.host, host.port, type=socket.SOCK_DGRAM)
+        with socket.socket(family, kind) as probe:
+            probe.connect(target)
+            return Address(host=probe.getsockname()[0], port=port)
     except (OSError, UnicodeError) as error:
         reason = error.strerror if isinstance(error, OSError) else None
         raise ClusterError(
@@ -63,7 +63,7 @@ def local_address_towards(host: Address, port: int) -> Address:
 
 
 def check_protected(address: Address, tls: Tls | None) -> None:
-    """Raise ClusterError when others could listen to what is said at `address`, passwords too."""
+    """Raise ClusterError if `address` is not loopback and has no TLS: traffic and passwords could be intercepted."""
     if tls is None and not is_loopback(address.host):
         raise ClusterError(
             f"{address} can be reached from other machines, and all would be said in clear there; give --tls a "
@@ -71,25 +71,26 @@ def check_protected(address: Address, tls: Tls | None) -> None:
         )
 
 
-def listen(address: Address, place: Address | None = None, *, option: str = "--address") -> socket.socket:
-    """A socket at `place`, or where others reach `address`; raises ClusterError. `option` names another `address`.
+def listen(address: Address, bind_to: Address | None = None, *, option: str = "--address") -> socket.socket:
+    """Open the listening socket at `bind_to`, or else for the advertised `address`; raises ClusterError.
 
-    Without `place`, an IP address of this machine is taken as it is. A name, or an address that a router or a
-    container's host has for this one, says nothing of where to listen; then it is every interface.
+    Without `bind_to`, an IP address of this machine is bound as it is. A host name, or an address that belongs to a NAT
+    router or a container's host, identifies no local interface, so all interfaces are bound. `option` is the
+    command-line option that an error suggests for changing `address`.
     """
     try:
-        if place is None and not is_loopback(address.host):
+        if bind_to is None and not is_loopback(address.host):
             return _listen_public(address)
-        address = place or address
+        address = bind_to or address
         family = socket.AF_INET6 if ":" in address.host else socket.AF_INET
         return socket.create_server((address.host, address.port), family=family, backlog=BACKLOG)
     except OSError as error:
         if error.errno == errno.EADDRINUSE:
             raise ClusterError(
-                f"Cannot listen on {place or address}: address in use. Stop the other program, or choose another "
-                f"port with {option if place is None else '--listen'}."
+                f"Cannot listen on {bind_to or address}: address in use. Stop the other program, or choose another "
+                f"port with {option if bind_to is None else '--listen'}."
             ) from None
-        reason = str(error.strerror).partition(" (while")[0].lower()  # Python adds what it tried
+        reason = str(error.strerror).partition(" (while")[0].lower()  # Python appends the address that it tried
         raise ClusterError(f"Cannot listen on {address}: {reason}.") from None
 
 

@@ -1,7 +1,4 @@
-"""The connections of this node's clients, on the core's thread: bytes in, bytes out, and bounds for both.
-
-What the clients of a node may take of it.
-"""
+"""Client connections, polled on the core thread: socket I/O, buffer limits and backpressure."""
 
 import contextlib
 import resource
@@ -22,19 +19,21 @@ from server.net.poller import READ, WRITE, Poller, poller
 from server.net.streams import SLICE_BYTES, WOULD_BLOCK, Outbox, remote_address
 
 UNIDENTIFIED_MAX: Final = 64
-"""So many connections may be there beyond the clients that are allowed: nobody knows yet who they are."""
+"""Maximum number of connections beyond the client limit. Their first bytes may yet show that they are peers."""
 
 RESERVED_FILES: Final = UNIDENTIFIED_MAX + 128
-"""So many files are not for clients: this node's own, and the connections of others."""
+"""File descriptors that clients cannot use up: they are reserved for the node's own files and for peer connections."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClientLimits:
-    """What clients may take. Who does not read is closed when more would wait for him than `unread_bytes_max`.
+    """Limits on the number of clients and on the memory that their buffers use.
 
-    A single answer may be larger. All that waits is at most `unread_total_bytes_max`, and one answer more: then the one
-    for whom most waits is closed. Likewise, of requests that are not whole, or not answered, all clients may have sent
-    `unanswered_total_bytes_max`.
+    - `unread_bytes_max`: output buffer limit per client. A client that would exceed it is disconnected, but a single
+      reply may be larger.
+    - `unread_total_bytes_max`: limit of all output buffers together, which one reply may exceed. The client with the
+      largest buffer is then disconnected.
+    - `unanswered_total_bytes_max`: the same for input, which consists of incomplete and unanswered requests.
     """
 
     clients_max: int = 10_000
@@ -42,10 +41,10 @@ class ClientLimits:
     unread_total_bytes_max: int = 256 * 1024 * 1024
     unanswered_total_bytes_max: int = 512 * 1024 * 1024
     idle_s: float = 0.0
-    """Who says nothing for longer is closed; 0: nobody is."""
+    """Idle timeout in seconds, after which a client is disconnected; 0 disables it."""
 
     def affordable_clients(self) -> int:
-        """No more clients than this process may open files: other nodes must always be let in."""
+        """Return `clients_max`, lowered to fit the open-file limit, so that peers can always connect."""
         files_max, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
         if files_max == resource.RLIM_INFINITY:
             return self.clients_max
@@ -54,13 +53,13 @@ class ClientLimits:
 
 RECEIVE_BYTES: Final = 64 * 1024
 CLIENTS_PER_POLL: Final = 512
-"""So many are heard before other nodes are looked after again."""
+"""Maximum number of clients served in one poll, before peer connections get their turn again."""
 
 LINGER_S: Final = 5.0
-"""So long a client may take to read its last answers."""
+"""Maximum time in seconds that a closing connection stays open for an inactive client to read its last replies."""
 
 NON_CLIENT_FIRST_BYTES: Final = (MAGIC[0], TLS_FIRST_BYTE)
-"""How those begin who are no clients, or speak what this port does not."""
+"""First bytes that no Redis client sends: those of a peer's hello and of a TLS handshake."""
 
 TOO_MANY_CLIENTS: Final = b"-ERR max number of clients reached\r\n"
 
@@ -68,31 +67,41 @@ Event: TypeAlias = Connected | Received | Disconnected
 
 
 class ClientConnection:
-    """One connection; its number is 0 until it has said something."""
+    """The state of one client socket. Its `number` is 0 until the client has sent its first bytes."""
 
-    __slots__ = ("heard", "is_half_closed", "is_held", "is_leaving", "number", "outbox", "sent", "stream", "unanswered")
+    __slots__ = (
+        "is_closing",
+        "is_half_closed",
+        "is_paused",
+        "last_active",
+        "number",
+        "outbox",
+        "sent",
+        "stream",
+        "unanswered",
+    )
 
     def __init__(self, stream: socket.socket, at: Instant) -> None:
         self.stream: Final = stream
-        self.heard = at
+        self.last_active = at
         self.number = 0
         self.outbox: Outbox | None = None
-        self.is_held = False
+        self.is_paused = False
         self.is_half_closed = False
-        """Whether the client has closed its sending side."""
-        self.is_leaving = False
+        """True once the client has closed its sending side."""
+        self.is_closing = False
         self.unanswered = 0
-        """So many bytes have come since anything was sent."""
+        """Bytes received from the client since anything was last sent to it."""
         self.sent = 0
-        """So many were sent since its session was told that all had left."""
+        """Bytes sent since the session was last notified that the output buffer had drained."""
 
 
 class ClientConnections:
-    """The port `Connections`, and what clients do, in `events`.
+    """All client sockets of a node. Implements the gateway's `Connections` port, and queues client input in `events`.
 
-    A connection is told of when it first says something. From then on either `close` ends it, and nothing more is told
-    of it, or it is told that it has gone, and whatever is sent to it is lost. One that another node has dialled is
-    given to `hand_over`, with its first bytes. After a half-close, replies are still sent until `close`.
+    A connection is reported when its first bytes arrive. It ends either by `close`, after which it produces no more
+    events, or with a `Disconnected` event, after which data sent to it is dropped. A connection from another node is
+    passed to `hand_over`, with its first bytes. After a half-close, replies are still sent until `close`.
     """
 
     def __init__(
@@ -107,44 +116,44 @@ class ClientConnections:
         self._limits: Final = limits
         self._clients_max: Final = limits.affordable_clients()
         self._unread_bytes = 0
-        """All that waits for clients who do not read, or not as fast."""
+        """Total size in bytes of the output buffers of clients that read slowly or not at all."""
         self._unanswered_bytes = 0
-        """All that clients have sent who were sent nothing since."""
+        """Total bytes received from all clients since each was last sent a reply."""
         self._hand_over: Final = hand_over
         self._audit: Final = audit
         self._numbers: Final = count(1)
         self._by_fd: Final[dict[int, ClientConnection]] = {}
         self._by_number: Final[dict[int, ClientConnection]] = {}
-        self._silent: Final[dict[int, ClientConnection]] = {}
-        """By descriptor, those who have said nothing yet, in order of arrival."""
+        self._unidentified: Final[dict[int, ClientConnection]] = {}
+        """Connections that have sent nothing yet, by file descriptor, oldest first."""
         self._buffer: Final = bytearray(RECEIVE_BYTES)
         self._view: Final = memoryview(self._buffer)
 
-    def take(self, stream: socket.socket, at: Instant) -> None:
-        """A connection has come; where there are too many, one that has never said anything makes room."""
+    def add(self, stream: socket.socket, at: Instant) -> None:
+        """Register a new connection. At the connection limit, evict the oldest one that has sent nothing, if any."""
         if len(self._by_fd) >= self._clients_max + UNIDENTIFIED_MAX:
-            if not self._silent:
+            if not self._unidentified:
                 stream.close()
                 return
-            self._lose(next(iter(self._silent.values())))
+            self._drop(next(iter(self._unidentified.values())))
         fd = stream.fileno()
-        self._by_fd[fd] = self._silent[fd] = ClientConnection(stream, at)
+        self._by_fd[fd] = self._unidentified[fd] = ClientConnection(stream, at)
         self.poller.register(fd, READ)
 
-    def look(self, at: Instant) -> None:
-        """Take what clients have sent, and send them what waits."""
+    def poll(self, at: Instant) -> None:
+        """Read from the clients that have sent data, and flush buffered output, without blocking."""
         for fd, ready in self.poller.poll(0, CLIENTS_PER_POLL):
             client = self._by_fd.get(fd)
             if client is None:
                 continue
-            client.heard = at
+            client.last_active = at
             if ready & WRITE and client.outbox is not None:
                 self._flush(client, client.outbox)
             if ready & ~WRITE and fd in self._by_fd:
                 self._receive(client, at)
 
     def send(self, connection: int, data: bytes) -> None:
-        """Send `data` behind all that was sent before; who lets too much wait is closed."""
+        """Send or buffer `data` in order. A client that exceeds its output buffer limit is disconnected."""
         client = self._by_number.get(connection)
         if client is None or not data:
             return
@@ -153,85 +162,89 @@ class ClientConnections:
         client.sent += len(data)
         if client.outbox is None:
             self._send_now(client, data)
-            self._tell_read(client)
+            self._notify_drained(client)
         elif client.outbox.size + len(data) > self._limits.unread_bytes_max:
-            self._give_up(client, "unread")
+            self._drop_over_limit(client, "unread")
         else:
-            self._keep(client.outbox, data)
+            self._buffer_output(client.outbox, data)
 
     def close(self, connection: int) -> None:
-        """Close the connection, when all that was sent has left."""
+        """Close the connection once its buffered output has been sent."""
         client = self._by_number.pop(connection, None)
         if client is not None:
-            self._leave(client)
+            self._begin_close(client)
 
     def hold(self, connection: int, held: bool) -> None:
-        """Leave what the client sends in its socket, or go on reading."""
+        """Apply backpressure: pause reading from the client's socket if `held`, or else resume."""
         client = self._by_number.get(connection)
-        if client is not None and client.is_held != held:
-            client.is_held = held
-            self._watch(client)
+        if client is not None and client.is_paused != held:
+            client.is_paused = held
+            self._update_polling(client)
 
     def sweep(self, at: Instant) -> None:
-        """Let go of those who were silent for too long, and of those who do not take their leave."""
+        """Drop connections that have exceeded the idle timeout, and closing ones that have exceeded `LINGER_S`."""
         idle_s = self._limits.idle_s or float("inf")
         for client in tuple(self._by_fd.values()):
-            if at - client.heard > (LINGER_S if client.is_leaving and not client.is_half_closed else idle_s):
-                self._lose(client)
+            if at - client.last_active > (LINGER_S if client.is_closing and not client.is_half_closed else idle_s):
+                self._drop(client)
 
     def close_all(self) -> None:
-        """Let go of all."""
+        """Close all connections at once, and the poller."""
         for client in tuple(self._by_fd.values()):
-            self._lose(client)
+            self._drop(client)
         self.poller.close()
 
     def _receive(self, client: ClientConnection, at: Instant) -> None:
-        if client.is_held or client.is_half_closed:
-            self._lose(client)  # it is not polled for input, so this is a hangup or an error
+        if client.is_paused or client.is_half_closed:
+            self._drop(client)  # it is not polled for input, so this is a hangup or an error
             return
         try:
             size = client.stream.recv_into(self._buffer)
         except WOULD_BLOCK:
             return
         except OSError:
-            self._lose(client)
+            self._drop(client)
             return
         if not size:
             self._end_input(client)
         elif client.number:
-            if not client.is_leaving:
+            if not client.is_closing:
                 self.events.append(Received(connection=client.number, data=self._view[:size].tobytes()))
-                self._count(client, size)
+                self._count_input(client, size)
         else:
-            self._meet(client, bytes(self._view[:size]), at)
+            self._identify(client, bytes(self._view[:size]), at)
 
     def _end_input(self, client: ClientConnection) -> None:
         """Handle end of file. A full close looks the same, until a reply is answered with a reset."""
-        if not client.number or (client.is_leaving and client.outbox is None):
-            self._lose(client)
+        if not client.number or (client.is_closing and client.outbox is None):
+            self._drop(client)
             return
         client.is_half_closed = True
-        self._watch(client)
-        if not client.is_leaving:
+        self._update_polling(client)
+        if not client.is_closing:
             self.events.append(Disconnected(connection=client.number, half_closed=True))
 
-    def _count(self, client: ClientConnection, size: int) -> None:
-        """See to it that not too much is kept of requests that are not answered, or will never be whole."""
+    def _count_input(self, client: ClientConnection, size: int) -> None:
+        """Count received bytes against the total input limit; above it, drop the client with the most
+        unanswered input.
+        """
         client.unanswered += size
         self._unanswered_bytes += size
         if self._unanswered_bytes > self._limits.unanswered_total_bytes_max:
-            self._give_up(max(self._by_fd.values(), key=lambda each: each.unanswered), "unanswered")
+            self._drop_over_limit(max(self._by_fd.values(), key=lambda each: each.unanswered), "unanswered")
 
-    def _tell_read(self, client: ClientConnection) -> None:
-        """Let the session know that it may go on, if it may have stopped for what it has sent."""
+    def _notify_drained(self, client: ClientConnection) -> None:
+        """Queue an empty `Received` event once the output has drained, to resume a session paused by backpressure."""
         if client.outbox is None and client.sent >= UNREAD_MAX and client.number in self._by_number:
             client.sent = 0
             self.events.append(Received(connection=client.number, data=b""))
 
-    def _meet(self, client: ClientConnection, data: bytes, at: Instant) -> None:
-        """Its first bytes tell whether it is a client or another node."""
+    def _identify(self, client: ClientConnection, data: bytes, at: Instant) -> None:
+        """Decide from a connection's first bytes whether it is a client or another node, and register or hand
+        it over.
+        """
         fd = client.stream.fileno()
-        del self._silent[fd]
+        del self._unidentified[fd]
         if data[0] in NON_CLIENT_FIRST_BYTES:
             del self._by_fd[fd]
             self.poller.unregister(fd)
@@ -240,80 +253,80 @@ class ClientConnections:
         client.number = next(self._numbers)
         if len(self._by_number) >= self._clients_max:
             self._send_now(client, TOO_MANY_CLIENTS)
-            self._leave(client)
+            self._begin_close(client)
             return
         self._by_number[client.number] = client
         self.events.append(Connected(connection=client.number, address=remote_address(client.stream)))
         self.events.append(Received(connection=client.number, data=data))
 
     def _send_now(self, client: ClientConnection, data: bytes) -> None:
-        """Send what the socket takes; the rest waits. TLS has to be given the same slice again."""
+        """Send as much as the socket accepts, and buffer the rest. TLS requires that a retry passes the same slice."""
         try:
             sent = client.stream.send(data if len(data) <= SLICE_BYTES else memoryview(data)[:SLICE_BYTES])
         except WOULD_BLOCK:
             sent = 0
         except OSError:
-            self._lose(client)
+            self._drop(client)
             return
         if sent < len(data):
             client.outbox = Outbox()
-            self._watch(client)
-            self._keep(client.outbox, data[sent:])
+            self._update_polling(client)
+            self._buffer_output(client.outbox, data[sent:])
 
-    def _keep(self, outbox: Outbox, data: bytes) -> None:
-        """Let `data` wait, and see to it that not too much does."""
+    def _buffer_output(self, outbox: Outbox, data: bytes) -> None:
+        """Buffer `data`. Above the total output limit, drop the client with the largest output buffer."""
         outbox.put(data)
         self._unread_bytes += len(data)
         if self._unread_bytes > self._limits.unread_total_bytes_max:
             most = max(self._by_fd.values(), key=lambda each: 0 if each.outbox is None else each.outbox.size)
-            self._give_up(most, "unread")
+            self._drop_over_limit(most, "unread")
 
-    def _give_up(self, client: ClientConnection, reason: Literal["unread", "unanswered"]) -> None:
+    def _drop_over_limit(self, client: ClientConnection, reason: Literal["unread", "unanswered"]) -> None:
         size = client.unanswered if reason == "unanswered" else 0 if client.outbox is None else client.outbox.size
         self._audit.warning("client.closed", connection=client.number, reason=reason, bytes=size)
-        self._lose(client)
+        self._drop(client)
 
     def _flush(self, client: ClientConnection, outbox: Outbox) -> None:
         try:
             self._unread_bytes -= outbox.flush(client.stream)
         except OSError:
-            self._lose(client)
+            self._drop(client)
             return
         if not outbox.size:
             client.outbox = None
-            self._watch(client)
-            self._tell_read(client)
-            if client.is_leaving:
-                self._say_goodbye(client)
+            self._update_polling(client)
+            self._notify_drained(client)
+            if client.is_closing:
+                self._shut_down(client)
 
-    def _watch(self, client: ClientConnection) -> None:
-        reading = 0 if client.is_held or client.is_half_closed else READ
+    def _update_polling(self, client: ClientConnection) -> None:
+        reading = 0 if client.is_paused or client.is_half_closed else READ
         self.poller.modify(client.stream.fileno(), reading | (WRITE if client.outbox is not None else 0))
 
-    def _leave(self, client: ClientConnection) -> None:
-        """What it still sends is read and forgotten: to close before that would take its last answers along."""
-        client.is_leaving = True
-        if client.is_held:
-            client.is_held = False
-            self._watch(client)
+    def _begin_close(self, client: ClientConnection) -> None:
+        """Start a graceful close. Further input is read and discarded: a reset would destroy the last replies."""
+        client.is_closing = True
+        if client.is_paused:
+            client.is_paused = False
+            self._update_polling(client)
         if client.outbox is None:
-            self._say_goodbye(client)
+            self._shut_down(client)
 
-    def _say_goodbye(self, client: ClientConnection) -> None:
+    def _shut_down(self, client: ClientConnection) -> None:
         with contextlib.suppress(OSError):
             if isinstance(client.stream, ssl.SSLSocket):
                 with contextlib.suppress(*WOULD_BLOCK):
                     client.stream.unwrap()
             client.stream.shutdown(socket.SHUT_WR)
         if client.is_half_closed:
-            self._lose(client)
+            self._drop(client)
 
-    def _lose(self, client: ClientConnection) -> None:
-        """Let go of a connection; that is told unless the gateway itself has closed it."""
+    def _drop(self, client: ClientConnection) -> None:
+        """Close the socket now, and queue `Disconnected` unless the gateway itself has closed the connection."""
         fd = client.stream.fileno()
         if self._by_fd.pop(fd, None) is None:
             return
-        self._silent.pop(fd, None)
+        self._unidentified.pop(fd, None)
         if client.outbox is not None:
             self._unread_bytes -= client.outbox.size
         self._unanswered_bytes -= client.unanswered

@@ -1,5 +1,5 @@
-"""What people are told when a node cannot be what it was started as."""
+"""The exception for failures of a node's start-up, configuration and connections that are shown to the operator."""
 
 
 class ClusterError(Exception):
-    """One sentence: what is wrong, where, and what to do."""
+    """An error for the operator. Its message states what is wrong, where, and how to fix it."""

@@ -1,8 +1,8 @@
-r"""The first thing that two nodes say to each other on a connection, before anything else.
+r"""The peer handshake: the hello that opens every connection between nodes, and its reply.
 
-Whoever dials sends `MAGIC`, then a frame (four bytes of length, the highest first, then so many bytes) of JSON. No
-client begins with a zero byte, neither of the Redis protocol nor with an inline command, so a port serves both. Who was
-dialled answers in the same way, and closes the connection if that is a refusal.
+The connecting side sends `MAGIC`, then one frame of JSON, prefixed with its length as four big-endian bytes. No Redis
+request, in RESP or inline, begins with a zero byte, so one port serves both clients and peers. The accepting side
+replies in the same format, and closes the connection after a refusal.
 
 ```
 \x00typed-raft\n <length> {"type":"link","to":"0001","lane":"urgent","sender":{"protocol":[1,1],"features":[],
@@ -12,10 +12,10 @@ dialled answers in the same way, and closes the connection if that is a refusal.
 \x00typed-raft\n <length> {"type":"refusal","reason":"..."}
 ```
 
-`protocol` is the lowest and the highest version that a node speaks; two of them speak the highest that both know. A
-field that is unknown is ignored, so later versions may say more; what they do beyond the protocol's version, they do
-when both name it in `features`. `disk` is what tells a directory from any other, and `process` one start of it from the
-next. Whatever else changes, `MAGIC`, the frame, `type`, `protocol` and `refusal` stay as they are.
+`protocol` is the lowest and the highest version that a node supports; two nodes use the highest that they share.
+Unknown fields are ignored, so later releases may add some. Behaviour beyond the protocol version is used only if both
+nodes list it in `features`. `disk` is the unique id of a data directory, and `process` is new for every start. `MAGIC`,
+the framing, `type`, `protocol` and `refusal` must never change.
 """
 
 import socket
@@ -32,35 +32,35 @@ from server.net.streams import LENGTH_BYTES, FrameError, FrameReader, frame
 
 MAGIC: Final = b"\0typed-raft\n"
 TLS_FIRST_BYTE: Final = 0x16
-"""The first byte of who speaks TLS; no client of the Redis protocol begins so, either."""
+"""The first byte of a TLS handshake. No Redis request begins with it."""
 
 PROTOCOL: Final = (1, 1)
-"""The lowest and the highest version that this program speaks."""
+"""The lowest and the highest version of the peer protocol that this release supports."""
 
 ATTACHMENTS: Final = "attachments"
-"""The feature of taking long texts behind the JSON of a message (`messages.attachments`)."""
+"""Feature flag: the node accepts long strings as raw attachments after a message's JSON (`messages.attachments`)."""
 
 MEMBERS: Final = "members"
-"""The feature of reading in the log who belongs to the cluster (`messages.members`)."""
+"""Feature flag: the node reads membership changes from the Raft log (`messages.members`)."""
 
 HELLO_BYTES_MAX: Final = 64 * 1024
-"""Strangers may announce no more."""
+"""Maximum size of a hello frame in bytes; it bounds the memory that an unauthenticated connection can use."""
 
 Lane: TypeAlias = Literal["urgent", "bulk"]
-"""What is small and must not wait, and what is large."""
+"""The two connections to each peer: `urgent` for small messages that must not wait, `bulk` for large ones."""
 
 LANES: Final[tuple[Lane, ...]] = get_args(Lane)
 
 
 class PeerInfo(msgspec.Struct, frozen=True, kw_only=True):
-    """What a node says of itself."""
+    """A node's description of itself in the handshake: its identity, address and capabilities."""
 
     protocol: tuple[int, int] = PROTOCOL
     features: tuple[str, ...] = ()
-    """What a node understands beyond the protocol's version."""
+    """Optional features that the node supports in addition to its protocol version."""
     release: str = ""
     knows: int = FIRST
-    """The newest version of the data (`messages.versions`)."""
+    """The newest data version that the node supports (`messages.versions`)."""
     cluster: str
     node: WireNodeId
     disk: str
@@ -69,7 +69,7 @@ class PeerInfo(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class LinkRequest(msgspec.Struct, frozen=True, kw_only=True, tag="link"):
-    """'I shall send you messages on this connection, if you are the node `to`.'"""
+    """Request to use this connection for Raft messages; it takes effect only if the receiver is the node `to`."""
 
     sender: PeerInfo
     to: WireNodeId
@@ -77,25 +77,28 @@ class LinkRequest(msgspec.Struct, frozen=True, kw_only=True, tag="link"):
 
 
 class Welcome(msgspec.Struct, frozen=True, kw_only=True, tag="welcome"):
-    """'Do; and those that are linked to me can be found there.'"""
+    """Reply that accepts a `LinkRequest`. `others` has the addresses of the peers connected to the replying node."""
 
     sender: PeerInfo
     others: dict[WireNodeId, str] = {}
 
 
 class BootstrapRequest(msgspec.Struct, frozen=True, kw_only=True, tag="founder"):
-    """'I belong to no cluster yet, and want to found one with those at `cluster`; who are you?'"""
+    """Hello of a node that has no cluster yet and wants to form one with the nodes at the addresses in `cluster`.
+
+    A node that is also bootstrapping replies with its own `BootstrapRequest`; a member replies with `ClusterInfo`.
+    """
 
     protocol: tuple[int, int] = PROTOCOL
     disk: str
     address: str
     cluster: tuple[str, ...]
     restored: str = ""
-    """Which backup it begins with; empty without one."""
+    """Fingerprint of the backup that the node starts from; empty if it starts without data."""
 
 
 class BackupRequest(msgspec.Struct, frozen=True, kw_only=True, tag="backup"):
-    """'Send me a backup when I say so, by one more byte'; this is no node, but who knows a user's password."""
+    """Request for a backup, from a client with a user's password. After `BackupReady`, one more byte starts it."""
 
     protocol: tuple[int, int] = PROTOCOL
     user: str = "default"
@@ -103,11 +106,11 @@ class BackupRequest(msgspec.Struct, frozen=True, kw_only=True, tag="backup"):
 
 
 class BackupReady(msgspec.Struct, frozen=True, kw_only=True, tag="ready"):
-    """'Say so.'"""
+    """Reply that accepts a `BackupRequest`: the node sends the backup when it receives one more byte."""
 
 
 class MemberInfo(msgspec.Struct, frozen=True, kw_only=True):
-    """One of those who founded a cluster."""
+    """The node id, disk id and address of one cluster member, as stored in `node.json` and sent in handshakes."""
 
     node: WireNodeId
     disk: str
@@ -115,7 +118,10 @@ class MemberInfo(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class ClusterInfo(msgspec.Struct, frozen=True, kw_only=True, tag="founded"):
-    """'I belong to a cluster already, with these'; `configuration` where the log says who they are."""
+    """Reply of a node that belongs to a cluster: the cluster id and the members.
+
+    `configuration` is set once the Raft log defines the membership.
+    """
 
     protocol: tuple[int, int] = PROTOCOL
     cluster: str
@@ -124,9 +130,10 @@ class ClusterInfo(msgspec.Struct, frozen=True, kw_only=True, tag="founded"):
 
 
 class JoinRequest(msgspec.Struct, frozen=True, kw_only=True, tag="joiner"):
-    """'I belong to no cluster yet, and want to join yours'; asked again until the answer is `ClusterInfo`, or a refusal.
+    """Request of a new node to join the receiver's cluster; repeated until the reply is `ClusterInfo` or `Refusal`.
 
-    It `votes` once it has kept up; the member that it `replaces` is removed then. `knows` is as in `PeerInfo`.
+    With `votes`, the node becomes a voter once it has caught up; the member that it `replaces` is then removed. `knows`
+    is the newest data version that the node supports.
     """
 
     protocol: tuple[int, int] = PROTOCOL
@@ -138,26 +145,26 @@ class JoinRequest(msgspec.Struct, frozen=True, kw_only=True, tag="joiner"):
 
 
 class RetryLater(msgspec.Struct, frozen=True, kw_only=True, tag="later"):
-    """'Not yet, because of this'; `leader` is where to ask, if that is somebody else."""
+    """Reply that the request cannot be granted yet. `leader` is the address to retry at, if another node leads."""
 
     reason: str
     leader: str = ""
 
 
 class Refusal(msgspec.Struct, frozen=True, kw_only=True, tag="refusal"):
-    """'No', and why: a sentence for people."""
+    """Reply that rejects a request; `reason` is a message for the operator."""
 
     reason: str
     is_final: bool = False
-    """The node was removed from its cluster, and has no reason to come again."""
+    """True if the rejected node was removed from the cluster and must not retry."""
 
 
 class InvitedJoinRequest(msgspec.Struct, frozen=True, kw_only=True, tag="newcomer"):
-    """'I was invited by the one whose directory is `host`, and want to join'; it has no certificate yet.
+    """Join request of a node that has an invitation but no certificate yet.
 
-    It asks again until the answer is `InviteAccepted`, or a refusal. Only who is that `host` hears the `secret`. The `proof`
-    says after which key the directory is named, and that it has this key (`server.security.ca`). `knows` is as in
-    `PeerInfo`.
+    It is repeated until the reply is `InviteAccepted` or `Refusal`. `host` is the disk id of the node that issued the
+    invitation, and the `secret` is sent to that node only. `proof` shows that the sender has the key from which its
+    disk id is derived (`server.security.ca`). `knows` is the newest data version that the sender supports.
     """
 
     protocol: tuple[int, int] = PROTOCOL
@@ -165,7 +172,7 @@ class InvitedJoinRequest(msgspec.Struct, frozen=True, kw_only=True, tag="newcome
     secret: str
     proof: str
     unix_s: Annotated[int, msgspec.Meta(ge=0, le=LARGEST_INTEGER)]
-    """The time by its clock."""
+    """The sender's wall clock, in seconds since 1970."""
     address: WireAddress
     votes: bool = True
     replaces: WireNodeId | None = None
@@ -173,7 +180,10 @@ class InvitedJoinRequest(msgspec.Struct, frozen=True, kw_only=True, tag="newcome
 
 
 class InviteAccepted(msgspec.Struct, frozen=True, kw_only=True, tag="admitted"):
-    """'You are a member, and this is what all members have'; the password is a character a byte."""
+    """Reply that an invited node is now a member, with the CA's certificate and key and the client password.
+
+    The password is encoded as Latin-1: one character per byte.
+    """
 
     founded: ClusterInfo
     authority: str
@@ -191,13 +201,13 @@ _encoder: Final = msgspec.json.Encoder()
 T = TypeVar("T")
 
 
-def encode_hello(said: Hello | HelloReply) -> bytes:
-    """All the bytes of a first frame."""
-    return MAGIC + frame(_encoder.encode(said))
+def encode_hello(message: Hello | HelloReply) -> bytes:
+    """Encode a hello or its reply for the wire: `MAGIC`, then one frame of JSON."""
+    return MAGIC + frame(_encoder.encode(message))
 
 
 def protocol_mismatch(protocol: tuple[int, int], other: str, me: str) -> str | None:
-    """Why the programs at two addresses cannot speak with each other; None when they can."""
+    """Return an error text if the node at `other` shares no protocol version with this node at `me`, or else None."""
     (low, high), (lowest, highest) = PROTOCOL, protocol
     if lowest <= high and low <= highest:
         return None
@@ -208,14 +218,18 @@ def protocol_mismatch(protocol: tuple[int, int], other: str, me: str) -> str | N
 
 
 class HelloReader:
-    """Takes the first bytes of a connection, in whatever pieces; who dials says no more before he is answered."""
+    """Incremental parser for a connection's hello. The sender must send nothing more until it has received the
+    reply.
+    """
 
     def __init__(self) -> None:
         self._begin = b""
         self._frames: Final = FrameReader(HELLO_BYTES_MAX)
 
     def receive(self, data: bytes) -> bytes | None:
-        """The first frame's payload, once it is there; raises ClusterError when it is none."""
+        """Return the hello's payload once it is complete, or else None; raises ClusterError if the bytes are no
+        hello.
+        """
         if len(self._begin) < len(MAGIC):
             lacking = len(MAGIC) - len(self._begin)
             self._begin += data[:lacking]
@@ -234,12 +248,12 @@ class HelloReader:
 
 
 def decode_hello(payload: bytes) -> Hello:
-    """What somebody who has dialled says; raises ClusterError."""
+    """Decode the hello of the connecting side; raises ClusterError."""
     return _read(_hello_decoder.decode, payload)
 
 
 def decode_reply(payload: bytes) -> HelloReply:
-    """What somebody who was dialled says; raises ClusterError."""
+    """Decode the accepting side's reply to a hello; raises ClusterError."""
     return _read(_reply_decoder.decode, payload)
 
 
@@ -250,9 +264,9 @@ def _read(decode: Callable[[bytes], T], payload: bytes) -> T:
         raise ClusterError(f"its first frame cannot be read: {error}") from None
 
 
-def exchange_hello(stream: socket.socket, said: Hello) -> HelloReply:
-    """Say who one is, and hear who the other one is; waits as long as the socket does. Raises ClusterError, OSError."""
-    stream.sendall(encode_hello(said))
+def exchange_hello(stream: socket.socket, message: Hello) -> HelloReply:
+    """Send a hello and return the reply, blocking up to the socket's timeout; raises ClusterError or OSError."""
+    stream.sendall(encode_hello(message))
     first = HelloReader()
     while data := stream.recv(LENGTH_BYTES + HELLO_BYTES_MAX):
         if (payload := first.receive(data)) is not None:

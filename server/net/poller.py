@@ -1,4 +1,4 @@
-"""Which of many sockets can be read or written: epoll, or what the system has instead."""
+"""Readiness polling for many sockets: epoll on Linux, the `selectors` module elsewhere."""
 
 import select
 import selectors
@@ -7,60 +7,60 @@ from typing import Final, Protocol
 
 READ: Final = 1
 WRITE: Final = 4
-"""As epoll has them; whatever else it reports is an end or an error, which reading tells."""
+"""Event masks, with epoll's values. Any other bit means a hangup or an error, which the next read reports."""
 
 
 class Poller(Protocol):
-    """What `select.epoll` does; one can watch another by its `fileno`."""
+    """The interface of `select.epoll`. One poller can be nested in another through its `fileno`."""
 
     def fileno(self) -> int:
-        """The descriptor that can be read when anything is ready."""
+        """Return a descriptor that is readable whenever a registered descriptor is ready."""
 
     def register(self, fd: int, eventmask: int = ...) -> None:
-        """Watch `fd`."""
+        """Start polling `fd` for the events in `eventmask`."""
 
     def modify(self, fd: int, eventmask: int) -> None:
-        """Watch `fd` for something else, or with 0 only for its end."""
+        """Change the events that `fd` is polled for; with 0, only a hangup is reported."""
 
     def unregister(self, fd: int) -> None:
-        """Watch `fd` no longer."""
+        """Stop polling `fd`."""
 
     def poll(self, timeout: float | None = None, maxevents: int = -1) -> list[tuple[int, int]]:
-        """Who is ready, and for what, after at most `timeout` seconds."""
+        """Wait at most `timeout` seconds, and return the ready descriptors with their event masks."""
 
     def close(self) -> None:
-        """Give the descriptor back."""
+        """Release the poller's own descriptor."""
 
 
 class SelectorPoller:
-    """The same by the module `selectors`, for systems without epoll."""
+    """A `Poller` built on the `selectors` module, for systems without epoll."""
 
     def __init__(self) -> None:
         self._selector: Final = selectors.DefaultSelector()
 
     def fileno(self) -> int:
-        """The descriptor of kqueue."""
+        """Return the descriptor of the underlying kqueue."""
         fileno: int = self._selector.fileno()
         return fileno
 
     def register(self, fd: int, eventmask: int = READ) -> None:
-        """Watch `fd`."""
+        """Start polling `fd` for the events in `eventmask`."""
         events = (selectors.EVENT_READ if eventmask & READ else 0) | (selectors.EVENT_WRITE if eventmask & WRITE else 0)
         if events:
             self._selector.register(fd, events)
 
     def modify(self, fd: int, eventmask: int) -> None:
-        """Watch `fd` for something else; with 0, its end is noticed when it is watched again."""
+        """Change the events that `fd` is polled for; with 0, a hangup goes unnoticed until it is polled again."""
         self.unregister(fd)
         self.register(fd, eventmask)
 
     def unregister(self, fd: int) -> None:
-        """Watch `fd` no longer."""
+        """Stop polling `fd`, if it is registered."""
         if fd in self._selector.get_map():
             self._selector.unregister(fd)
 
     def poll(self, timeout: float | None = None, maxevents: int = -1) -> list[tuple[int, int]]:
-        """Who is ready; all of them, for what is left out could be the same ones each time."""
+        """Return all ready descriptors. `maxevents` is ignored, since a cut could starve the same ones every time."""
         del maxevents
         return [
             (key.fd, (READ if events & selectors.EVENT_READ else 0) | (WRITE if events & selectors.EVENT_WRITE else 0))
@@ -68,10 +68,10 @@ class SelectorPoller:
         ]
 
     def close(self) -> None:
-        """Give the descriptor back."""
+        """Release the selector's own descriptor."""
         self._selector.close()
 
 
 def poller() -> Poller:
-    """The best that this system has."""
+    """Create an epoll poller on Linux, or else a `SelectorPoller`."""
     return select.epoll() if sys.platform == "linux" else SelectorPoller()

@@ -1,4 +1,4 @@
-"""Bytes on a connection that does not block: what TLS and plain TCP have in common."""
+"""Helpers for non-blocking TCP and TLS sockets: length-prefixed frames, output buffers, and waking a poll."""
 
 import contextlib
 import socket
@@ -10,18 +10,18 @@ from server.net.address import Address
 
 WOULD_BLOCK: Final = (BlockingIOError, InterruptedError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 SLICE_BYTES: Final = 256 * 1024
-"""So much is read or written at once: whoever has more lets others take their turn."""
+"""Maximum bytes per read or write, so that one busy connection cannot starve the others."""
 
 LENGTH_BYTES: Final = 4
 
 
 def frame(payload: bytes) -> bytes:
-    """`payload` behind its length, in four bytes, the highest first."""
+    """Prefix `payload` with its length, as four big-endian bytes."""
     return len(payload).to_bytes(LENGTH_BYTES, "big") + payload
 
 
 def remote_address(stream: socket.socket) -> str:
-    """Where a connection comes from."""
+    """Return the remote `host:port` of a connection, or a placeholder if it is no longer connected."""
     try:
         host, port, *_ = stream.getpeername()
     except OSError:
@@ -30,20 +30,22 @@ def remote_address(stream: socket.socket) -> str:
 
 
 class FrameError(Exception):
-    """A frame is announced that is longer than any may be."""
+    """A frame's length prefix exceeds the allowed maximum."""
 
 
 class FrameReader:
-    """What a stream is cut into; it keeps what has come, and allocates nothing for what was only announced."""
+    """Splits a byte stream into length-prefixed frames. Memory is used only for bytes received, not for
+    announced ones.
+    """
 
     def __init__(self, bytes_max: int) -> None:
         self._bytes_max: Final = bytes_max
         self._pieces: Final[list[bytes]] = []
         self._missing = 0
-        """How many bytes must come before it is worth looking again."""
+        """Number of bytes that must still arrive before the buffered data is parsed again."""
 
     def receive(self, data: bytes) -> list[bytes]:
-        """The payloads that `data` completes; raises FrameError."""
+        """Add `data`, and return the payloads of the frames that it completes; raises FrameError."""
         if self._pieces:
             self._pieces.append(data)
             self._missing -= len(data)
@@ -62,7 +64,7 @@ class FrameReader:
         return found
 
     def _end(self, data: bytes, begin: int) -> int:
-        """Where the frame ends that begins at `begin`; as long as that is unknown, where its length does."""
+        """Return the end offset of the frame at `begin`, or that of its length prefix if the prefix is incomplete."""
         body = begin + LENGTH_BYTES
         if body > len(data):
             return body
@@ -73,25 +75,25 @@ class FrameReader:
 
 
 class Outbox:
-    """What is still to be sent on one connection, in order."""
+    """The output buffer of one connection: a queue of bytes that the socket has not accepted yet."""
 
     __slots__ = ("_chunks", "_sent", "size")
 
     def __init__(self) -> None:
         self._chunks: Final[deque[bytes]] = deque()
         self._sent = 0
-        """So much of the first chunk has left."""
+        """Number of bytes of the first chunk that have already been sent."""
         self.size = 0
 
     def put(self, data: bytes) -> None:
-        """Send `data` behind all else."""
+        """Append `data` to the end of the buffer."""
         self._chunks.append(data)
         self.size += len(data)
 
     def flush(self, stream: socket.socket) -> int:
-        """Send at most a slice, without waiting, and say how much; raises OSError when the connection is lost.
+        """Send at most `SLICE_BYTES` without blocking, and return the count; raises OSError if the connection is lost.
 
-        Of what could not be sent, TLS wants to see the same bytes again.
+        After a send that would block, the next call passes the same bytes, as TLS requires.
         """
         chunk = self._chunks[0]
         try:
@@ -107,28 +109,28 @@ class Outbox:
 
 
 class Waker:
-    """Ends another thread's waiting for sockets."""
+    """A socket pair that interrupts another thread's poll (the self-pipe technique)."""
 
     def __init__(self) -> None:
-        self._ear, self._mouth = socket.socketpair()
-        self._ear.setblocking(False)
-        self._mouth.setblocking(False)
+        self._reader, self._writer = socket.socketpair()
+        self._reader.setblocking(False)
+        self._writer.setblocking(False)
 
     def fileno(self) -> int:
-        """What can be read after a `wake`."""
-        return self._ear.fileno()
+        """Return the descriptor to poll, which becomes readable after `wake`."""
+        return self._reader.fileno()
 
     def wake(self) -> None:
-        """From any thread; when the pair is full, the other one has been woken often enough."""
+        """Interrupt the poll, from any thread. A full socket buffer is harmless: a wake-up is then pending anyway."""
         with contextlib.suppress(OSError):
-            self._mouth.send(b"\0")
+            self._writer.send(b"\0")
 
-    def rest(self) -> None:
-        """Forget what woke."""
+    def drain(self) -> None:
+        """Consume pending wake-ups, so that the next poll blocks again."""
         with contextlib.suppress(OSError):
-            self._ear.recv(4096)
+            self._reader.recv(4096)
 
     def close(self) -> None:
-        """Give both descriptors back."""
-        self._ear.close()
-        self._mouth.close()
+        """Close both sockets of the pair."""
+        self._reader.close()
+        self._writer.close()

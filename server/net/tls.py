@@ -1,14 +1,13 @@
-"""TLS on a node's port: nodes show each other certificates of one authority, clients give a password instead.
+"""TLS on a node's port. Nodes authenticate each other with certificates of one CA; clients use a password instead.
 
-`--tls DIR` names a directory with `authority.pem`, the certificate of the authority, the same on all nodes; `node.pem`,
-a certificate of this node from that authority; and `node.key`, its private key. `docs/cluster.md` says how to make
-them.
+`--tls DIR` names a directory with `authority.pem`, the CA certificate, which is the same on all nodes; `node.pem`, this
+node's certificate from that CA; and `node.key`, its private key. `docs/cluster.md` explains how to create them.
 
-The names are for clients, which compare them with what they have dialled. Nodes do not: one that has a certificate of
-the authority, and the directory of a member, is that member, wherever it is.
+Only clients verify the host names in a certificate. Nodes do not: a peer with a certificate from the CA and a member's
+data directory is that member, at any address.
 
-A cluster that makes its certificates itself has the same files in each node's directory (`server.security.credentials`). There,
-a node is known by its key.
+A cluster with its own CA (`--secure`) keeps the same files in each node's data directory
+(`server.security.credentials`). In such a cluster, a node is identified by its key.
 """
 
 import socket
@@ -23,13 +22,13 @@ CA_CERTIFICATE: Final = "authority.pem"
 CERTIFICATE: Final = "node.pem"
 KEY: Final = "node.key"
 CA_KEY: Final = "authority.key"
-"""Only where the cluster makes its certificates itself."""
+"""File name of the CA's private key, which only nodes of a cluster with its own CA (`--secure`) have."""
 
 CREDENTIALS_DIR: Final = "secure"
-"""Where they are then, in a node's directory."""
+"""Subdirectory of the data directory that holds the keys and certificates of a `--secure` node."""
 
 PASSWORD_FILE: Final = "password"  # noqa: S105  # a file name
-"""So the file beside the certificates is called that clients need."""
+"""File name of the client password, which is stored next to the certificates."""
 
 ENCRYPTED: Final = "the key is encrypted, and passphrases are not supported; decrypt it with `openssl pkey`"
 
@@ -48,7 +47,7 @@ _BY_CODE: Final[Mapping[int, str]] = {
     62: _MISNAMED,
     64: _MISNAMED,
 }
-"""X509_V_ERR_* of OpenSSL, as `verify_code` has them."""
+"""Error texts by OpenSSL's X509_V_ERR_* code, as found in `SSLCertVerificationError.verify_code`."""
 
 _ALERTS: Final[Mapping[str, str]] = {
     "TLSV1_ALERT_UNKNOWN_CA": "it says that this node's certificate is not from its authority",
@@ -59,14 +58,14 @@ _ALERTS: Final[Mapping[str, str]] = {
 
 
 DiskIdReader: TypeAlias = Callable[[bytes], str]
-"""From a certificate in DER to the name of the directory whose key it shows; raises ClusterError."""
+"""A function that derives a node's disk id from the public key in its DER certificate; raises ClusterError."""
 
 
 class Tls:
-    """What both sides of a connection need; any thread may use it.
+    """A node's TLS contexts for outbound and inbound connections; thread-safe.
 
-    Where nodes are known by their keys, `owner` says whose one is, and `trusts` whether that is a member; the node's
-    network sets it.
+    In a cluster that identifies nodes by their keys, `owner` maps a certificate to a disk id, and `trusts`, which the
+    node's `Network` sets, checks that the disk id is a member's.
     """
 
     def __init__(self, directory: Path, owner: DiskIdReader | None = None) -> None:
@@ -75,49 +74,51 @@ class Tls:
         self.trusts: Callable[[str], bool] = lambda _: True
         self._newest = _contexts(directory)
         self.accepting: Final = self._newest[1]
-        self.accepting.sni_callback = self._show_newest
+        self.accepting.sni_callback = self._use_newest
 
     def reload(self) -> None:
-        """Take the files as they are now for all connections to come; raises ClusterError, and keeps what it has."""
+        """Reload the files for future connections. On ClusterError, the previous certificate stays in use."""
         self._newest = _contexts(self._directory)
 
-    def _show_newest(self, stream: ssl.SSLObject, _name: str | None, _context: ssl.SSLContext) -> None:
-        """Called at the begin of each connection that has come, with a name or without."""
+    def _use_newest(self, stream: ssl.SSLObject, _name: str | None, _context: ssl.SSLContext) -> None:
+        """Switch an inbound handshake to the latest certificate. OpenSSL calls this SNI callback even without a
+        name.
+        """
         stream.context = self._newest[1]
 
     def dial(self, stream: socket.socket) -> ssl.SSLSocket:
-        """Speak TLS with a node that was dialled; raises OSError, and ClusterError when that is no member."""
-        safe = wrap_client(self._newest[0], stream)
+        """Perform the client handshake with a peer; raises OSError, or ClusterError if the peer is not a member."""
+        secured = wrap_client(self._newest[0], stream)
         try:
-            self._check(safe)
+            self._check(secured)
         except ClusterError:
-            safe.close()
+            secured.close()
             raise
-        return safe
+        return secured
 
-    def _check(self, safe: ssl.SSLSocket) -> None:
-        owner = self.owner(safe)
+    def _check(self, secured: ssl.SSLSocket) -> None:
+        owner = self.owner(secured)
         if owner is not None and not self.trusts(owner):
             raise ClusterError("who answers there shows the key of no member that is known here")
 
     def owner(self, stream: socket.socket) -> str | None:
-        """The name of the directory whose key the other side has shown; None where nodes are not known by their keys.
+        """Return the disk id derived from the peer's certificate, or None if nodes are not identified by their keys.
 
-        Raises ClusterError when it has shown no certificate.
+        Raises ClusterError if the peer has presented no certificate.
         """
-        shown = stream.getpeercert(binary_form=True) if isinstance(stream, ssl.SSLSocket) else None
-        if not shown:
+        certificate = stream.getpeercert(binary_form=True) if isinstance(stream, ssl.SSLSocket) else None
+        if not certificate:
             raise ClusterError("nodes must show a certificate, and it has shown none")
-        return None if self._owner is None else self._owner(shown)
+        return None if self._owner is None else self._owner(certificate)
 
 
 def tls_from(directory: Path, owner: DiskIdReader | None = None) -> Tls:
-    """What the files of `directory` make possible; raises ClusterError when one of them is of no use."""
+    """Load the certificates and the key in `directory`; raises ClusterError if a file is missing or invalid."""
     return Tls(directory, owner)
 
 
 def _contexts(directory: Path) -> tuple[ssl.SSLContext, ssl.SSLContext]:
-    """For dialling and for accepting; raises ClusterError."""
+    """Build and test the client and the server context, in that order; raises ClusterError."""
     try:
         for name in (CA_CERTIFICATE, CERTIFICATE, KEY):
             (directory / name).read_bytes()  # OpenSSL's errors do not name the file
@@ -134,7 +135,7 @@ def _contexts(directory: Path) -> tuple[ssl.SSLContext, ssl.SSLContext]:
 
 def _context(directory: Path, protocol: int) -> ssl.SSLContext:
     def refuse_passphrase() -> Never:
-        """Without this callback, OpenSSL would prompt on the terminal."""
+        """Raise ClusterError for an encrypted key. Without this callback, OpenSSL would prompt on the terminal."""
         raise ClusterError(f"Cannot load {directory / KEY}: {ENCRYPTED}.")
 
     context = ssl.SSLContext(protocol)
@@ -157,7 +158,7 @@ def _context(directory: Path, protocol: int) -> ssl.SSLContext:
 
 
 def _handshake_with_self(dialling: ssl.SSLContext, accepting: ssl.SSLContext) -> None:
-    """Nobody else will accept a certificate that this node does not accept: raises SSLError."""
+    """Run an in-memory handshake, to detect a certificate that peers would reject; raises SSLError."""
     up, down = ssl.MemoryBIO(), ssl.MemoryBIO()
     client = dialling.wrap_bio(down, up)
     server = accepting.wrap_bio(up, down, server_side=True)
@@ -169,13 +170,13 @@ def _handshake_with_self(dialling: ssl.SSLContext, accepting: ssl.SSLContext) ->
 
 
 def wrap_client(context: ssl.SSLContext, stream: socket.socket) -> ssl.SSLSocket:
-    """Speak TLS on a connection that was dialled; raises OSError."""
-    stream.getpeername()  # where the other side has gone already, Python forgets to close what it makes
+    """Perform the TLS client handshake on a connected socket; raises OSError."""
+    stream.getpeername()  # fail early: `wrap_socket` leaks its socket if the peer has already disconnected
     return context.wrap_socket(stream)
 
 
 def describe_tls_error(error: ssl.SSLError, whose: str = "its certificate") -> str:
-    """What is wrong, for people."""
+    """Return an operator's explanation of a TLS error; `whose` names the certificate that failed verification."""
     if isinstance(error, ssl.SSLCertVerificationError):
         return f"{whose} {_BY_CODE.get(error.verify_code, error.verify_message)}"
     return _ALERTS.get(error.reason or "", f"no TLS is possible with it ({error.reason or error})")

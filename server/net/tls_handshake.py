@@ -1,4 +1,6 @@
-"""TLS with those who come, before they say anything else: on a thread of its own, for it takes long."""
+"""Server-side TLS handshakes for accepted connections, on their own thread so that they cannot delay the core
+thread.
+"""
 
 import contextlib
 import queue
@@ -18,14 +20,14 @@ from server.net.tls import describe_tls_error
 
 HANDSHAKE_TIMEOUT_S: Final = 10.0
 HANDSHAKES_MAX: Final = 1024
-"""So many may be under way; when one more comes, the oldest is given up."""
+"""Maximum number of handshakes in progress. A further connection evicts the oldest."""
 
 ONLY_TLS: Final = "this node speaks TLS only"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FailedHandshake:
-    """Somebody with whom there can be no TLS."""
+    """The remote address and the cause of a failed TLS handshake, for the log."""
 
     origin: str
     reason: str
@@ -33,122 +35,124 @@ class FailedHandshake:
 
 @dataclass(slots=True, kw_only=True)
 class _PendingHandshake:
-    """Somebody who is not done yet."""
+    """An accepted connection whose TLS handshake is still in progress."""
 
     stream: socket.socket
     origin: str
-    """Asked for at once: nobody can tell any more when the other side has closed."""
+    """The remote address, recorded on accept because it is unavailable once the peer has closed."""
 
     since: Instant
 
 
 class TlsHandshaker:
-    """`take` and `done` are for the core's thread, which is woken by `wake`."""
+    """A thread that performs TLS handshakes. The core thread calls `add`, and collects `finished` after a `wake`."""
 
     def __init__(self, context: ssl.SSLContext, wake: Callable[[], None]) -> None:
         self._context: Final = context
         self._wake: Final = wake
-        self._coming: Final[queue.SimpleQueue[_PendingHandshake | None]] = queue.SimpleQueue()
-        self._done: Final[queue.SimpleQueue[socket.socket | FailedHandshake]] = queue.SimpleQueue()
+        self._incoming: Final[queue.SimpleQueue[_PendingHandshake | None]] = queue.SimpleQueue()
+        self._finished: Final[queue.SimpleQueue[socket.socket | FailedHandshake]] = queue.SimpleQueue()
         self._waker: Final = Waker()
         self._poller: Final = poller()
         self._poller.register(self._waker.fileno(), READ)
         self._open: Final[dict[int, _PendingHandshake]] = {}
-        """By descriptor, in the order in which they came."""
+        """Handshakes in progress by file descriptor, oldest first."""
         self._thread: Final = threading.Thread(target=self._run, name="handshakes", daemon=True)
         self._thread.start()
 
-    def take(self, stream: socket.socket, at: Instant) -> None:
-        """Begin with a connection that has come."""
-        self._coming.put(_PendingHandshake(stream=stream, origin=remote_address(stream), since=at))
+    def add(self, stream: socket.socket, at: Instant) -> None:
+        """Queue an accepted connection for its handshake."""
+        self._incoming.put(_PendingHandshake(stream=stream, origin=remote_address(stream), since=at))
         self._waker.wake()
 
-    def done(self) -> Iterator[socket.socket | FailedHandshake]:
-        """Whoever is ready to speak now, and who never will be."""
+    def finished(self) -> Iterator[socket.socket | FailedHandshake]:
+        """Yield a socket for each handshake that has succeeded, and a `FailedHandshake` for each that has failed."""
         with contextlib.suppress(queue.Empty):
             while True:
-                yield self._done.get_nowait()
+                yield self._finished.get_nowait()
 
     def close(self) -> None:
-        """End the thread, and all that it has."""
-        self._coming.put(None)
+        """Stop the thread, and close all connections that have not been collected."""
+        self._incoming.put(None)
         self._waker.wake()
         self._thread.join()
-        for stream in self.done():
+        for stream in self.finished():
             if isinstance(stream, socket.socket):
                 stream.close()
         self._waker.close()
         self._poller.close()
 
     def _run(self) -> None:
-        while self._enter():
+        while self._register_new():
             for fd, _ in self._poller.poll(1.0):
                 if fd == self._waker.fileno():
-                    self._waker.rest()
+                    self._waker.drain()
                 else:
-                    self._go_on(fd)
-            self._give_up(Instant(now() - HANDSHAKE_TIMEOUT_S))
+                    self._advance(fd)
+            self._expire(Instant(now() - HANDSHAKE_TIMEOUT_S))
 
-    def _enter(self) -> bool:
-        """Take those who have come; False when it is over."""
+    def _register_new(self) -> bool:
+        """Start polling the queued connections; returns False once `close` has been called."""
         with contextlib.suppress(queue.Empty):
-            while (coming := self._coming.get_nowait()) is not None:
-                fd = coming.stream.fileno()
+            while (pending := self._incoming.get_nowait()) is not None:
+                fd = pending.stream.fileno()
                 if len(self._open) >= HANDSHAKES_MAX:
-                    self._leave(next(iter(self._open))).stream.close()
-                self._open[fd] = coming
+                    self._remove(next(iter(self._open))).stream.close()
+                self._open[fd] = pending
                 self._poller.register(fd, READ)
             for fd in tuple(self._open):
-                self._leave(fd).stream.close()
+                self._remove(fd).stream.close()
             return False
         return True
 
-    def _leave(self, fd: int) -> _PendingHandshake:
+    def _remove(self, fd: int) -> _PendingHandshake:
         with contextlib.suppress(OSError):  # `wrap_socket` closes a connection that was reset, which unregisters it
             self._poller.unregister(fd)
         return self._open.pop(fd)
 
-    def _give_up(self, before: Instant) -> None:
-        """Those who came longest ago stand first."""
+    def _expire(self, before: Instant) -> None:
+        """Close the connections that were accepted before `before` and have not completed their handshake."""
         while self._open and (first := next(iter(self._open.items())))[1].since < before:
-            self._leave(first[0]).stream.close()
+            self._remove(first[0]).stream.close()
 
-    def _go_on(self, fd: int) -> None:
-        coming = self._open[fd]
-        stream = coming.stream
+    def _advance(self, fd: int) -> None:
+        pending = self._open[fd]
+        stream = pending.stream
         try:
             if not isinstance(stream, ssl.SSLSocket):
                 begin = stream.recv(1, socket.MSG_PEEK)
                 if begin and begin[0] != TLS_FIRST_BYTE:
                     self._refuse(fd, begin)
                     return
-                stream = coming.stream = self._wrapped(stream)
+                stream = pending.stream = self._wrapped(stream)
             stream.do_handshake()
         except ssl.SSLWantReadError:
             self._poller.modify(fd, READ)
         except ssl.SSLWantWriteError:
             self._poller.modify(fd, WRITE)
         except ssl.SSLError as error:
-            self._end(fd, describe_tls_error(error))
+            self._fail(fd, describe_tls_error(error))
         except OSError:
-            self._leave(fd).stream.close()
+            self._remove(fd).stream.close()
         else:
-            self._done.put(self._leave(fd).stream)
+            self._finished.put(self._remove(fd).stream)
             self._wake()
 
     def _wrapped(self, stream: socket.socket) -> ssl.SSLSocket:
         return self._context.wrap_socket(stream, server_side=True, do_handshake_on_connect=False)
 
     def _refuse(self, fd: int, begin: bytes) -> None:
-        """Answer in clear who speaks in clear; what he has said is read, or the answer would be lost with it."""
+        """Reply to a plaintext connection with a plaintext error. Its input is read first, or a reset would lose the
+        reply.
+        """
         stream = self._open[fd].stream
         stream.recv(SLICE_BYTES)
         is_node = begin[0] == MAGIC[0]
         stream.send(encode_hello(Refusal(reason=ONLY_TLS)) if is_node else f"-ERR {ONLY_TLS}\r\n".encode())
-        self._end(fd, "it speaks no TLS, and this node speaks nothing else")
+        self._fail(fd, "it speaks no TLS, and this node speaks nothing else")
 
-    def _end(self, fd: int, reason: str) -> None:
-        coming = self._leave(fd)
-        self._done.put(FailedHandshake(origin=coming.origin, reason=reason))
-        coming.stream.close()
+    def _fail(self, fd: int, reason: str) -> None:
+        pending = self._remove(fd)
+        self._finished.put(FailedHandshake(origin=pending.origin, reason=reason))
+        pending.stream.close()
         self._wake()

@@ -1,4 +1,4 @@
-"""Those who come to a node for something that takes a while: each on a thread of its own, and not too many."""
+"""Bounded worker threads for slow requests, such as backups and joins by invitation: one thread per connection."""
 
 import contextlib
 import logging
@@ -11,7 +11,7 @@ from server.net.errors import ClusterError
 from server.net.hello import Refusal, encode_hello
 
 SOCKET_TIMEOUT_S: Final = 30.0
-"""Who takes nothing for so long has gone."""
+"""Timeout in seconds for each read or write of a worker; a client that stalls for longer is disconnected."""
 
 WORKERS_MAX: Final = 8
 
@@ -21,34 +21,37 @@ Request = TypeVar("Request")
 
 
 class WorkerThreads(Generic[Request]):
-    """`handle` answers one of them, and raises ClusterError, or TimeoutError, for a refusal; `name` is for threads."""
+    """Runs `handle` for each request on a new thread called `name`, at most `WORKERS_MAX` at a time.
+
+    If `handle` raises ClusterError or TimeoutError, the client receives a `Refusal` with its message.
+    """
 
     def __init__(self, name: str, handle: Callable[[socket.socket, Request], None]) -> None:
         self._name: Final = name
-        self._answer: Final = handle
-        self._room: Final = threading.Semaphore(WORKERS_MAX)
+        self._handler: Final = handle
+        self._slots: Final = threading.Semaphore(WORKERS_MAX)
 
-    def take(self, stream: socket.socket, asked: Request) -> None:
-        """Take a connection over; for the core's thread."""
-        if not self._room.acquire(blocking=False):
+    def take(self, stream: socket.socket, request: Request) -> None:
+        """Serve the connection on a new thread, or close it if all workers are busy. Called on the core thread."""
+        if not self._slots.acquire(blocking=False):
             stream.close()
             return
         try:
-            threading.Thread(target=self._handle, args=(stream, asked), name=self._name, daemon=True).start()
+            threading.Thread(target=self._handle, args=(stream, request), name=self._name, daemon=True).start()
         except RuntimeError as error:  # the process has reached its limit of threads
             _LOG.warning("Cannot serve a %s request: %s.", self._name, error)
-            self._room.release()
+            self._slots.release()
             stream.close()
 
-    def _handle(self, stream: socket.socket, asked: Request) -> None:
+    def _handle(self, stream: socket.socket, request: Request) -> None:
         try:
             with contextlib.suppress(OSError), stream:
                 stream.settimeout(SOCKET_TIMEOUT_S)
                 try:
-                    self._answer(stream, asked)
+                    self._handler(stream, request)
                 except (ClusterError, TimeoutError) as error:
                     stream.sendall(encode_hello(Refusal(reason=str(error))))
         except Exception:  # noqa: BLE001  # one request fails, and the node continues
             _LOG.exception("Cannot serve a %s request: unexpected error.", self._name)
         finally:
-            self._room.release()
+            self._slots.release()

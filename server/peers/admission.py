@@ -1,10 +1,9 @@
-"""Whether another node is who it says, and belongs here: asked by who dials and by who is dialled.
+"""Admission of peers: checks that another node is the member it claims to be. Both ends of a connection run them.
 
-Who is a member, though this node has not heard of it yet: the members that it knows say so.
-
-Where nodes are known by their keys, a newer node could be anybody whose certificate is in order, such as a machine that
-was removed and still has the authority's key. So whoever is not known here is asked about, and let in when he comes
-again. That takes a moment after each joining, and is needed by a node that was away while others joined.
+In a cluster that identifies nodes by their keys, a valid certificate does not prove membership: a removed machine may
+still have the CA key. So an unknown peer is refused while the known members are asked about it, and is admitted on a
+later attempt if they confirm it. This happens briefly after every join, and on a node that was down while others
+joined.
 """
 
 import threading
@@ -35,77 +34,81 @@ from server.peers.identity import Identity, member_infos
 from server.peers.member_registry import MemberRegistry
 
 Membership: TypeAlias = Literal["member", "stranger", "unclear"]
-"""`unclear`: others are being asked."""
+"""The result of a membership check; `unclear` means that the other members are still being asked."""
 
 NON_MEMBERS_MAX: Final = 100
 
 
 class MembershipVerifier:
-    """`ask` asks a member who belongs to the cluster, and may take a while; raises ClusterError.
+    """Confirms that an unknown peer is a member, by asking the known members; thread-safe and non-blocking.
 
-    All but the asking is for any thread, and answers at once.
+    `query` fetches the member list from one member and raises ClusterError. It may block, so it runs on a background
+    thread.
     """
 
-    def __init__(self, registry: MemberRegistry, ask: Callable[[Address], ClusterInfo]) -> None:
+    def __init__(self, registry: MemberRegistry, query: Callable[[Address], ClusterInfo]) -> None:
         self._registry: Final = registry
-        self._ask: Final = ask
-        self._named: dict[str, NodeId] = {}
-        """By the name of his directory, whom others have named."""
-        self._strangers: Final[dict[str, None]] = {}
-        """Whom nobody knew who was asked last."""
-        self._asking: Final = threading.Lock()
+        self._query: Final = query
+        self._confirmed: dict[str, NodeId] = {}
+        """Node ids by disk id, as the other members reported them in the last query."""
+        self._non_members: Final[dict[str, None]] = {}
+        """Disk ids that no member knew when last asked, oldest first."""
+        self._querying: Final = threading.Lock()
 
     def trusts(self, disk: str) -> bool:
-        """Whether that directory is known to be a member's."""
+        """Return True if the disk id is a member's, according to this node or to the last query of the others."""
         identity = self._registry.identity
         if disk in identity.disks.values():
             return True
-        node = self._named.get(disk)
+        node = self._confirmed.get(disk)
         return node is not None and not identity.has_removed(node)
 
     def membership_of(self, disk: str) -> Membership:
-        """The same; who is not known is asked about, for the next time."""
+        """Classify a disk id without blocking. An unknown one starts a background query, whose result later
+        calls see.
+        """
         if self.trusts(disk):
             return "member"
-        if self._asking.acquire(blocking=False):
-            threading.Thread(target=self._ask_about, args=(disk,), name="vouching", daemon=True).start()
-        return "stranger" if disk in self._strangers else "unclear"
+        if self._querying.acquire(blocking=False):
+            threading.Thread(target=self._verify, args=(disk,), name="vouching", daemon=True).start()
+        return "stranger" if disk in self._non_members else "unclear"
 
-    def _ask_about(self, disk: str) -> None:
-        """All are asked, for one who is behind himself knows no more."""
+    def _verify(self, disk: str) -> None:
+        """Ask all other members about `disk`; one is not enough, since it may have an outdated member list too."""
         try:
-            said, is_alone = [*self._said()], len(self._registry.identity.members) == 1
-            self._named = {member.disk: NodeId(member.node) for founded in said for member in founded.members}
-            self._strangers.pop(disk, None)
-            if (said or is_alone) and not self.trusts(disk):
-                self._strangers[disk] = None
-                if len(self._strangers) > NON_MEMBERS_MAX:
-                    del self._strangers[next(iter(self._strangers))]
+            replies, is_alone = [*self._query_members()], len(self._registry.identity.members) == 1
+            self._confirmed = {member.disk: NodeId(member.node) for info in replies for member in info.members}
+            self._non_members.pop(disk, None)
+            if (replies or is_alone) and not self.trusts(disk):
+                self._non_members[disk] = None
+                if len(self._non_members) > NON_MEMBERS_MAX:
+                    del self._non_members[next(iter(self._non_members))]
         finally:
-            self._asking.release()
+            self._querying.release()
 
-    def _said(self) -> Iterator[ClusterInfo]:
+    def _query_members(self) -> Iterator[ClusterInfo]:
         identity = self._registry.identity
         for node, address in identity.members.items():
             if node != identity.node:
                 try:
-                    founded = self._ask(address)
+                    info = self._query(address)
                 except ClusterError:
                     continue
-                if founded.cluster == identity.cluster:
-                    yield founded
+                if info.cluster == identity.cluster:
+                    yield info
 
 
 def refuse_join(joiner: JoinRequest) -> HelloReply:
-    """Where nobody can join."""
+    """Refuse a join request: the default handler of a node that accepts no new members."""
     return Refusal(reason=f"{joiner.address} cannot join here")
 
 
 class Admission:
-    """Who this node is, and what it objects to in others. Each objection names both sides: both of them read it.
+    """Validates the hellos of other nodes against this node's identity and member list, and builds the replies.
 
-    `join` answers who wants to be a member; `others` says where those are that are linked to this node. Where nodes are
-    known by their keys, `membership_of` says whether the directory with a name like that is a member's.
+    Error texts name both nodes, because both log them. `join` handles join requests, and `others` returns the addresses
+    of the peers connected to this node. In a cluster that identifies nodes by their keys, `membership_of` checks
+    whether a disk id is a member's.
     """
 
     def __init__(
@@ -123,68 +126,72 @@ class Admission:
         self._membership_of: Final = membership_of
 
     def reply(self, hello: Hello, owner: str | None = None) -> HelloReply:
-        """Let in who belongs here, and tell who wants to found a cluster of the one that there is.
+        """Reply to a hello: welcome a member, pass on a join request, or describe the cluster to a bootstrapping node.
 
-        `owner` is whose key was shown, where nodes are known by their keys.
+        `owner` is the disk id derived from the sender's certificate, if nodes are identified by their keys.
         """
         if isinstance(hello, BackupRequest | InvitedJoinRequest):
             raise ClusterError("this cannot be had here")
         if isinstance(hello, LinkRequest):
-            return self._linked(hello.sender, owner)
-        if self._is_unclear(hello.address, owner):
-            return RetryLater(reason=self._asks_about(hello.address))
+            return self._reply_to_link(hello.sender, owner)
+        if self._is_unverified(hello.address, owner):
+            return RetryLater(reason=self._verifying_reason(hello.address))
         if isinstance(hello, BootstrapRequest):
             return self.cluster_info()
         if wrong := protocol_mismatch(hello.protocol, hello.address, self.me.address):
             raise ClusterError(wrong)
         if (removed := self._registry.identity.removed.get(hello.disk)) is not None:
             return Refusal(reason=f"node {removed} was removed; to join again, start with a new directory")
-        Address.parse(hello.address)  # all members read it in the log, and none could go on with what is no address
+        Address.parse(hello.address)  # validate it: an invalid address in the log would stop every member
         return self._join(hello)
 
-    def _linked(self, sender: PeerInfo, owner: str | None) -> HelloReply:
+    def _reply_to_link(self, sender: PeerInfo, owner: str | None) -> HelloReply:
         if self.has_removed(sender):
             return Refusal(reason=f"node {sender.node} was removed from this cluster", is_final=True)
         if objection := self.objection(sender, owner):
             raise ClusterError(objection)
-        if self._is_unclear(sender.address, owner):
-            return Refusal(reason=self._asks_about(sender.address))
+        if self._is_unverified(sender.address, owner):
+            return Refusal(reason=self._verifying_reason(sender.address))
         return Welcome(sender=self.me, others=dict(self._others()))
 
-    def _is_unclear(self, address: str, owner: str | None) -> bool:
-        """Whether others are asked who that is: most often it has just joined, and comes again in a moment.
+    def _is_unverified(self, address: str, owner: str | None) -> bool:
+        """Return True while the other members are being asked about `owner`; raises ClusterError for a non-member.
 
-        Raises ClusterError when it is no member.
+        Usually such a node has just joined, and retries shortly.
         """
-        word = "member" if owner is None else self._membership_of(owner)
-        if word == "stranger":
+        membership = "member" if owner is None else self._membership_of(owner)
+        if membership == "stranger":
             raise ClusterError(
                 f"{address} shows the key of no member; `typed-raft invite {self.me.address}` says how to join"
             )
-        return word == "unclear"
+        return membership == "unclear"
 
-    def _asks_about(self, address: str) -> str:
+    def _verifying_reason(self, address: str) -> str:
         return f"{self.me.address} asks the others whether {address} is a member"
 
     def cluster_info(self) -> ClusterInfo:
-        """Who belongs to this cluster."""
-        who = self._registry.identity
-        return ClusterInfo(cluster=self.me.cluster, members=member_infos(who), configuration=who.configuration)
+        """Return the cluster id and the members, as far as this node knows them."""
+        identity = self._registry.identity
+        return ClusterInfo(
+            cluster=self.me.cluster, members=member_infos(identity), configuration=identity.configuration
+        )
 
     def has_removed(self, other: PeerInfo) -> bool:
-        """Whether `other` was a member once, and is no more."""
+        """Return True if `other` is a former member of this cluster."""
         return other.cluster == self.me.cluster and self._registry.identity.has_removed(NodeId(other.node))
 
     def is_obsolete(self, other: PeerInfo) -> bool:
-        """Whether the cluster has gone on without `other`, or to a version of the data that it does not know."""
+        """Return True if `other` was removed, or does not support the cluster's current data version."""
         return self.has_removed(other) or self._outdated(other) is not None
 
     def _outdated(self, other: PeerInfo) -> str | None:
         return outdated(other.address, other.knows, version_of(self._registry.identity.last_configuration))
 
     def objection(self, other: PeerInfo, owner: str | None = None) -> str | None:
-        """What is wrong with `other`, who has shown the key of `owner`; None when nothing is."""
-        me, who = self.me, self._registry.identity
+        """Return the reason to reject the peer `other`, or None. `owner` is the disk id derived from its
+        certificate.
+        """
+        me, identity = self.me, self._registry.identity
         if wrong := protocol_mismatch(other.protocol, other.address, me.address):
             return wrong
         if other.cluster != me.cluster:
@@ -192,24 +199,27 @@ class Admission:
                 f"{other.address} belongs to cluster {other.cluster[:8]} and {me.address} to {me.cluster[:8]}; "
                 "start one of them with a directory of the other's cluster, or with a new one, to join it"
             )
-        if who.configuration is not None and MEMBERS not in other.features:
+        if identity.configuration is not None and MEMBERS not in other.features:
             return f"{other.address} runs release {other.release}, which knows nothing of members that come; update it"
         if wrong := self._outdated(other):
             return wrong
         if other.node == me.node and other.disk == me.disk and other.process != me.process:
             return duplicate_node_reason(other, me.address)
-        return _identity_mismatch(other, who, owner)
+        return _identity_mismatch(other, identity, owner)
 
 
-def _identity_mismatch(other: PeerInfo, who: Identity, owner: str | None) -> str | None:
-    """What is wrong with the name that a node of this cluster gives; it may be newer than all that is known here."""
+def _identity_mismatch(other: PeerInfo, identity: Identity, owner: str | None) -> str | None:
+    """Return an error text if a peer's node id, disk id and key do not match, or else None.
+
+    A node id newer than the latest configuration known here is accepted.
+    """
     if owner not in {None, other.disk}:
         return f"{other.address} shows the key of another directory than that of node {other.node}"
-    if other.node not in who.disks:
-        if MEMBERS in other.features and int(other.node, 16) >= who.last_configuration.next:
+    if other.node not in identity.disks:
+        if MEMBERS in other.features and int(other.node, 16) >= identity.last_configuration.next:
             return None
         return f"{other.address} says that it is node {other.node}, and this cluster has none of that name"
-    if other.disk != who.disks[NodeId(other.node)]:
+    if other.disk != identity.disks[NodeId(other.node)]:
         return (
             f"{other.address} says that it is node {other.node}, but its directory is not that node's; "
             f"start it with the directory that it had"
@@ -218,7 +228,7 @@ def _identity_mismatch(other: PeerInfo, who: Identity, owner: str | None) -> str
 
 
 def duplicate_node_reason(other: PeerInfo, address: str) -> str:
-    """Two processes have the same directory, or copies of it."""
+    """Return the error text for two processes that run as the same node, from one data directory or copies of it."""
     return (
         f"{other.address} and {address} both run as node {other.node}, so one has a copy of the other's directory; "
         f"stop the one that was copied later, and remove its directory"

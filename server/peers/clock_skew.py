@@ -1,4 +1,4 @@
-"""The clocks of a running node: cluster time for its store, and warnings about wall clocks that differ."""
+"""The clocks of a running node: cluster time for its store, and warnings about clock skew between nodes."""
 
 import threading
 import time
@@ -16,16 +16,18 @@ from util.log_message import LogMessage
 
 SKEW_WARNING_MS: Final = 1000
 SAMPLES: Final = 30
-"""So many times of day are looked at together: what is late on its way makes the other clock seem to be behind."""
+"""Number of clock reports per skew estimate. The largest offset counts, since delay makes a peer's clock seem
+behind.
+"""
 
 
 def wall_ms() -> int:
-    """This machine's wall clock, in milliseconds since 1970."""
+    """Return this machine's wall clock, in milliseconds since 1970."""
     return time.time_ns() // 1_000_000
 
 
 class Timekeeper:
-    """Runs a `ClusterClock` on this machine's clocks, and logs what an operator must know of it; thread-safe."""
+    """Runs a `ClusterClock` on this machine's clocks, and logs steps and loss of agreement; thread-safe."""
 
     def __init__(
         self, me: NodeId, configuration: Configuration, audit: FilteringBoundLogger, log: Callable[[str], None]
@@ -36,7 +38,7 @@ class Timekeeper:
         self._lock: Final = threading.Lock()
         self._time = TimeOfDay(at=Instant(0.0), unix_ms=0, has_majority=False)
         self.tell_store: Callable[[TimeOfDay], None] = lambda _: None
-        """Set before the first update."""
+        """Callback that sends the cluster time to the store actor; must be set before the first `update`."""
 
     def configure(self, configuration: Configuration) -> None:
         """Count the clocks of this configuration's voters from now on."""
@@ -44,7 +46,7 @@ class Timekeeper:
             self._clock.set_voters(_voters(configuration))
 
     def receive(self, peer: NodeId, peer_wall_ms: int, peer_cluster_ms: int) -> None:
-        """Take a peer's report that has just arrived."""
+        """Record the wall clock and cluster time that a peer has just reported."""
         with self._lock:
             self._clock.receive(peer, wall_ms=peer_wall_ms, cluster_ms=peer_cluster_ms, at=now())
         self.update()
@@ -87,26 +89,28 @@ def _voters(configuration: Configuration) -> list[NodeId]:
 
 
 class ClockSkewDetector:
-    """Compares the time of day that other nodes tell with that of this one; `log` is told once where they differ."""
+    """Compares the wall clocks that peers report with the local one, and logs a warning once when one is skewed."""
 
     def __init__(self, audit: FilteringBoundLogger, log: Callable[[str], None]) -> None:
         self._audit: Final = audit
         self._log: Final = log
-        self._told: Final[dict[NodeId, list[int]]] = {}
+        self._samples: Final[dict[NodeId, list[int]]] = {}
         self.ahead_ms: Final[dict[NodeId, int]] = {}
-        """By how much the clocks of other nodes are ahead, where that is more than a second, or less than minus one."""
+        """Milliseconds by which each peer's clock is ahead (negative: behind), for peers with a skew above one
+        second.
+        """
 
-    def heard(self, node: NodeId, theirs_ms: int, ours_ms: int) -> None:
-        """`node` has said what time it was there, and it has come here at `ours_ms`; 0 says nothing."""
+    def sample(self, node: NodeId, theirs_ms: int, ours_ms: int) -> None:
+        """Record the wall clock `theirs_ms` that `node` reported, received at local time `ours_ms`; 0 is ignored."""
         if not theirs_ms:
             return
-        told = self._told.setdefault(node, [])
-        told.append(theirs_ms - ours_ms)
-        if len(told) == SAMPLES:
-            self._judge(node, max(told))
-            told.clear()
+        samples = self._samples.setdefault(node, [])
+        samples.append(theirs_ms - ours_ms)
+        if len(samples) == SAMPLES:
+            self._evaluate(node, max(samples))
+            samples.clear()
 
-    def _judge(self, node: NodeId, ahead_ms: int) -> None:
+    def _evaluate(self, node: NodeId, ahead_ms: int) -> None:
         if abs(ahead_ms) <= SKEW_WARNING_MS:
             self.ahead_ms.pop(node, None)
             return
@@ -119,5 +123,5 @@ class ClockSkewDetector:
 
 
 def describe_skew(node: str, ahead_ms: int) -> str:
-    """The beginning of a sentence, which ends with another node."""
+    """Return a text such as 'The clock of node 0002 is 3.1 s ahead of', which the caller completes."""
     return f"The clock of node {node} is {abs(ahead_ms) / 1000:.1f} s {'ahead of' if ahead_ms > 0 else 'behind'}"

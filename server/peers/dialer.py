@@ -1,4 +1,4 @@
-"""How a node finds another one, and gets a connection to it."""
+"""The dialer: finds a peer's current address, connects to it and performs the handshake."""
 
 import contextlib
 import socket
@@ -16,26 +16,28 @@ from server.peers.admission import Admission
 from server.peers.member_registry import MemberRegistry
 
 CONNECT_TIMEOUT_S: Final = 0.5
-"""A machine that cannot be reached is tried again so soon: then it is soon noticed that it can be."""
+"""TCP connect timeout in seconds. It is short, so that frequent retries notice soon when a machine is back."""
 
 HELLO_TIMEOUT_S: Final = 3.0
-"""Who does not answer within it is tried again later."""
+"""Timeout in seconds for each step of the handshake; after it, the attempt fails and is retried later."""
 
 URGENT_TIMEOUT_S: Final = 1.0
-"""A connection for what is urgent is given up when all is lost on it for so long. Else TCP would try it ever more
-rarely, and the node would be missed for seconds when it can be reached again."""
+"""Maximum time in seconds that data on an urgent connection may stay unacknowledged before it is closed.
+
+Otherwise TCP's retransmission backoff would keep the peer unreachable for seconds after the network has recovered.
+"""
 
 IDLE_TIMEOUT_S: Final = 5.0
-"""Who takes, or says, nothing for so long has gone."""
+"""Time in seconds after which a peer that neither reads nor sends is considered gone."""
 
 
 def connect_to(address: Address) -> socket.socket:
-    """A TCP connection to `address`, whose name is resolved now; raises OSError."""
+    """Resolve `address` and open a TCP connection to it; raises OSError."""
     stream = socket.create_connection((address.host, address.port), timeout=CONNECT_TIMEOUT_S)
     try:
         stream.settimeout(HELLO_TIMEOUT_S)
         if stream.getsockname() == stream.getpeername():
-            raise ConnectionRefusedError("nobody listens there")  # TCP lets a socket that dials meet itself
+            raise ConnectionRefusedError("nobody listens there")  # TCP allows a socket to connect to itself
         stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         stream.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     except OSError:
@@ -45,28 +47,33 @@ def connect_to(address: Address) -> socket.socket:
 
 
 def _set_ack_timeout(seconds: float, stream: socket.socket) -> None:
-    """What is not acknowledged for so long ends the connection."""
+    """Make the connection fail when sent data stays unacknowledged for `seconds` (Linux only)."""
     if sys.platform == "linux":
         stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, int(seconds * 1000))
 
 
 class RefusedError(ClusterError):
-    """Somebody is there, and does not want to speak with this node; `is_final`: nor will anybody else."""
+    """The remote node has replied with a `Refusal`. With `is_final`, this node was removed, and all members
+    refuse it.
+    """
 
-    def __init__(self, sentence: str, *, is_final: bool = False) -> None:
-        super().__init__(sentence)
+    def __init__(self, message: str, *, is_final: bool = False) -> None:
+        super().__init__(message)
         self.is_final: Final = is_final
 
 
 class TlsClient(Protocol):
-    """How to speak with somebody so that nobody else understands it."""
+    """The client side of TLS, with its own way of verifying the server."""
 
     def dial(self, stream: socket.socket) -> socket.socket:
-        """Take a connection over; raises OSError, and ClusterError when it leads to the wrong one."""
+        """Wrap a connected socket in TLS; raises OSError, or ClusterError if the server is not the expected one."""
 
 
 def dial(address: Address, hello: Hello, tls: TlsClient | None) -> tuple[socket.socket, HelloReply]:
-    """Dial `address`, and say who one is; a refusal, like all else that goes wrong, raises ClusterError."""
+    """Connect to `address`, send `hello`, and return the socket and the reply.
+
+    Raises RefusedError for a refusal, and ClusterError for any other failure.
+    """
     stream: socket.socket | None = None
     try:
         stream = connect_to(address)
@@ -77,7 +84,7 @@ def dial(address: Address, hello: Hello, tls: TlsClient | None) -> tuple[socket.
             URGENT_TIMEOUT_S if isinstance(hello, LinkRequest) and hello.lane == "urgent" else IDLE_TIMEOUT_S,
             stream,
         )
-    except (OSError, UnicodeError, ClusterError) as error:  # a name can be none that may be resolved
+    except (OSError, UnicodeError, ClusterError) as error:  # UnicodeError: an invalid host name
         if stream is not None:
             stream.close()
         raise ClusterError(f"{address}: {_reason(error)}") from None
@@ -88,7 +95,7 @@ def dial(address: Address, hello: Hello, tls: TlsClient | None) -> tuple[socket.
 
 
 def _reason(error: Exception) -> str:
-    """What went wrong, as a person would say it."""
+    """Return a short description of a connection error, for the operator."""
     if isinstance(error, TimeoutError):
         return "no answer"
     if isinstance(error, ssl.SSLError):
@@ -97,17 +104,17 @@ def _reason(error: Exception) -> str:
 
 
 def _parse_addresses(others: Mapping[NodeId, str]) -> Iterator[tuple[NodeId, Address]]:
-    """Where nodes are, as somebody else has it; what is no address is passed over."""
+    """Parse the addresses that a peer has reported, skipping invalid ones."""
     for node, address in others.items():
         with contextlib.suppress(ClusterError):
             yield node, Address.parse(address)
 
 
 class Dialer:
-    """Knows where the others are, as far as anybody has said so; any thread may use it.
+    """Opens connections to peers, and tracks the addresses at which they were reported; thread-safe.
 
-    `cluster` says where else to look for those who are not where they were. What has changed is told `registry`, for
-    the next start, when it has proved right. `removed` is called when this node belongs to the cluster no more.
+    `cluster` has fallback addresses for peers that have moved. A new address is saved in `registry`, for the next
+    start, once a connection to it has succeeded. `removed` is called when a peer reports that this node was removed.
     """
 
     def __init__(
@@ -122,31 +129,34 @@ class Dialer:
         self._registry: Final = registry
         self._removed: Final = removed
         self._admission: Final = admission
-        self._elsewhere: Final = tuple(each for each in cluster if str(each) != admission.me.address)
+        self._fallbacks: Final = tuple(each for each in cluster if str(each) != admission.me.address)
         self._known: Final[dict[NodeId, Address]] = {}
-        """Where nodes say themselves that they are."""
-        self._hearsay: Final[dict[NodeId, Address]] = {}
-        """Where others are linked to them."""
-        self._met: Final[dict[str, PeerInfo]] = {}
-        """By node, what it has said of itself when it was linked last."""
+        """The address of each peer, as learned from the peer itself."""
+        self._reported: Final[dict[NodeId, Address]] = {}
+        """The address of each peer, as reported by third nodes that are connected to it."""
+        self._peer_infos: Final[dict[str, PeerInfo]] = {}
+        """Each peer's description of itself from the latest handshake, by node id."""
 
     def learn(self, node: NodeId, address: Address) -> None:
-        """A node has said where it is."""
+        """Record an address that `node` itself has advertised or replied from."""
         self._known[node] = address
 
     def understands(self, node: str, feature: str) -> bool:
-        """Whether a node that was linked has said so."""
-        met = self._met.get(node)
-        return met is not None and feature in met.features
+        """Return True if `node` listed `feature` in its latest handshake."""
+        peer_info = self._peer_infos.get(node)
+        return peer_info is not None and feature in peer_info.features
 
-    def met(self, node: NodeId) -> PeerInfo | None:
-        """What a node has said of itself when it was linked last."""
-        return self._met.get(node)
+    def peer_info(self, node: NodeId) -> PeerInfo | None:
+        """Return the node's description of itself from the latest handshake, or None if there was none."""
+        return self._peer_infos.get(node)
 
     def link(self, node: NodeId, lane: Lane) -> socket.socket:
-        """A connection that takes messages for `node`; raises ClusterError, which says what is wrong where it was."""
+        """Open a connection for messages to `node`, trying each candidate address.
+
+        If all fail, raises the ClusterError of the first, most likely address.
+        """
         failed: ClusterError | None = None
-        for address in self._places(node):
+        for address in self._candidates(node):
             try:
                 stream, reply = dial(address, LinkRequest(sender=self._admission.me, to=node, lane=lane), self._tls)
             except ClusterError as error:
@@ -162,22 +172,24 @@ class Dialer:
             failed = failed or ClusterError(f"{address}: {objection}")
         raise failed or ClusterError("nobody has said where it is")
 
-    def _places(self, node: NodeId) -> tuple[Address, ...]:
-        """Where to look for a node, the likeliest first."""
-        known = (each.get(node) for each in (self._known, self._registry.identity.members, self._hearsay))
-        return tuple(dict.fromkeys((*filter(None, known), *self._elsewhere)))
+    def _candidates(self, node: NodeId) -> tuple[Address, ...]:
+        """Return the addresses at which to look for `node`, the most likely first."""
+        known = (each.get(node) for each in (self._known, self._registry.identity.members, self._reported))
+        return tuple(dict.fromkeys((*filter(None, known), *self._fallbacks)))
 
     def _owner(self, stream: socket.socket) -> str | None:
-        """Whose certificate was shown, where nodes are known by their keys."""
+        """Return the disk id derived from the peer's certificate, if nodes are identified by their keys."""
         return None if self._tls is None else self._tls.owner(stream)
 
     def _objection(self, node: NodeId, address: Address, reply: HelloReply, owner: str | None) -> str | None:
-        """Why who has answered is not the one that was looked for; where he is, is worth knowing all the same."""
+        """Return an error text unless `reply` is a valid welcome from `node`. Any valid member's address is
+        recorded.
+        """
         if not isinstance(reply, Welcome):
             return "it answers something else than it was asked"
         if objection := self._admission.objection(reply.sender, owner):
             return objection
         self.learn(reply.sender.node, address)
-        self._hearsay.update(_parse_addresses(reply.others))
-        self._met[reply.sender.node] = reply.sender
+        self._reported.update(_parse_addresses(reply.others))
+        self._peer_infos[reply.sender.node] = reply.sender
         return None if reply.sender.node == node else f"node {reply.sender.node} is there, and not {node}"

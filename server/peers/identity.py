@@ -1,16 +1,17 @@
-"""Who a node is, for good: its cluster, its name in it, and who else belongs to it; kept in `DIR/node.json`.
+"""A node's permanent identity (cluster id, node id and member list), stored in `DIR/node.json`.
 
 ```
 {"format":1,"disk":"c1...","cluster":"5f...","node":"0002",
  "members":[{"node":"0001","disk":"07...","address":"db1:7001"}, ... all nodes of the cluster, this one, too]}
 ```
 
-`disk` is given at random at the first start; until the node belongs to a cluster, the file has nothing else. It is
-always replaced as a whole, so that after a crash there is the one before or the one behind.
+`disk` is the id of the data directory, generated at the first start. Until the node belongs to a cluster, the file has
+nothing else. The file is replaced atomically, so a crash leaves either the old or the new content.
 
-Once members have changed, `configuration` is the latest that is known to be committed, as the log has it
-(`messages.members`); `member_infos` says where each was reached last. `removed` has the disks of those that were members,
-each with its name: none of them ever is again. While `begun` is false, the node has promised nothing.
+After a membership change, `configuration` is the latest one known to be committed, in the form of the log
+(`messages.members`), and `members` has the address at which each was last reached. `removed` maps the disk ids of
+former members to their node ids; these can never rejoin. While `begun` is false, the node has not voted or acknowledged
+any entry.
 """
 
 import secrets
@@ -22,8 +23,7 @@ from typing import Final
 import msgspec
 
 from messages.ids import NodeId
-from messages.members import Configuration, at_version
-from messages.members import Member as member  # noqa: N813  # the other one is that of first frames
+from messages.members import Configuration, Member, at_version
 from server.net.address import Address
 from server.net.errors import ClusterError
 from server.net.hello import MemberInfo
@@ -32,19 +32,19 @@ from storage.schema import PRIVATE, sync
 
 FILE: Final = "node.json"
 FORMAT: Final = 2
-"""Of files with a configuration; those without one have format 1, and every release reads them."""
+"""Format of a `node.json` that has a configuration. A file without one has format 1, which every release can read."""
 
 REMOVED_MAX: Final = 1000
-"""So many directories that were removed are remembered."""
+"""Maximum number of removed members whose disk ids are remembered."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Identity:
-    """Who a node is, for good, and who else belongs to its cluster as far as it knows.
+    """A node's permanent identity, and the members of its cluster as far as it knows them.
 
-    `member_infos` are all nodes of the cluster, this one included, each with the address under which it was last known.
-    `disks` says which directory belongs to which of them. `configuration` is None while they are the founders.
-    `removed` says of directories whose they were, as far as this node has seen them go.
+    `members` maps all nodes, including this one, to their last known addresses, and `disks` to their disk ids.
+    `configuration` is None until the initial configuration changes. `removed` maps disk ids to the node ids of the
+    former members whose removal this node has seen.
     """
 
     cluster: str
@@ -56,27 +56,32 @@ class Identity:
 
     @property
     def last_configuration(self) -> Configuration:
-        """The latest that is known to be committed: that of the founding, if there was no other."""
+        """The latest configuration known to be committed; that of the initial members if it has never changed."""
         if self.configuration is not None:
             return self.configuration
         members = tuple(
-            member(node=node, disk=self.disks[node], address=str(address)) for node, address in self.members.items()
+            Member(node=node, disk=self.disks[node], address=str(address)) for node, address in self.members.items()
         )
         return Configuration(members=members, next=len(members) + 1)
 
     def at_version(self, version: int) -> "Identity":
-        """The same node, in a cluster whose data are of that version, if that is newer."""
+        """Return this identity with the cluster's data version raised to `version`, if that is newer."""
         known = self.last_configuration
         raised = at_version(known, version)
         return self if raised is known else replace(self, configuration=raised)
 
     def has_removed(self, node: NodeId) -> bool:
-        """Whether there was a member of that name; of who is newer than what is known here, nobody can say that."""
+        """Return True if `node` is a former member. An id newer than the known configuration does not count as
+        removed.
+        """
         known = self.last_configuration
         return node not in self.members and int(node, 16) < known.next
 
     def with_configuration(self, configuration: Configuration) -> "Identity":
-        """The same node, in a cluster of other members; who has said lately where he is stays there."""
+        """Return this identity with the members of `configuration`.
+
+        A member keeps its last known address unless the configuration changes its address.
+        """
         before = {each.node: each.address for each in self.last_configuration.members}
         addresses = {
             each.node: self.members[each.node]
@@ -100,19 +105,19 @@ class _File(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     removed: dict[str, NodeId] = {}
     begun: bool = True
     joins: bool = False
-    """It was to become a member of a cluster that there is, and belongs to none yet."""
+    """True if the node has started to join an existing cluster, and is not a member yet."""
 
 
 class IdentityFile:
-    """The file `node.json` in the directory of one node; whatever is wrong with it raises ClusterError."""
+    """Reads and writes `node.json` in a node's data directory; all failures raise ClusterError."""
 
     def __init__(self, directory: Path, disk: str | None = None) -> None:
-        """A new directory is called `disk`, if it is not to have a name by chance."""
+        """Create the file if it is missing. A new directory gets the id `disk`, or a random one."""
         self.directory: Final = directory
         self.disk: Final = self._disk(disk or secrets.token_hex(16))
 
     def _disk(self, disk: str) -> str:
-        """What tells this directory from all others; it is durable before anybody hears of it."""
+        """Return the stored disk id, or else store `disk` as the id: it must be durable before any peer learns it."""
         if (known := self._read()) is not None:
             return known.disk
         try:
@@ -124,39 +129,39 @@ class IdentityFile:
         return disk
 
     def identity(self) -> Identity | None:
-        """Who this node is; None before its cluster is founded."""
+        """Return the stored identity, or None if the node belongs to no cluster yet."""
         known = self._read()
         if known is None or not known.cluster:
             return None
-        who = identity_of(known.cluster, known.disk, known.members, known.configuration)
-        return None if who is None else replace(who, removed=known.removed)
+        identity = identity_of(known.cluster, known.disk, known.members, known.configuration)
+        return None if identity is None else replace(identity, removed=known.removed)
 
     @property
     def has_begun(self) -> bool:
-        """Whether the node may have promised anything, so that its log must be there."""
+        """True if the node may have voted or acknowledged entries, so that its Raft log must exist."""
         known = self._read()
         return known is not None and bool(known.cluster) and known.begun
 
     def mark_joining(self) -> None:
-        """Return when it is durable that this directory is to join a cluster; from now on, it founds none."""
+        """Record durably that this directory is joining a cluster, so that a restart cannot bootstrap a new one."""
         self._write(_File(format=1, disk=self.disk, joins=True))
 
     @property
     def is_joining(self) -> bool:
-        """Whether it was, and belongs to none yet."""
+        """True if the node has started to join a cluster, and is not a member yet."""
         known = self._read()
         return known is not None and known.joins
 
-    def save(self, who: Identity, *, has_begun: bool = True) -> None:
-        """Return when `who` is durable."""
+    def save(self, identity: Identity, *, has_begun: bool = True) -> None:
+        """Write the identity to `node.json`, and return once it is durable."""
         content = _File(
-            format=1 if who.configuration is None else FORMAT,
+            format=1 if identity.configuration is None else FORMAT,
             disk=self.disk,
-            cluster=who.cluster,
-            node=who.node,
-            members=member_infos(who),
-            configuration=who.configuration,
-            removed=dict(who.removed),
+            cluster=identity.cluster,
+            node=identity.node,
+            members=member_infos(identity),
+            configuration=identity.configuration,
+            removed=dict(identity.removed),
             begun=has_begun,
         )
         self._write(content)
@@ -187,7 +192,7 @@ class IdentityFile:
 def identity_of(
     cluster: str, disk: str, known: tuple[MemberInfo, ...], configuration: Configuration | None = None
 ) -> Identity | None:
-    """Who the one of the `known` members is that has `disk`; None when nobody has it."""
+    """Build the identity of the member in `known` whose disk id is `disk`; returns None if there is none."""
     me = next((each.node for each in known if each.disk == disk), None)
     if me is None:
         return None
@@ -200,8 +205,9 @@ def identity_of(
     )
 
 
-def member_infos(who: Identity) -> tuple[MemberInfo, ...]:
-    """All nodes of a cluster, as files and first frames have them."""
+def member_infos(identity: Identity) -> tuple[MemberInfo, ...]:
+    """Return all members in the form that `node.json` and handshakes use."""
     return tuple(
-        MemberInfo(node=node, disk=who.disks[node], address=str(address)) for node, address in who.members.items()
+        MemberInfo(node=node, disk=identity.disks[node], address=str(address))
+        for node, address in identity.members.items()
     )

@@ -1,4 +1,4 @@
-"""What other nodes send: the connections that they have dialled, on the core's thread."""
+"""Inbound peer connections, read on the core thread: their handshakes, and the messages that other nodes send."""
 
 import contextlib
 import socket
@@ -31,97 +31,103 @@ from server.peers.dialer import HELLO_TIMEOUT_S, IDLE_TIMEOUT_S
 from util.log_message import LogMessage
 
 TLS_RECORDS_PER_POLL: Final = 16
-"""TLS gives 16 kB at a time; so it is read as fast as a connection without it, and messages overtake no more often."""
+"""Maximum number of TLS reads per connection and poll.
+
+One read yields at most 16 kB. With this many, a TLS connection is drained as fast as a plain one, so messages on
+different connections are reordered no more often.
+"""
 
 RESTART_TIMEOUT_S: Final = 1.0
-"""A process that says nothing for so long has ended, when another one speaks for its node at its address: a machine
-that was switched off has closed no connection."""
+"""Seconds of silence after which a peer's process counts as ended, if a new one connects with its id and address.
+
+This is needed because a machine that lost power has not closed its connections.
+"""
 
 LOGGED_REFUSALS_MAX: Final = 100
-"""So many different refusals are told to people."""
+"""Maximum number of distinct refusal reasons that are logged."""
 
 WorkerRequest: TypeAlias = BackupRequest | InvitedJoinRequest
-"""Who says this has no certificate, and needs none."""
+"""Hellos that are served on a worker thread. Their senders need no certificate."""
 
 
 class InboundConnection:
-    """A connection that another node has dialled; who it is, is known behind its first frame."""
+    """A connection opened by another node. `sender` is None until its hello has been accepted."""
 
-    __slots__ = ("first", "frames", "heard", "lane", "sender", "stream")
+    __slots__ = ("frames", "hello_reader", "lane", "last_active", "sender", "stream")
 
     def __init__(self, stream: socket.socket, at: Instant, bytes_max: int) -> None:
         self.stream: Final = stream
-        self.heard = at
-        self.first: Final = HelloReader()
+        self.last_active = at
+        self.hello_reader: Final = HelloReader()
         self.frames: Final = FrameReader(bytes_max)
         self.sender: PeerInfo | None = None
         self.lane = ""
 
 
 class HelloHandler(Protocol):
-    """Who knows what to answer to a first frame."""
+    """The component that decides the reply to a hello."""
 
     def reply(self, hello: Hello, owner: str | None = None) -> HelloReply:
-        """What to answer; raises ClusterError for a refusal. `owner` is whose key was shown, where that is known."""
+        """Return the reply, or raise ClusterError to refuse. `owner` is the disk id from the certificate, if known."""
 
 
 class InboundConnections:
-    """Takes frames from other nodes, and refuses those who do not belong here.
+    """All inbound peer connections: replies to their hellos, refuses non-members, and collects the received frames.
 
-    `heard` is told where a node is that has just linked itself to this one. With TLS, `owner` says whose certificate
-    somebody has shown (`Tls.owner`).
+    `on_linked` is called with the id and address of a peer that has just connected. With TLS, `owner` returns the disk
+    id derived from a connection's certificate (`Tls.owner`).
     """
 
     def __init__(
         self,
         *,
-        host: HelloHandler,
+        handler: HelloHandler,
         poller: Poller,
         bytes_max: int,
-        heard: Callable[[NodeId, Address], None],
+        on_linked: Callable[[NodeId, Address], None],
         audit: FilteringBoundLogger,
         log: Callable[[str], None],
         owner: Callable[[socket.socket], str | None] = lambda _: None,
     ) -> None:
-        self._host: Final = host
+        self._handler: Final = handler
         self._owner: Final = owner
         self._poller: Final = poller
         self._bytes_max: Final = bytes_max
-        self._heard: Final = heard
+        self._on_linked: Final = on_linked
         self._audit: Final = audit
         self._log: Final = log
         self._by_fd: Final[dict[int, InboundConnection]] = {}
         self._buffer: Final = bytearray(SLICE_BYTES)
         self._view: Final = memoryview(self._buffer)
         self._refusals: Final[set[str]] = set()
-        self.visit: Callable[[socket.socket, WorkerRequest], None] | None = None
-        """Takes over the connection of one who comes for something that takes longer."""
-        self.taken: list[bytes] = []
-        """The payloads of whole frames, in order of arrival."""
+        self.on_request: Callable[[socket.socket, WorkerRequest], None] | None = None
+        """Callback that takes over the connection of a slow request: a backup, or a join by invitation."""
+        self.payloads: list[bytes] = []
+        """The payloads of the complete frames received, in order of arrival."""
 
     @property
     def linked(self) -> dict[NodeId, str]:
-        """Who has linked himself, and where he says that he is."""
+        """The advertised address of each peer that has an inbound connection."""
         return {NodeId(each.sender.node): each.sender.address for each in self._by_fd.values() if each.sender}
 
-    def dismiss(self, is_unwanted: Callable[[PeerInfo], bool]) -> None:
-        """Let go of those that cannot belong to the cluster any more; they come again, and hear why."""
+    def disconnect(self, is_unwanted: Callable[[PeerInfo], bool]) -> None:
+        """Close the connections of peers that match `is_unwanted`; they learn the reason when they reconnect."""
         for connection in tuple(self._by_fd.values()):
             if connection.sender is not None and is_unwanted(connection.sender):
                 self._drop(connection)
 
-    def take(self, stream: socket.socket, data: bytes, at: Instant) -> None:
-        """Take over a connection that began with `data`."""
+    def add(self, stream: socket.socket, data: bytes, at: Instant) -> None:
+        """Take over a connection whose first bytes, `data`, have already been read."""
         connection = self._by_fd[stream.fileno()] = InboundConnection(stream, at, self._bytes_max)
         self._poller.register(stream.fileno(), READ)
         self._receive(connection, data)
 
-    def look(self, fd: int, at: Instant) -> bool:
-        """Take what a connection holds, up to a slice; False when it is none of these."""
+    def read(self, fd: int, at: Instant) -> bool:
+        """Read at most one slice from the connection `fd`; returns False if `fd` is not an inbound peer connection."""
         connection = self._by_fd.get(fd)
         if connection is None:
             return False
-        connection.heard = at
+        connection.last_active = at
         for _ in range(TLS_RECORDS_PER_POLL if isinstance(connection.stream, ssl.SSLSocket) else 1):
             try:
                 size = connection.stream.recv_into(self._buffer)
@@ -136,61 +142,61 @@ class InboundConnections:
         return True
 
     def sweep(self, at: Instant) -> None:
-        """Let go of those that were not heard for long: they have dialled anew, or will."""
+        """Close connections that have been silent for too long; their peers have reconnected or will do so."""
         for connection in tuple(self._by_fd.values()):
-            if at - connection.heard > HELLO_TIMEOUT_S + IDLE_TIMEOUT_S:
+            if at - connection.last_active > HELLO_TIMEOUT_S + IDLE_TIMEOUT_S:
                 self._drop(connection)
 
     def close(self) -> None:
-        """Let go of all."""
+        """Close all inbound peer connections."""
         for connection in tuple(self._by_fd.values()):
             self._drop(connection)
 
     def _receive(self, connection: InboundConnection, data: bytes) -> None:
         try:
             if connection.sender is not None:
-                self.taken.extend(filter(None, connection.frames.receive(data)))
-            elif (payload := connection.first.receive(data)) is not None:
-                self._greet(connection, payload)
+                self.payloads.extend(filter(None, connection.frames.receive(data)))
+            elif (payload := connection.hello_reader.receive(data)) is not None:
+                self._handle_hello(connection, payload)
         except (ClusterError, FrameError) as error:
             self._refuse(connection, str(error))
 
-    def _greet(self, connection: InboundConnection, payload: bytes) -> None:
-        """Answer a first frame; raises ClusterError."""
+    def _handle_hello(self, connection: InboundConnection, payload: bytes) -> None:
+        """Reply to a complete hello, or hand the connection to a worker; raises ClusterError to refuse it."""
         hello = decode_hello(payload)
-        if isinstance(hello, WorkerRequest) and self.visit is not None:
-            self._let_go(connection)
-            self.visit(connection.stream, hello)
+        if isinstance(hello, WorkerRequest) and self.on_request is not None:
+            self._detach(connection)
+            self.on_request(connection.stream, hello)
             return
-        reply = self._host.reply(hello, self._owner(connection.stream))
+        reply = self._handler.reply(hello, self._owner(connection.stream))
         if isinstance(hello, LinkRequest) and isinstance(reply, Welcome):
             self._link(connection, hello, reply.sender.node)
-        self._answer(connection, reply)
+        self._send_reply(connection, reply)
         if connection.sender is None:
-            self._drop(connection)  # who asks, or looks for another node, knows now who is here
+            self._drop(connection)  # not a link to this node: the reply is all that the sender needs
 
     def _link(self, connection: InboundConnection, hello: LinkRequest, me: NodeId) -> None:
         sender, address = hello.sender, Address.parse(hello.sender.address)
-        if objection := self._twin(sender, connection.heard):
+        if objection := self._duplicate_process(sender, connection.last_active):
             raise ClusterError(objection)
         if hello.to == me:
             self._replace(sender, hello.lane)
             connection.sender, connection.lane = sender, hello.lane
         if sender.node != me:
-            self._heard(sender.node, address)
+            self._on_linked(sender.node, address)
 
     def _replace(self, sender: PeerInfo, lane: str) -> None:
-        """Who links himself anew has lost the connection that he had."""
+        """Close the peer's earlier connection on this lane: a peer reconnects only after it has lost that one."""
         for other in tuple(self._by_fd.values()):
             if other.sender is not None and other.sender.node == sender.node and other.lane == lane:
                 self._drop(other)
 
-    def _twin(self, sender: PeerInfo, at: Instant) -> str | None:
-        """What is wrong when another process is linked under the same name, and still there."""
+    def _duplicate_process(self, sender: PeerInfo, at: Instant) -> str | None:
+        """Return an error text if another process is connected with the same node id and is still active."""
         for other in self._by_fd.values():
             known = other.sender
             if known is not None and known.node == sender.node and known.process != sender.process:
-                if at - other.heard >= (RESTART_TIMEOUT_S if known.address == sender.address else IDLE_TIMEOUT_S):
+                if at - other.last_active >= (RESTART_TIMEOUT_S if known.address == sender.address else IDLE_TIMEOUT_S):
                     continue
                 if known.address == sender.address:
                     return f"connections of node {sender.node}'s earlier process are still open"
@@ -198,30 +204,30 @@ class InboundConnections:
         return None
 
     def _refuse(self, connection: InboundConnection, reason: str) -> None:
-        who = connection.sender.node if connection.sender is not None else remote_address(connection.stream)
-        self._answer(connection, Refusal(reason=reason))
+        origin = connection.sender.node if connection.sender is not None else remote_address(connection.stream)
+        self._send_reply(connection, Refusal(reason=reason))
         self._drop(connection)
-        self.log_refusal(who, reason)
+        self.log_refusal(origin, reason)
 
-    def log_refusal(self, who: str, reason: str) -> None:
-        """Tell people, but each reason once."""
+    def log_refusal(self, origin: str, reason: str) -> None:
+        """Log a refused connection, once per distinct reason."""
         if reason not in self._refusals and len(self._refusals) < LOGGED_REFUSALS_MAX:
             self._refusals.add(reason)
-            self._audit.warning("link.refused", peer=who, reason=reason)
-            text = f"A connection from {who} was refused: {reason}."
-            self._log(LogMessage("warning", "peer.refused", text, peer=who, reason=reason))
+            self._audit.warning("link.refused", peer=origin, reason=reason)
+            text = f"A connection from {origin} was refused: {reason}."
+            self._log(LogMessage("warning", "peer.refused", text, peer=origin, reason=reason))
 
-    def _answer(self, connection: InboundConnection, reply: HelloReply) -> None:
-        """A socket from which nothing was sent yet takes this at once; whoever has gone is noticed soon enough."""
+    def _send_reply(self, connection: InboundConnection, reply: HelloReply) -> None:
+        """Send a reply without buffering: an unused socket accepts it whole. A lost connection is noticed later."""
         with contextlib.suppress(OSError):
             connection.stream.send(encode_hello(reply))
 
     def _drop(self, connection: InboundConnection) -> None:
-        if self._let_go(connection):
+        if self._detach(connection):
             connection.stream.close()
 
-    def _let_go(self, connection: InboundConnection) -> bool:
-        """Whether it was still there."""
+    def _detach(self, connection: InboundConnection) -> bool:
+        """Stop polling a connection without closing it; returns False if it was already detached."""
         fd = connection.stream.fileno()
         if self._by_fd.pop(fd, None) is None:
             return False

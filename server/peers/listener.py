@@ -1,4 +1,4 @@
-"""The one port of a node: who connects is a client or another node, and all that comes is taken by one poll."""
+"""A node's single TCP port, shared by clients and peers, and the poll loop that reads from both."""
 
 import socket
 from collections.abc import Callable
@@ -18,21 +18,25 @@ from server.net.tls_handshake import FailedHandshake, TlsHandshaker
 from server.peers.inbound import HelloHandler, InboundConnections
 
 SWEEP_S: Final = 1.0
-"""How often what has a time limit is looked at."""
+"""Interval in seconds at which connection timeouts are checked."""
 
 _READY_MAX: Final = 32
-"""So many descriptors are seen to at once, of which all clients are one; room for them is made with each poll."""
+"""Maximum number of ready descriptors per poll; all clients count as one. Each poll allocates an array of this size."""
 
 
 class Listener:
-    """Used by one thread, but for `wake`; what has come is in `arrivals.taken` and `clients.events`."""
+    """Polls the listening socket, peers and clients, and collects their input in `inbound.payloads` and
+    `clients.events`.
+
+    Only `wake` may be called from other threads.
+    """
 
     def __init__(
         self,
         listener: socket.socket,
         *,
-        host: HelloHandler,
-        heard: Callable[[NodeId, Address], None],
+        handler: HelloHandler,
+        on_linked: Callable[[NodeId, Address], None],
         frame_bytes_max: int,
         limits: ClientLimits,
         tls: Tls | None,
@@ -43,59 +47,59 @@ class Listener:
         self._waker: Final = Waker()
         self.wake: Final = self._waker.wake
         self.inbound: Final = InboundConnections(
-            host=host,
+            handler=handler,
             poller=self._poller,
             bytes_max=frame_bytes_max,
-            heard=heard,
+            on_linked=on_linked,
             audit=audit,
             log=log,
             owner=(lambda _: None) if tls is None else tls.owner,
         )
-        self.clients: Final = ClientConnections(limits=limits, hand_over=self.inbound.take, audit=audit)
+        self.clients: Final = ClientConnections(limits=limits, hand_over=self.inbound.add, audit=audit)
         self._handshakes: Final = None if tls is None else TlsHandshaker(tls.accepting, self._waker.wake)
-        enter = self.clients.take if self._handshakes is None else self._handshakes.take
-        self._acceptor: Final = Acceptor(listener, self._poller, enter, audit)
+        on_accept = self.clients.add if self._handshakes is None else self._handshakes.add
+        self._acceptor: Final = Acceptor(listener, self._poller, on_accept, audit)
         self._waker_fd: Final = self._waker.fileno()
         self._clients_fd: Final = self.clients.poller.fileno()
         self._poller.register(self._waker_fd, READ)
         self._poller.register(self._clients_fd, READ)
         self._sweep_at = now()
 
-    def take(self, timeout_s: float) -> bool:
-        """Take what has come, up to a bound; whether there was anything.
+    def poll(self, timeout_s: float) -> bool:
+        """Wait at most `timeout_s`, and read a bounded amount of input; returns True if any is ready for delivery.
 
-        Other nodes are looked after first, and clients behind them, not too many at once.
+        Only a limited number of clients is read per call, so that they cannot starve the peers.
         """
-        ready = self._poller.poll(0 if self.clients.events or self.inbound.taken else timeout_s, _READY_MAX)
+        ready = self._poller.poll(0 if self.clients.events or self.inbound.payloads else timeout_s, _READY_MAX)
         at = now()
         for fd, _ in ready:
             if fd == self._waker_fd:
-                self._waker.rest()
-                self._enter(at)
+                self._waker.drain()
+                self._adopt_handshaken(at)
             elif fd == self._clients_fd:
-                self.clients.look(at)
-            elif not self.inbound.look(fd, at):
-                self._acceptor.look(at)
+                self.clients.poll(at)
+            elif not self.inbound.read(fd, at):
+                self._acceptor.accept_ready(at)
         if at >= self._sweep_at:
             self._sweep(at)
-        return bool(self.inbound.taken or self.clients.events)
+        return bool(self.inbound.payloads or self.clients.events)
 
-    def _enter(self, at: Instant) -> None:
-        """Take over those with whom all can be said safely now."""
-        for each in () if self._handshakes is None else self._handshakes.done():
+    def _adopt_handshaken(self, at: Instant) -> None:
+        """Register the connections whose TLS handshake has succeeded, and log those that have failed."""
+        for each in () if self._handshakes is None else self._handshakes.finished():
             if isinstance(each, FailedHandshake):
                 self.inbound.log_refusal(each.origin, each.reason)
             else:
-                self.clients.take(each, at)
+                self.clients.add(each, at)
 
     def _sweep(self, at: Instant) -> None:
         self._sweep_at = Instant(at + SWEEP_S)
-        self._acceptor.open()
+        self._acceptor.resume()
         self.inbound.sweep(at)
         self.clients.sweep(at)
 
     def close(self) -> None:
-        """Let go of everything but the listener."""
+        """Close all connections and pollers. The listening socket stays open."""
         if self._handshakes is not None:
             self._handshakes.close()
         self.inbound.close()

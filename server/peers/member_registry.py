@@ -1,4 +1,4 @@
-"""Who belongs to the cluster, and where each was reached last: kept up to date while a node runs."""
+"""The member registry: the current members and their last known addresses, updated while a node runs."""
 
 import threading
 from collections.abc import Callable
@@ -14,9 +14,9 @@ from server.peers.identity import Identity
 
 
 class MemberRegistry:
-    """Any thread may use it; `save` is told what is to be there at the next start, on a thread that may wait for that.
+    """Thread-safe holder of the node's current `Identity`. Changes are passed to `save`, on a thread that may block.
 
-    It is no more than with what a node begins, so nothing depends on its being written.
+    The saved copy is only the starting point for the next start, so a failed write is ignored.
     """
 
     def __init__(self, identity: Identity, save: Callable[[Identity], None]) -> None:
@@ -27,18 +27,18 @@ class MemberRegistry:
 
     @property
     def identity(self) -> Identity:
-        """What is known now, and will not be taken back."""
+        """The current identity. Its configuration is committed, and is never rolled back."""
         return self._identity
 
     def configure(self, configuration: Configuration) -> None:
-        """The log says who belongs, and that is committed."""
+        """Adopt a committed configuration from the Raft log, and save it in the background."""
         with self._lock:
             before, self._identity = self._identity, self._identity.with_configuration(configuration)
         if self._identity != before:
             threading.Thread(target=self._write, name="node.json", daemon=True).start()
 
     def update_address(self, node: NodeId, address: Address) -> None:
-        """A node was reached there."""
+        """Record the address at which a member was reached, and save it if it has changed."""
         with self._lock:
             members = self._identity.members
             if members.get(node, address) == address:

@@ -1,11 +1,12 @@
-"""The way around a cut: where one node does not reach another, but a third reaches both, messages go by that one.
+"""Relaying around a partial partition: if two nodes cannot reach each other, messages go through a third that can.
 
-Without it, a node that only the leader cannot reach would serve nobody: the others hear the leader, so they elect no
-other one. Each node tells the others several times a second whom it hears, and what it was told of that. So who sends
-knows whether he is heard, also when a connection stays open and nothing passes.
+Without it, a node that is cut off from the leader alone could serve no clients: the others still reach the leader, so
+they elect no new one. Several times a second, each node reports to the others which nodes it receives from, and what
+those have reported. So a sender knows whether its messages arrive, even if a connection stays open and carries nothing.
 
-Between nodes that both name the feature `detours` in their first frames, a frame may begin with one of two bytes, with
-which no message begins: `REPORT_PREFIX`, before such a telling, and `RELAY_PREFIX`, before the name of a node and a message for it.
+Between nodes that both list the feature `detours` in their hellos, a frame may begin with one of two bytes with which
+no message begins: `REPORT_PREFIX` before a reachability report, and `RELAY_PREFIX` before a node id and a message for
+that node.
 """
 
 from collections.abc import Iterable, Mapping
@@ -21,13 +22,17 @@ REPORT_PREFIX: Final = b"\x01"
 RELAY_PREFIX: Final = b"\x02"
 REPORT_INTERVAL_S: Final = 0.1
 REPORT_TIMEOUT_S: Final = 0.4
-"""Who has told nothing for so long is not heard."""
+"""Seconds without a reachability report after which a peer counts as not directly reachable."""
 
 _Milliseconds: TypeAlias = Annotated[int, msgspec.Meta(ge=-(2**53), le=2**53)]
 
 
 class ReachabilityReport(msgspec.Struct, frozen=True, kw_only=True):
-    """Whom `node` hears, and whom those hear, as they have told it."""
+    """A node's periodic report of connectivity, and of its clocks.
+
+    `hears` maps the sender, and each peer that it receives reports from, to the nodes that this one receives reports
+    from.
+    """
 
     node: WireNodeId
     hears: dict[WireNodeId, tuple[WireNodeId, ...]]
@@ -42,70 +47,72 @@ _encode: Final = msgspec.json.Encoder().encode
 
 
 def wrap_relayed(node: NodeId, payload: bytes) -> bytes:
-    """A message for `node`, as it is given to another one."""
+    """Wrap a message so that the peer that receives it forwards it to `node`."""
     return RELAY_PREFIX + node.encode("ascii") + payload
 
 
 def unwrap_relayed(payload: bytes) -> tuple[NodeId, bytes]:
-    """For whom a payload is that begins with `RELAY_PREFIX`, and the message."""
+    """Split a payload that begins with `RELAY_PREFIX` into the destination's node id and the message."""
     return NodeId(payload[1:5].decode("ascii", "replace")), payload[5:]
 
 
 class RelayRouter:
-    """Knows who hears whom; one thread may use `take`, and one `look`."""
+    """Chooses relays from the peers' reachability reports. One thread may call `receive`, and another `update`."""
 
     def __init__(self, me: NodeId, others: Iterable[NodeId]) -> None:
         self._me: Final = me
-        self._told: dict[NodeId, tuple[Instant, ReachabilityReport] | None] = dict.fromkeys(others)
-        self.by: Mapping[NodeId, NodeId] = {}
-        """Who is not reached, and by whom he is."""
-        self.silent: frozenset[NodeId] = frozenset()
-        """Those of whom nobody hears anything, as far as is known here."""
+        self._reports: dict[NodeId, tuple[Instant, ReachabilityReport] | None] = dict.fromkeys(others)
+        self.via: Mapping[NodeId, NodeId] = {}
+        """The relay to use for each peer that is not directly reachable."""
+        self.unreachable: frozenset[NodeId] = frozenset()
+        """Peers from which no node receives reports, as far as this node knows."""
 
     def replace(self, others: Iterable[NodeId]) -> None:
-        """These are the others from now on."""
-        self._told = {node: self._told.get(node) for node in others}
+        """Set the peers after a membership change, keeping the reports of those that remain."""
+        self._reports = {node: self._reports.get(node) for node in others}
 
-    def take(self, payload: bytes, at: Instant) -> ReachabilityReport | None:
-        """Another node has told whom it hears; what nobody could have told is dropped."""
+    def receive(self, payload: bytes, at: Instant) -> ReachabilityReport | None:
+        """Store and return a peer's report; returns None for a malformed one, or one from an unknown node."""
         try:
-            sight = _decode(payload[1:])
+            report = _decode(payload[1:])
         except (msgspec.DecodeError, UnicodeDecodeError):
             return None
-        if sight.node not in self._told:
+        if report.node not in self._reports:
             return None
-        self._told[NodeId(sight.node)] = at, sight
-        return sight
+        self._reports[NodeId(report.node)] = at, report
+        return report
 
-    def look(self, at: Instant, unix_ms: int = 0, cluster_ms: int = 0) -> bytes:
-        """Find out who is to be reached by whom, and what to tell the others, which includes this node's clocks."""
+    def update(self, at: Instant, unix_ms: int = 0, cluster_ms: int = 0) -> bytes:
+        """Recompute `via` and `unreachable`, and return this node's own encoded report, which includes its clocks."""
         heard = {
-            node: told[1] for node, told in self._told.items() if told is not None and at - told[0] <= REPORT_TIMEOUT_S
+            node: entry[1]
+            for node, entry in self._reports.items()
+            if entry is not None and at - entry[0] <= REPORT_TIMEOUT_S
         }
-        hears = {node: sight.hears.get(node, ()) for node, sight in heard.items()} | {self._me: tuple(heard)}
-        known = {other: told for sight in heard.values() for other, told in sight.hears.items()} | hears
-        self.by = {node: by for node in self._told if (by := self._detour(node, known)) is not None}
-        self.silent = frozenset(self._told).difference(heard, *known.values())
+        hears = {node: report.hears.get(node, ()) for node, report in heard.items()} | {self._me: tuple(heard)}
+        known = {other: entry for report in heard.values() for other, entry in report.hears.items()} | hears
+        self.via = {node: via for node in self._reports if (via := self._choose_relay(node, known)) is not None}
+        self.unreachable = frozenset(self._reports).difference(heard, *known.values())
         return REPORT_PREFIX + _encode(
             ReachabilityReport(node=self._me, hears=hears, unix_ms=unix_ms, cluster_ms=cluster_ms)
         )
 
-    def _detour(self, node: NodeId, known: Mapping[NodeId, tuple[NodeId, ...]]) -> NodeId | None:
-        """Who is to pass on what is for `node`; None when that one is reached, or nobody reaches him.
+    def _choose_relay(self, node: NodeId, known: Mapping[NodeId, tuple[NodeId, ...]]) -> NodeId | None:
+        """Return the relay for messages to `node`; None if it is reachable directly, or through no peer.
 
-        Where packets are lost one way, TCP soon carries nothing the other way, either: so nodes that hear each other
-        are better than one that only hears.
+        Paths that work in both directions are preferred: when packets are lost in one direction, TCP soon stalls in the
+        other too.
         """
 
         def is_heard(one: NodeId, other: NodeId) -> bool:
             return one in known.get(other, ())
 
-        def speak(one: NodeId, other: NodeId) -> bool:
+        def is_mutual(one: NodeId, other: NodeId) -> bool:
             return is_heard(one, other) and is_heard(other, one)
 
-        if node not in known or speak(self._me, node):
+        if node not in known or is_mutual(self._me, node):
             return None
-        by = next((by for by in self._told if speak(self._me, by) and speak(by, node)), None)
-        if by is not None or is_heard(self._me, node):
-            return by
-        return next((by for by in self._told if is_heard(self._me, by) and is_heard(by, node)), None)
+        via = next((via for via in self._reports if is_mutual(self._me, via) and is_mutual(via, node)), None)
+        if via is not None or is_heard(self._me, node):
+            return via
+        return next((via for via in self._reports if is_heard(self._me, via) and is_heard(via, node)), None)

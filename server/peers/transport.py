@@ -1,4 +1,4 @@
-"""The network of a node: one port for the other nodes and for its clients, read on the core's thread."""
+"""A node's TCP transport: sends messages to peers, and reads peers and clients from one port on the core thread."""
 
 import secrets
 import socket
@@ -59,19 +59,20 @@ from util.version import VERSION
 
 TCP: Final = Framing(frame_bytes_max=64 * 1024 * 1024)
 URGENT_BYTES_MAX: Final = 64 * 1024
-"""What is larger goes by the other connection."""
+"""Maximum size in bytes of a message on the urgent connection; larger ones use the bulk connection."""
 
 QUEUE_BYTES_MAX: Final[Mapping[Lane, int]] = {"urgent": 4 * 1024 * 1024, "bulk": 32 * 1024 * 1024}
-"""So much may wait for each connection to another node, and one frame more."""
+"""Maximum bytes queued for each outbound connection, by lane; one frame may exceed it."""
 
 
 class Network:
-    """The core's `Intake`, and the port `Datagrams` between nodes; its `connections` are the port to clients.
+    """The network of a server node: the core thread's `Intake`, and the `Datagrams` port for messages to peers.
 
-    `address` is what others are told, `listener` is bound and listens, `cluster` says where to look for nodes that are
-    not where they were, and `save` is told when they have moved, or changed (`IdentityFile.save`). `log` is given sentences
-    for people, each once. `join` answers who wants to be a member, and `removed` is called when this node is none any
-    more. Set `read` and `clients`, then `start`.
+    `connections` is the port to clients. `address` is the advertised address, and `listener` the listening socket.
+    `cluster` has fallback addresses for peers that have moved. `save` persists changed members and addresses
+    (`IdentityFile.save`). `log` receives messages for the operator, without repetitions. `join` handles join requests,
+    and `removed` is called when this node has been removed from the cluster. Set `read` and `clients`, then call
+    `start`.
     """
 
     def __init__(
@@ -87,7 +88,7 @@ class Network:
         save: Callable[[Identity], None] = lambda _: None,
         tls: Tls | None = None,
         framing: Framing = TCP,
-        limits: ClientLimits = ClientLimits(),  # noqa: B008  # it cannot be changed
+        limits: ClientLimits = ClientLimits(),  # noqa: B008 # immutable
         join: Callable[[JoinRequest], HelloReply] | None = None,
         removed: Callable[[], None] = lambda: None,
     ) -> None:
@@ -98,7 +99,7 @@ class Network:
         self._audit: Final = audit
         self._frame_bytes_max: Final = framing.frame_bytes_max
         self.registry: Final = MemberRegistry(identity, save)
-        verifier = MembershipVerifier(self.registry, self._founded_at)
+        verifier = MembershipVerifier(self.registry, self._query_cluster_info)
         self.admission: Final = Admission(
             self.registry, _own_peer_info(identity, address), join or refuse_join, self._linked, verifier.membership_of
         )
@@ -107,8 +108,8 @@ class Network:
             tls.trusts = verifier.trusts
         self._listener: Final = Listener(
             listener,
-            host=self.admission,
-            heard=self._has_come,
+            handler=self.admission,
+            on_linked=self._on_peer_linked,
             frame_bytes_max=framing.frame_bytes_max,
             limits=limits,
             tls=tls,
@@ -126,13 +127,16 @@ class Network:
         self.timekeeper: Final = Timekeeper(identity.node, identity.last_configuration, audit, log)
         self._is_started = False
         self.advertised: Mapping[NodeId, str] = {identity.node: str(address)}
-        """Where nodes have said that they are since this one began."""
+        """The addresses that nodes have advertised in their hellos since this process started."""
         self._link_to(identity.members)
         self._is_closed: Final = threading.Event()
-        self._sights: Final = threading.Thread(target=self._tell_sights, name="sights", daemon=True)
+        self._reporter: Final = threading.Thread(target=self._send_reports, name="sights", daemon=True)
 
     def _link_to(self, nodes: Iterable[NodeId]) -> None:
-        """Have connections to these, too, and to nobody who was removed; other threads use what is there."""
+        """Add outbound links to `nodes`, and stop those to removed members.
+
+        The mapping is replaced rather than changed, because other threads read it.
+        """
         before = self._links
         others = [node for node in {**before["urgent"], **dict.fromkeys(nodes)} if self._is_other(node)]
         self._links = {
@@ -141,23 +145,23 @@ class Network:
         self._router.replace(others)
         for lane, links in before.items():
             for link in (link for node, link in links.items() if node not in self._links[lane]):
-                link.end()
+                link.stop()
 
     def _is_other(self, node: NodeId) -> bool:
         return node != self._me and not self.registry.identity.has_removed(node)
 
     def _linked(self) -> Mapping[NodeId, str]:
-        """Where those are that have linked themselves to this node."""
+        """Return the advertised address of each peer that has an inbound connection."""
         return self._listener.inbound.linked
 
     def configure(self, configuration: Configuration) -> None:
-        """These are the members, for good."""
+        """Apply a committed configuration: connect to new members, and disconnect removed or outdated ones."""
         self.registry.configure(configuration)
         self._link_to(self.registry.identity.members)
-        self._listener.inbound.dismiss(self.admission.is_obsolete)
+        self._listener.inbound.disconnect(self.admission.is_obsolete)
 
     def _link(self, node: NodeId, lane: Lane) -> OutboundLink:
-        """Only one of both connections tells people that a node is gone."""
+        """Create one outbound link. Only the urgent lane writes to the operator's log, so an outage is logged once."""
         link = OutboundLink(
             node=node,
             lane=lane,
@@ -165,29 +169,29 @@ class Network:
             bytes_max=QUEUE_BYTES_MAX[lane],
             audit=self._audit,
             log=self._log if lane == "urgent" else lambda _: None,
-            renewed=lambda since: self._renew(node, since) if lane == "urgent" else None,
+            on_reconnect=lambda since: self._reconnect_bulk(node, since) if lane == "urgent" else None,
         )
         if self._is_started:
             link.start()
         return link
 
-    def _renew(self, node: NodeId, since: float) -> None:
-        """What is urgent notices first that a way was cut, and that it is there again."""
+    def _reconnect_bulk(self, node: NodeId, since: float) -> None:
+        """Reconnect the bulk lane after the urgent lane has: that one is the first to notice an outage and its end."""
         if (link := self._links["bulk"].get(node)) is not None:
-            link.renew(since)
+            link.reconnect_if_older(since)
 
     def start(self) -> None:
-        """Begin to dial the others."""
+        """Start connecting to the peers and sending reachability reports."""
         self._is_started = True
         for link in self._all_links():
             link.start()
-        self._sights.start()
+        self._reporter.start()
 
     def close(self) -> None:
-        """Let go of everything but the listener; for tests, a node just exits."""
+        """Close everything except the listening socket. Only tests need this; a node simply exits."""
         self._is_closed.set()
-        if self._sights.is_alive():
-            self._sights.join()
+        if self._reporter.is_alive():
+            self._reporter.join()
         for link in self._all_links():
             link.close()
         self._listener.close()
@@ -195,8 +199,8 @@ class Network:
     def _all_links(self) -> tuple[OutboundLink, ...]:
         return tuple(link for links in self._links.values() for link in links.values())
 
-    def _founded_at(self, address: Address) -> ClusterInfo:
-        """Who belongs to the cluster, as another member knows it; raises ClusterError."""
+    def _query_cluster_info(self, address: Address) -> ClusterInfo:
+        """Fetch the member list from the member at `address`; raises ClusterError."""
         me = self.admission.me
         stream, reply = dial(address, BootstrapRequest(disk=me.disk, address=me.address, cluster=()), self._tls)
         stream.close()
@@ -209,36 +213,36 @@ class Network:
         back_up: Callable[[socket.socket, BackupRequest], None],
         welcome: Callable[[socket.socket, InvitedJoinRequest], None],
     ) -> None:
-        """Let these take over the connections of those who want a backup, and of those who were invited."""
+        """Set the handlers that take over connections with a backup request, or with a join by invitation."""
 
-        def visit(stream: socket.socket, asked: WorkerRequest) -> None:
-            if isinstance(asked, BackupRequest):
-                back_up(stream, asked)
+        def on_request(stream: socket.socket, request: WorkerRequest) -> None:
+            if isinstance(request, BackupRequest):
+                back_up(stream, request)
             else:
-                welcome(stream, asked)
+                welcome(stream, request)
 
-        self._listener.inbound.visit = visit
+        self._listener.inbound.on_request = on_request
 
     def refused(self, who: str, reason: str) -> None:
-        """Tell people whom this node has refused, and why, each once; on the core's thread."""
+        """Log that a connection from the address `who` was refused, once per reason. Call it on the core thread."""
         self._listener.inbound.log_refusal(who, reason)
 
     def linked(self) -> Mapping[NodeId, bool]:
-        """Of each other node, whether there is a connection to it; for who watches."""
+        """Return for each peer whether its urgent outbound connection is up, for monitoring."""
         return {node: link.is_up for node, link in self._links["urgent"].items()}
 
     def met(self) -> Mapping[NodeId, PeerInfo]:
-        """What the other nodes have said of themselves that there is a connection to, and this one."""
-        linked = (self._dialer.met(node) for node, is_up in self.linked().items() if is_up)
+        """Return the handshake information of this node, and of each peer that it is connected to."""
+        linked = (self._dialer.peer_info(node) for node, is_up in self.linked().items() if is_up)
         return {NodeId(each.node): each for each in (self.admission.me, *linked) if each is not None}
 
     def silent(self) -> Collection[NodeId]:
-        """Of whom nothing is heard now, neither here nor by those that are heard."""
-        unheard = self._router.silent
+        """Return the peers that are unreachable, both from this node and from the peers that it reaches."""
+        unreachable = self._router.unreachable
         return tuple(
             node
             for node, is_up in self.linked().items()
-            if (node in unheard if self._dialer.understands(node, RELAY_FEATURE) else not is_up)
+            if (node in unreachable if self._dialer.understands(node, RELAY_FEATURE) else not is_up)
         )
 
     def send(self, message: Outbound, /) -> None:
@@ -248,7 +252,7 @@ class Network:
         self.transmit(message, stamp)
 
     def transmit(self, message: Outbound, stamp: int) -> None:
-        """Send a message that was stamped already; what cannot leave, or wait, is lost."""
+        """Send a message that already has its logical timestamp; it is dropped if it can be neither sent nor queued."""
         attaches = self._dialer.understands(message.dst, ATTACHMENTS)
         size = long_characters(message) if attaches else 0
         if size > URGENT_BYTES_MAX:
@@ -258,24 +262,24 @@ class Network:
         if not self._fits(payload, message):
             return
         links = self._lane(payload, is_snapshot=isinstance(message, InstallSnapshot))
-        if message.dst == NOBODY or self._router.by:
+        if message.dst == NOBODY or self._router.via:
             for node in links if message.dst == NOBODY else (NodeId(message.dst),):
                 self._send(links, node, payload)
         elif (link := links.get(NodeId(message.dst))) is not None:
             link.send(frame(payload))
 
     def _send_large(self, message: Outbound, stamp: int, size: int) -> None:
-        """Let the thread of a connection write what is large, so that nobody waits for it."""
+        """Queue a large message to be encoded on the bulk link's thread, so that the caller is not delayed."""
         node = NodeId(message.dst)
-        by = self._router.by.get(node)
+        via = self._router.via.get(node)
 
         def write() -> bytes:
             payload = framed(message, stamp)
             if not self._fits(payload, message):
                 return b""
-            return frame(payload if by is None else wrap_relayed(node, payload))
+            return frame(payload if via is None else wrap_relayed(node, payload))
 
-        link = self._links["bulk"].get(node if by is None else by)
+        link = self._links["bulk"].get(node if via is None else via)
         if link is not None:
             link.send_large(size, write)
 
@@ -286,34 +290,38 @@ class Network:
         return False
 
     def _lane(self, payload: bytes, *, is_snapshot: bool = False) -> Mapping[NodeId, OutboundLink]:
-        """The connections for a message: what is large, or has time, delays nothing else."""
+        """Return the links to use for `payload`: bulk for large messages and snapshots, so that they delay no
+        others.
+        """
         return self._links["urgent" if len(payload) <= URGENT_BYTES_MAX and not is_snapshot else "bulk"]
 
     def _send(self, links: Mapping[NodeId, OutboundLink], node: NodeId, payload: bytes) -> None:
-        """Send a message to a node, or to the one that reaches it."""
-        by = self._router.by.get(node)
-        link = links.get(node if by is None else by)
+        """Send `payload` to `node`, directly or through its relay."""
+        via = self._router.via.get(node)
+        link = links.get(node if via is None else via)
         if link is not None:
-            link.send(frame(payload if by is None else wrap_relayed(node, payload)))
+            link.send(frame(payload if via is None else wrap_relayed(node, payload)))
 
-    def _tell_sights(self) -> None:
-        """Tell the others whom this node hears, as long as it runs."""
+    def _send_reports(self) -> None:
+        """Send this node's reachability report to its peers periodically, until the network is closed."""
         while not self._is_closed.wait(REPORT_INTERVAL_S):
-            sight = frame(self._router.look(now(), *self.timekeeper.update()))
+            report = frame(self._router.update(now(), *self.timekeeper.update()))
             for node, link in self._links["urgent"].items():
                 if self._dialer.understands(node, RELAY_FEATURE):
-                    link.send(sight)
+                    link.send(report)
 
     def look(self) -> bool:
-        """Take what has come, up to a bound, and do not wait; whether there was anything."""
-        return self._listener.take(0)
+        """Read a bounded amount of input without blocking; returns True if any is ready for `deliver`."""
+        return self._listener.poll(0)
 
     def wait(self) -> bool:
-        """Wait until something comes, somebody calls `wake`, or a time limit may have passed."""
-        return self._listener.take(SWEEP_S)
+        """Block until input arrives, `wake` is called, or timeouts are due; returns True if there is input to
+        deliver.
+        """
+        return self._listener.poll(SWEEP_S)
 
     def deliver(self) -> None:
-        """Tell the readers what was taken, other nodes first."""
+        """Deliver the input that was read: first peer messages to `read`, then client events to the gateway."""
         if payloads := tuple(self._messages()):
             assert self.read is not None, "the core has a reader"
             stamps = tuple(map(stamp_of, payloads))
@@ -325,32 +333,32 @@ class Network:
             self.clients.tell(Traffic(events=events, at=now()))
 
     def _messages(self) -> Iterator[bytes]:
-        """What was taken for this node; the rest is passed on, or tells whom others hear."""
-        for payload in self._listener.inbound.taken:
+        """Yield the received messages for this node; forward relayed ones, and process reachability reports."""
+        for payload in self._listener.inbound.payloads:
             if payload.startswith(REPORT_PREFIX):
-                if (sight := self._router.take(payload, now())) is not None:
-                    self.clocks.heard(sight.node, sight.unix_ms, wall_ms())
-                    self.timekeeper.receive(sight.node, sight.unix_ms, sight.cluster_ms)
+                if (report := self._router.receive(payload, now())) is not None:
+                    self.clocks.sample(report.node, report.unix_ms, wall_ms())
+                    self.timekeeper.receive(report.node, report.unix_ms, report.cluster_ms)
             elif payload.startswith(RELAY_PREFIX):
                 node, message = unwrap_relayed(payload)
                 if (link := self._lane(message).get(node)) is not None:
                     link.send(frame(message))
             else:
                 yield payload
-        self._listener.inbound.taken.clear()
+        self._listener.inbound.payloads.clear()
 
-    def _has_come(self, node: NodeId, address: Address) -> None:
-        """Who links himself to this node can be reached now, and says where."""
+    def _on_peer_linked(self, node: NodeId, address: Address) -> None:
+        """Record the address of a peer that has just connected, and dial it at once, since it is evidently up."""
         self._dialer.learn(node, address)
         self.advertised = {**self.advertised, node: str(address)}
         if node not in self._links["urgent"]:
             self._link_to((node,))
         for links in self._links.values():
-            links[node].hurry()
+            links[node].dial_now()
 
 
 def _own_peer_info(identity: Identity, address: Address) -> PeerInfo:
-    """What this process says of itself."""
+    """Build this process's description of itself for handshakes, with a new random process id."""
     return PeerInfo(
         features=(ATTACHMENTS, RELAY_FEATURE, MEMBERS),
         release=VERSION,

@@ -1,7 +1,7 @@
-"""The authority that a cluster makes for itself: its certificate, those of nodes, and whose key each of them shows.
+"""The cluster's own certificate authority (CA): keys, the CA certificate, node certificates, and proof of a key.
 
-A directory is named after its key (`disk_of`), and the log has the names of all members' directories. So nodes know a
-member by its key: whoever has the authority's key besides can make certificates, but none that is a member's.
+A node's disk id is a hash of its public key (`disk_of`), and the Raft log has the disk ids of all members. So members
+are identified by their keys: the CA key suffices to issue certificates, but not to impersonate a member.
 """
 
 import hashlib
@@ -22,7 +22,7 @@ from server.net.tls import ENCRYPTED
 
 CA_VALIDITY: Final = timedelta(days=20 * 365)
 BACKDATING: Final = timedelta(hours=1)
-"""Certificates count from so long ago: the clocks of machines differ."""
+"""Time by which certificates are backdated, to tolerate clock skew between machines."""
 
 DISK_DIGITS: Final = 32
 
@@ -31,22 +31,22 @@ _PEM: Final = serialization.Encoding.PEM
 
 
 def new_key() -> bytes:
-    """A private key, as files have it."""
+    """Generate a P-256 private key, as unencrypted PEM."""
     return ec.generate_private_key(ec.SECP256R1()).private_bytes(
         _PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
     )
 
 
 def disk_of(key: bytes) -> str:
-    """The name of the directory that has this private key."""
+    """Return the disk id of the node that has this private key: a hash of the public key."""
     return _disk_id(_private(key).public_key())
 
 
 def owner_of(certificate: bytes) -> str:
-    """The name of the directory whose key somebody has shown, by his certificate in DER; raises ClusterError."""
+    """Return the disk id derived from the public key in a DER certificate; raises ClusterError."""
     try:
         return _disk_id(x509.load_der_x509_certificate(certificate).public_key())
-    except Exception:  # noqa: BLE001  # strangers send anything, and this node goes on
+    except Exception:  # noqa: BLE001 # untrusted input must not stop the node
         raise ClusterError("its certificate cannot be read") from None
 
 
@@ -56,7 +56,7 @@ def _disk_id(key: CertificatePublicKeyTypes) -> str:
 
 
 def _private(key: bytes) -> ec.EllipticCurvePrivateKey:
-    """Raises ClusterError, for files can be damaged, or somebody else's."""
+    """Parse a PEM private key; raises ClusterError if it is damaged, encrypted or not an elliptic-curve key."""
     try:
         found = serialization.load_pem_private_key(key, None)
     except TypeError:  # raised for a missing password
@@ -68,11 +68,11 @@ def _private(key: bytes) -> ec.EllipticCurvePrivateKey:
     return found
 
 
-# --- who asks shows that it has a key ---------------------------------------------------------------------------------
+# --- Proof of possession of a key -------------------------------------------------------------------------------------
 
 
 def proof_of(key: bytes) -> str:
-    """A request for a certificate (RFC 2986): only who has the key can make it."""
+    """Create a certificate signing request (RFC 2986), whose signature proves possession of `key`."""
     return (
         x509.CertificateSigningRequestBuilder()
         .subject_name(x509.Name([]))
@@ -83,22 +83,22 @@ def proof_of(key: bytes) -> str:
 
 
 def verify_proof(proof: str) -> str:
-    """The name of the directory that has made a proof; raises ClusterError."""
+    """Verify a proof from `proof_of`, and return the disk id of its key; raises ClusterError."""
     try:
         request = x509.load_pem_x509_csr(proof.encode())
         disk = _disk_id(request.public_key()) if request.is_signature_valid else ""
-    except Exception:  # noqa: BLE001  # as above
+    except Exception:  # noqa: BLE001 # untrusted input must not stop the node
         disk = ""
     if not disk:
         raise ClusterError("it does not show that it has a key")
     return disk
 
 
-# --- certificates -----------------------------------------------------------------------------------------------------
+# --- Certificates -----------------------------------------------------------------------------------------------------
 
 
 def new_authority(key: bytes) -> bytes:
-    """The certificate of the authority that has `key`."""
+    """Create the self-signed CA certificate for the private key `key`, as PEM."""
     private, name = _private(key), _common_name("Typed Raft")
     return (
         _certificate_builder(name, name, private.public_key(), CA_VALIDITY)
@@ -111,16 +111,18 @@ def new_authority(key: bytes) -> bytes:
 
 
 def fingerprint(authority: bytes) -> str:
-    """That of a certificate, as `openssl x509 -fingerprint -sha256` has it, without colons; raises ClusterError."""
+    """Return a certificate's fingerprint, like `openssl x509 -fingerprint -sha256` without colons; raises
+    ClusterError.
+    """
     return _certificate(authority).fingerprint(hashes.SHA256()).hex()
 
 
 def sign_certificate(
     key: bytes, hosts: Iterable[str], validity: timedelta, authority: bytes, authority_key: bytes
 ) -> bytes:
-    """A certificate for the node that has `key`, and is reached under any of `hosts`.
+    """Issue a certificate for the node that has `key`, valid for all of `hosts`.
 
-    Raises ClusterError when the two files of the authority do not belong together.
+    Raises ClusterError if the CA's certificate and key do not match.
     """
     issuer, private, signer = _certificate(authority), _private(key), _private(authority_key)
     if issuer.public_key() != signer.public_key():
@@ -140,7 +142,10 @@ def sign_certificate(
 
 
 def is_current(certificate: bytes, hosts: Iterable[str], validity: timedelta, authority: bytes) -> bool:
-    """Whether a node's certificate is still the right one: a third of its time is left for trouble with a new one."""
+    """Return True if a node's certificate needs no renewal: it has the right CA and hosts, and is not about to expire.
+
+    Renewal is due when a third of the validity remains, which leaves time to fix a renewal that fails.
+    """
     try:
         known, issuer = _certificate(certificate), _certificate(authority)
         named = known.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
@@ -184,7 +189,9 @@ def _host(host: str) -> x509.GeneralName:
 
 
 def key_usage(*, signs: bool) -> x509.KeyUsage:
-    """An authority signs certificates, and a node what it says."""
+    """Return the key usage extension: signing certificates for a CA (`signs`), or else signing handshakes for a
+    node.
+    """
     return x509.KeyUsage(
         digital_signature=not signs,
         content_commitment=False,

@@ -1,4 +1,4 @@
-"""Certificates are renewed while a node runs: by itself, or by whoever replaces the files of `--tls`."""
+"""Certificate renewal and reload in a running node, for its own certificates and for replaced `--tls` files."""
 
 import threading
 import time
@@ -14,9 +14,10 @@ CHECK_INTERVAL_S: Final = 60.0
 
 
 class CertificateReloader:
-    """Looks now and then whether there are new files in `folder`; `renew` makes them, where it is time for that.
+    """Periodically reloads the TLS files in `folder` if they have changed, after calling `renew` to reissue them if
+    due.
 
-    Connections that are open stay as they are. Files that are of no use are told of once, and the old ones go on.
+    Open connections are unaffected. Invalid files are logged once, and the previous certificate stays in use.
     """
 
     def __init__(
@@ -27,21 +28,21 @@ class CertificateReloader:
         self._log: Final = log
         self._renew: Final = renew
         self._seen = self._stamps()
-        self._trouble = ""
-        """What was wrong at the last look."""
-        self._told: Final[set[str]] = set()
+        self._last_error = ""
+        """The error of the previous check; empty if it succeeded."""
+        self._logged: Final[set[str]] = set()
 
     def start(self, every_s: float = CHECK_INTERVAL_S) -> None:
-        """Go on until the process ends."""
+        """Start a daemon thread that checks the files every `every_s` seconds."""
         threading.Thread(target=self._run, args=(every_s,), name="certificates", daemon=True).start()
 
     def _run(self, every_s: float) -> Never:
         while True:
             time.sleep(every_s)
-            self.look()
+            self.check()
 
-    def look(self) -> None:
-        """Once. Who replaces several files is given the time until the next look."""
+    def check(self) -> None:
+        """Renew and reload once. An error is logged only if it repeats, since the files may be halfway replaced."""
         try:
             self._renew()
             stamps = self._stamps()
@@ -50,23 +51,23 @@ class CertificateReloader:
                 self._seen = stamps
                 text = f"Reloaded {self._files[1]}: new connections use the new certificate."
                 self._log(LogMessage("info", "certificate.reloaded", text, path=self._files[1]))
-            self._trouble = ""
-            self._told.clear()
+            self._last_error = ""
+            self._logged.clear()
         except ClusterError as error:
             self._failed(str(error))
         except Exception as error:  # noqa: BLE001  # it is logged, and the next check tries again
             self._failed(f"Cannot reload the certificate: {error!r}.")
 
     def _failed(self, reason: str) -> None:
-        """Log a reason once, when two checks in a row have met it."""
-        if reason == self._trouble and reason not in self._told:
-            self._told.add(reason)
+        """Log an error once, when two consecutive checks have failed with it."""
+        if reason == self._last_error and reason not in self._logged:
+            self._logged.add(reason)
             text = f"{reason} The previous certificate stays in use."
             self._log(LogMessage("error", "certificate.reload_failed", text, reason=reason))
-        self._trouble = reason
+        self._last_error = reason
 
     def _stamps(self) -> tuple[object, ...]:
-        """What changes when a file is replaced."""
+        """Return each file's modification time and inode, to detect a replacement; empty if one is missing."""
         try:
             return tuple((found.st_mtime_ns, found.st_ino) for found in (each.stat() for each in self._files))
         except OSError:

@@ -1,13 +1,13 @@
-"""The folder `secure` of a node whose cluster has an authority of its own: keys, certificates, and clients' password.
+"""The `secure` folder of a node whose cluster has its own CA: keys, certificates and the client password.
 
-| File | What it is |
+| File | Content |
 |---|---|
-| `authority.pem`, `authority.key` | the cluster's authority, the same at all members: each of them can invite others |
-| `node.key` | this node's key, after which its directory is named (`server.security.ca`) |
-| `node.pem` | its certificate, which it signs itself, and renews while it runs |
-| `password` | clients must give it: the last that the command line has named, or one that was drawn by chance |
+| `authority.pem`, `authority.key` | the cluster's CA; all members have both, so that each can invite new nodes |
+| `node.key` | this node's private key, from which its disk id is derived (`server.security.ca`) |
+| `node.pem` | this node's certificate, which it issues itself and renews while it runs |
+| `password` | the client password: the last one given on the command line, or else a random one |
 
-With it, the folder is a directory for `--tls` of the commands that ask nodes.
+The folder can be passed as `--tls` to the commands that connect to a node.
 """
 
 import secrets
@@ -27,7 +27,7 @@ from storage.atomic_file import MODE_PRIVATE, MODE_PUBLIC, write_atomically
 from storage.schema import PRIVATE, sync
 
 LOOPBACK_NAMES: Final = ("localhost", "127.0.0.1", "::1")
-"""So clients of the same machine find a node, too."""
+"""Host names added to every node certificate, so that clients on the same machine can verify it."""
 
 
 T = TypeVar("T")
@@ -35,7 +35,7 @@ T = TypeVar("T")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterSecrets:
-    """What all members have, and newcomers get: the authority's certificate and key, and clients' password."""
+    """The secrets that all members share and an invited node receives: CA certificate, CA key and client password."""
 
     authority: bytes
     authority_key: bytes
@@ -43,16 +43,16 @@ class ClusterSecrets:
 
 
 class Credentials:
-    """The files of one node, in `folder`; whatever is wrong with them raises ClusterError."""
+    """Reads and writes one node's keys, certificates and password in `folder`; all failures raise ClusterError."""
 
     def __init__(self, folder: Path, validity: timedelta, names: tuple[str, ...] = ()) -> None:
-        """Its certificates are good for as long as `validity`, also where clients call it by one of `names`."""
+        """Use `folder`. Certificates are issued for the period `validity`, with `names` as additional host names."""
         self.folder: Final = folder
         self.validity: Final = validity
         self._names: Final = names
 
     def ensure_key(self) -> None:
-        """Have a key of its own: it is made when there is none."""
+        """Create the folder and the node's private key, unless the key exists."""
         if not (self.folder / KEY).exists():
             try:
                 for each in (self.folder.parent, self.folder):
@@ -60,59 +60,61 @@ class Credentials:
                     sync(each.parent)
             except OSError as error:
                 raise ClusterError(f"{self.folder} cannot be made: {error.strerror}.") from None
-            self._keep(KEY, new_key())
+            self._write(KEY, new_key())
 
     @property
     def disk(self) -> str:
-        """What the node's directory is called, after its key."""
-        return self._of(KEY, disk_of)
+        """The node's disk id, derived from its key."""
+        return self._parse(KEY, disk_of)
 
     @property
     def proof(self) -> str:
-        """What only this node can say of itself."""
-        return self._of(KEY, proof_of)
+        """A certificate signing request that proves possession of the node's key."""
+        return self._parse(KEY, proof_of)
 
     @property
     def fingerprint(self) -> str:
-        """That of the authority."""
-        return self._of(CA_CERTIFICATE, fingerprint)
+        """The SHA-256 fingerprint of the CA certificate, in hexadecimal."""
+        return self._parse(CA_CERTIFICATE, fingerprint)
 
     @property
     def has_secrets(self) -> bool:
-        """Whether this node has what all members have."""
+        """True once the node has stored the cluster's CA and password."""
         return (self.folder / CA_CERTIFICATE).exists()
 
     @property
     def cluster_secrets(self) -> ClusterSecrets:
-        """What newcomers get."""
+        """The CA certificate, CA key and client password, to send to an invited node."""
         return ClusterSecrets(
             authority=self._read(CA_CERTIFICATE), authority_key=self._read(CA_KEY), password=self.password
         )
 
     @property
     def password(self) -> bytes:
-        """What clients must give."""
+        """The password that clients must authenticate with."""
         return read_password(self.folder / PASSWORD_FILE)
 
     def create_secrets(self, password: bytes | None) -> None:
-        """Be the first of a cluster: make what is not there yet. Without a `password`, one is drawn by chance."""
+        """Create the CA and the password of a new cluster, unless they exist. Without `password`, generate a random
+        one.
+        """
         if not self.has_secrets:
             key = new_key()
-            word = password or secrets.token_hex(32).encode()
-            self.store_secrets(ClusterSecrets(authority=new_authority(key), authority_key=key, password=word))
+            password = password or secrets.token_hex(32).encode()
+            self.store_secrets(ClusterSecrets(authority=new_authority(key), authority_key=key, password=password))
 
     def store_secrets(self, cluster_secrets: ClusterSecrets) -> None:
-        """Keep what all members have; `authority.pem` comes last, so who has that has all."""
+        """Store the cluster's secrets. `authority.pem` is written last, so its presence means that all are stored."""
         self.store_password(cluster_secrets.password)
-        self._keep(CA_KEY, cluster_secrets.authority_key)
-        self._keep(CA_CERTIFICATE, cluster_secrets.authority, MODE_PUBLIC)
+        self._write(CA_KEY, cluster_secrets.authority_key)
+        self._write(CA_CERTIFICATE, cluster_secrets.authority, MODE_PUBLIC)
 
     def store_password(self, password: bytes) -> None:
-        """Clients must give this from now on, and newcomers get it."""
-        self._keep(PASSWORD_FILE, password + b"\n")
+        """Store the password that clients must use from now on, and that invited nodes receive."""
+        self._write(PASSWORD_FILE, password + b"\n")
 
     def discard_secrets(self) -> None:
-        """The node belongs to its cluster no more: what all members have goes, and it has a password for itself."""
+        """Delete the CA key and replace the password with a random one, after the node was removed from its cluster."""
         try:
             (self.folder / CA_KEY).unlink(missing_ok=True)
         except OSError as error:
@@ -120,23 +122,23 @@ class Credentials:
         self.store_password(secrets.token_hex(32).encode())
 
     def renew(self, address: Address) -> bool:
-        """Sign a new certificate for the node at `address`, if the one that is there will not do; whether it did."""
+        """Issue a certificate for the node at `address` if it has none or needs a new one; returns True if it did."""
         hosts = tuple(dict.fromkeys(map(_ascii, (address.host, *self._names, socket.gethostname(), *LOOPBACK_NAMES))))
         authority = self._read(CA_CERTIFICATE)
         known = self._read(CERTIFICATE) if (self.folder / CERTIFICATE).exists() else b""
         if is_current(known, hosts, self.validity, authority) or (known and not (self.folder / CA_KEY).exists()):
             return False
-        self._of(KEY, disk_of)  # so that an unusable node key is not blamed on the authority's
+        self._parse(KEY, disk_of)  # so that an invalid node key is not reported as an invalid CA key
         key = self._read(KEY)
-        new = self._of(CA_KEY, lambda signer: sign_certificate(key, hosts, self.validity, authority, signer))
-        self._keep(CERTIFICATE, new, MODE_PUBLIC)
+        new = self._parse(CA_KEY, lambda signer: sign_certificate(key, hosts, self.validity, authority, signer))
+        self._write(CERTIFICATE, new, MODE_PUBLIC)
         return True
 
-    def _of(self, name: str, find: Callable[[bytes], T]) -> T:
-        """What can be found out from a file; whatever is wrong with it is told with its name."""
+    def _parse(self, name: str, parse: Callable[[bytes], T]) -> T:
+        """Apply `parse` to the content of the file `name`, and add the file's path to any ClusterError."""
         content = self._read(name)
         try:
-            return find(content)
+            return parse(content)
         except ClusterError as error:
             raise ClusterError(f"{self.folder / name} is of no use: {error}.") from None
 
@@ -146,7 +148,7 @@ class Credentials:
         except OSError as error:
             raise ClusterError(f"{self.folder / name} cannot be read: {(error.strerror or '').lower()}.") from None
 
-    def _keep(self, name: str, content: bytes, mode: int = MODE_PRIVATE) -> None:
+    def _write(self, name: str, content: bytes, mode: int = MODE_PRIVATE) -> None:
         try:
             write_atomically(self.folder / name, content, mode)
         except OSError as error:
@@ -154,7 +156,7 @@ class Credentials:
 
 
 def _ascii(host: str) -> str:
-    """As certificates have names."""
+    """Encode a host name as ASCII (IDNA), as certificates require."""
     try:
         return host.encode("idna").decode("ascii") if not host.isascii() else host
     except UnicodeError:

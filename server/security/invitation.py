@@ -1,12 +1,13 @@
-"""An invitation: whom to ask, how to know that it is he, and a secret that is good once, for an hour.
+"""Invitations: tokens with a member's address, the data to authenticate it, and a single-use secret valid for an hour.
 
 ```
 db1:7001/0a09f575...8ddf50/xW3kq...9A
-address  fingerprint       32 bytes in Base64 (RFC 4648 §5): the name of the directory that has made it, and the secret
+address  fingerprint       32 bytes in Base64 (RFC 4648 §5): the issuer's disk id, and the secret
 ```
 
-That name follows from the key of whoever has made it (`server.security.ca`), so a newcomer says the secret to nobody
-else. The fingerprint is that of the authority, as `openssl x509 -fingerprint -sha256` has it, without colons.
+The disk id is derived from the issuer's key (`server.security.ca`), so the new node can verify the issuer before it
+sends the secret. The fingerprint is that of the CA certificate, like `openssl x509 -fingerprint -sha256` without
+colons.
 """
 
 import base64
@@ -25,7 +26,7 @@ from server.net.errors import ClusterError
 
 VALID_S: Final = 3600.0
 REMEMBERED_MAX: Final = 1000
-"""So many are known, good or not; when one more is made, the oldest is forgotten."""
+"""Maximum number of invitations remembered, including used and expired ones. A new one evicts the oldest."""
 
 _HALF_BYTES: Final = 16
 _FORM: Final = re.compile(r"(?P<address>[^/]+)/(?P<authority>[0-9a-f]{64})/(?P<rest>[\w-]{43})", re.ASCII)
@@ -33,7 +34,10 @@ _FORM: Final = re.compile(r"(?P<address>[^/]+)/(?P<authority>[0-9a-f]{64})/(?P<r
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Invitation:
-    """`authority` is the fingerprint, `host` the directory of who has made it; both are hexadecimal, as the secret."""
+    """A parsed invitation. `authority` is the CA fingerprint, and `host` the issuer's disk id.
+
+    Both are hexadecimal, as is `secret`.
+    """
 
     address: Address
     authority: str
@@ -46,7 +50,7 @@ class Invitation:
 
     @classmethod
     def parse(cls, text: str) -> "Invitation":
-        """The last word of a text, so that all that `typed-raft invite` prints will do; raises ClusterError."""
+        """Parse the last word of `text`, so that the whole output of `typed-raft invite` works; raises ClusterError."""
         found = _FORM.fullmatch("".join(text.split()[-1:]))
         if found is None:
             raise ClusterError("This is no invitation: give all of the line that `typed-raft invite` has printed.")
@@ -62,47 +66,47 @@ class Invitation:
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Issued:
     until: float
-    guest: str = ""
-    """The directory that has used it."""
+    disk: str = ""
+    """The disk id of the node that has used the invitation; empty while it is unused."""
 
 
 class IssuedInvitations:
-    """Those that this process has made, by the digests of their secrets; any thread may use them.
+    """The invitations that this process has issued, by the digests of their secrets; thread-safe.
 
-    They are nowhere else: when the process ends, none of them is good any more.
+    They are kept in memory only, so a restart invalidates all of them.
     """
 
     def __init__(self, clock: Callable[[], float] = now) -> None:
         self._clock: Final = clock
-        self._made: Final[OrderedDict[str, _Issued]] = OrderedDict()
+        self._issued: Final[OrderedDict[str, _Issued]] = OrderedDict()
         self._lock: Final = threading.Lock()
 
     def make(self) -> str:
-        """The secret of a new one."""
+        """Issue an invitation, and return its secret."""
         secret = secrets.token_hex(_HALF_BYTES)
         with self._lock:
-            self._made[_digest(secret)] = _Issued(until=self._clock() + VALID_S)
-            if len(self._made) > REMEMBERED_MAX:
-                self._made.popitem(last=False)
+            self._issued[_digest(secret)] = _Issued(until=self._clock() + VALID_S)
+            if len(self._issued) > REMEMBERED_MAX:
+                self._issued.popitem(last=False)
         return secret
 
-    def use(self, secret: str, guest: str) -> None:
-        """Let the directory `guest` come, as often as it likes, and nobody else ever; raises ClusterError."""
+    def use(self, secret: str, disk: str) -> None:
+        """Redeem an invitation for the node with the id `disk`, which alone may use it again; raises ClusterError."""
         with self._lock:
-            made = self._made.get(_digest(secret))
+            made = self._issued.get(_digest(secret))
             if made is None:
                 raise ClusterError(
                     "the invitation is not known here: this node was started again since, or never made it"
                 )
-            if made.guest == guest:
+            if made.disk == disk:
                 return
-            if made.guest:
+            if made.disk:
                 raise ClusterError("the invitation was used already, by another node; each is good once")
             if self._clock() > made.until:
                 raise ClusterError(f"the invitation has expired; each is good for {VALID_S / 60:.0f} minutes")
-            self._made[_digest(secret)] = replace(made, guest=guest)
+            self._issued[_digest(secret)] = replace(made, disk=disk)
 
 
 def _digest(secret: str) -> str:
-    """So nobody can learn a secret by how long it takes to look for it."""
+    """Hash a secret for use as a lookup key, so that lookup timing reveals nothing about valid secrets."""
     return hashlib.sha256(secret.encode()).hexdigest()

@@ -1,4 +1,4 @@
-"""How a new directory becomes a member by an invitation: it asks who has made it, and nobody else."""
+"""The new node's side of a join by invitation. It contacts only the member that issued the invitation."""
 
 import random
 import socket
@@ -25,7 +25,10 @@ from util.terminal import as_text
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class JoinByInvitation:
-    """Whose guest a node is; whether to vote in the end; and whom to replace, by name, if anybody."""
+    """The `JoinMethod` for an invitation: joins through its issuer, and stores the cluster's secrets in `credentials`.
+
+    With `votes`, the node becomes a voter once it has caught up. `replaces` is the id of a member that it replaces.
+    """
 
     invitation: Invitation
     credentials: Credentials
@@ -34,23 +37,27 @@ class JoinByInvitation:
 
     @property
     def places(self) -> tuple[Address, ...]:
-        """Whom to ask."""
+        """The address of the member that issued the invitation, the only one to contact."""
         return (self.invitation.address,)
 
     def enter(self, joining_node: JoiningNode) -> Identity:
-        """Return when the node is a member, and has what members have; raises ClusterError when it is refused."""
-        said = ""
-        while not isinstance(reply := self._asked(joining_node.address), InviteAccepted):
-            if reply != said:
-                said = reply
+        """Block until the node is a member and has stored the cluster's secrets; raises ClusterError if it is
+        refused.
+        """
+        logged = ""
+        while not isinstance(reply := self._try_join(joining_node.address), InviteAccepted):
+            if reply != logged:
+                logged = reply
                 joining_node.log(LogMessage("info", "join.waiting", f"Waiting for {reply}."))
             time.sleep(random.uniform(*RETRY_DELAY_S))
         if fingerprint(reply.authority.encode()) != self.invitation.authority:
             raise ClusterError(
                 f"{self.invitation.address} gives the certificate of another authority than it has said."
             )
-        who = identity_of(reply.founded.cluster, joining_node.disk, reply.founded.members, reply.founded.configuration)
-        if who is None:
+        identity = identity_of(
+            reply.founded.cluster, joining_node.disk, reply.founded.members, reply.founded.configuration
+        )
+        if identity is None:
             raise ClusterError(f"{self.invitation.address} says that this node is a member, and does not know it.")
         self.credentials.store_secrets(
             ClusterSecrets(
@@ -59,18 +66,18 @@ class JoinByInvitation:
                 password=reply.password.encode("latin-1"),
             )
         )
-        return who
+        return identity
 
-    def _asked(self, address: Address) -> InviteAccepted | str:
-        """The answer, or what to wait for."""
+    def _try_join(self, address: Address) -> InviteAccepted | str:
+        """Send the join request once; returns the acceptance, or a text with the reason to retry."""
         host = _PinnedTls(self.invitation.host)
         try:
-            reply = self._ask(self._greeting(address, self.invitation.secret), host)
+            reply = self._ask(self._request(address, self.invitation.secret), host)
         except RefusedError as error:
             raise ClusterError(f"{error}.") from None
         except ClusterError as error:
-            if host.is_another:
-                raise self._wrong(address) from None
+            if host.is_mismatch:
+                raise self._wrong_node_error(address) from None
             return str(error)
         if isinstance(reply, InviteAccepted):
             return reply
@@ -78,17 +85,21 @@ class JoinByInvitation:
             f"{self.invitation.address}: {reply.reason if isinstance(reply, RetryLater) else 'it looks for the leader'}"
         )
 
-    def _wrong(self, address: Address) -> ClusterError:
-        """Let who has made no such invitation say so: then both sides know, and this one whom to ask."""
+    def _wrong_node_error(self, address: Address) -> ClusterError:
+        """Build the error for a node at the invitation's address that is not its issuer.
+
+        The request is repeated without the secret, so that the other node logs the refusal too, and can name the
+        issuer.
+        """
         try:
-            self._ask(self._greeting(address, ""), _PinnedTls(""))
+            self._ask(self._request(address, ""), _PinnedTls(""))
         except RefusedError as error:
             return ClusterError(f"{as_text(str(error))}.")
         except ClusterError:
             pass
         return ClusterError(f"{self.invitation.address} is not the node that has made this invitation.")
 
-    def _greeting(self, address: Address, secret: str) -> InvitedJoinRequest:
+    def _request(self, address: Address, secret: str) -> InvitedJoinRequest:
         return InvitedJoinRequest(
             host=self.invitation.host,
             secret=secret,
@@ -107,22 +118,22 @@ class JoinByInvitation:
 
 
 class _PinnedTls:
-    """TLS with the node that has this directory: its key says so, and no authority is known yet."""
+    """A TLS client that pins the server's key to a disk id, because an invited node has no CA certificate yet."""
 
     def __init__(self, disk: str) -> None:
         self._disk: Final = disk
-        self.is_another = False
-        """Whether somebody else was there; with an empty name, anybody will do."""
+        self.is_mismatch = False
+        """True if the server presented another key. With an empty disk id, any key is accepted."""
 
     def dial(self, stream: socket.socket) -> ssl.SSLSocket:
-        """Raises OSError, and ClusterError when it is another one."""
+        """Perform the TLS handshake; raises OSError, or ClusterError if the server's key does not match the disk id."""
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE
-        safe = wrap_client(context, stream)
-        shown = safe.getpeercert(binary_form=True)
+        secured = wrap_client(context, stream)
+        shown = secured.getpeercert(binary_form=True)
         if self._disk and (not shown or owner_of(shown) != self._disk):
-            self.is_another = True
-            safe.close()
+            self.is_mismatch = True
+            secured.close()
             raise ClusterError("another node is there")
-        return safe
+        return secured

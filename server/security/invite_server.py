@@ -1,6 +1,7 @@
-"""How a member lets those join whom it has invited.
+"""The issuing member's side of a join by invitation.
 
-It speaks for them to the leader, which takes the word of members alone, and gives them what all members have.
+The leader accepts join requests from members only, so this member submits the request for the new node. It then sends
+that node the cluster's secrets.
 """
 
 import contextlib
@@ -30,11 +31,14 @@ from server.security.invitation import Invitation, IssuedInvitations
 from server.security.invite_service import JoinHandler
 
 CLOCK_SKEW_MAX_S: Final = 300
-"""By more, and certificates would seem to have expired, or not to be valid yet."""
+"""Maximum clock skew of an invited node, in seconds. With more, certificates could seem expired or not yet valid."""
 
 
 class InviteServer:
-    """`join` has this node ask for a newcomer, and `identity` says who belongs to the cluster."""
+    """The `InviteService` of a cluster with its own CA.
+
+    `join` submits a join request through this node, and `identity` returns the current members.
+    """
 
     def __init__(
         self, address: Address, credentials: Credentials, tls: Tls, join: JoinHandler, identity: Callable[[], Identity]
@@ -48,7 +52,7 @@ class InviteServer:
         self._me: Final = credentials.disk
 
     def invite(self) -> Invitation:
-        """A new one."""
+        """Issue a single-use invitation, which only this process can redeem."""
         return Invitation(
             address=self._address,
             authority=self._credentials.fingerprint,
@@ -57,11 +61,13 @@ class InviteServer:
         )
 
     def handle(self, stream: socket.socket, newcomer: InvitedJoinRequest) -> None:
-        """Answer somebody who says that he was invited; raises ClusterError for a refusal."""
+        """Reply to the join request of an invited node; raises ClusterError to refuse it."""
         stream.sendall(encode_hello(self._reply(newcomer)))
 
     def leave(self) -> None:
-        """Keep nothing with which others could be deceived, if the disk allows that: the node ends all the same."""
+        """Discard the cluster's secrets, so that this directory cannot be misused. Errors are ignored: the node
+        exits.
+        """
         with contextlib.suppress(ClusterError):
             self._credentials.discard_secrets()
 
@@ -70,16 +76,16 @@ class InviteServer:
             raise ClusterError(wrong)
         self._check_host(newcomer.host)
         self._check_clock(newcomer)
-        guest = verify_proof(newcomer.proof)
-        self._invitations.use(newcomer.secret, guest)
+        disk = verify_proof(newcomer.proof)
+        self._invitations.use(newcomer.secret, disk)
         joiner = JoinRequest(
-            disk=guest,
+            disk=disk,
             address=newcomer.address,
             votes=newcomer.votes,
             replaces=newcomer.replaces,
             knows=newcomer.knows,
         )
-        reply = self._joined(joiner)
+        reply = self._join_via_leader(joiner)
         if not isinstance(reply, ClusterInfo):
             return reply
         shared = self._credentials.cluster_secrets
@@ -91,14 +97,14 @@ class InviteServer:
         )
 
     def _check_host(self, host: str) -> None:
-        """Whoever comes to the wrong one hears where the right one is."""
+        """Raise ClusterError unless this node issued the invitation; the message names the issuer if it is a member."""
         if host == self._me:
             return
-        who = self._identity()
-        maker = next((node for node, disk in who.disks.items() if disk == host), None)
-        if maker is None:
+        identity = self._identity()
+        issuer = next((node for node, disk in identity.disks.items() if disk == host), None)
+        if issuer is None:
             raise ClusterError(f"the invitation was made by no member of the cluster of {self._address}")
-        raise ClusterError(f"the invitation was made by node {maker}: only {who.members[maker]} takes it")
+        raise ClusterError(f"the invitation was made by node {issuer}: only {identity.members[issuer]} takes it")
 
     def _check_clock(self, newcomer: InvitedJoinRequest) -> None:
         ahead_s = newcomer.unix_s - time.time()
@@ -106,8 +112,10 @@ class InviteServer:
             differs = f"{_format_duration(abs(ahead_s))} {'ahead of' if ahead_s > 0 else 'behind'}"
             raise ClusterError(f"the clock of {newcomer.address} is {differs} that of {self._address}; set both right")
 
-    def _joined(self, joiner: JoinRequest) -> HelloReply:
-        """What the leader says; who is asked for a newcomer is asked by a member, and trusts that."""
+    def _join_via_leader(self, joiner: JoinRequest) -> HelloReply:
+        """Submit the join request, forwarding it if another node leads. The leader trusts it because a member
+        sends it.
+        """
         try:
             reply = self._join(joiner)
         except TimeoutError as error:
@@ -125,7 +133,7 @@ class InviteServer:
 
 
 def _format_duration(seconds: float) -> str:
-    """For people, who look for the wrong year, day, hour or minute."""
+    """Format a clock difference in days, hours or minutes, to show the operator which part of the time is wrong."""
     for unit, length in (("days", 86_400), ("hours", 3600)):
         if seconds >= 2 * length:
             return f"{seconds / length:.0f} {unit}"

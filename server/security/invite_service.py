@@ -1,4 +1,4 @@
-"""The port through which a node invites others, and lets them join."""
+"""The interface through which a running node issues invitations and admits invited nodes."""
 
 import socket
 from collections.abc import Callable
@@ -13,51 +13,53 @@ from util.terminal import as_text
 
 
 class InviteService(Protocol):
-    """Where the cluster makes certificates itself, this is `server.security.invite_server`."""
+    """Issues and redeems invitations. In a cluster with its own CA, `InviteServer` implements it."""
 
     def invite(self) -> object:
-        """A new invitation, as text; on the core's thread. Raises ClusterError."""
+        """Issue an invitation, whose `str` is the token. Called on the core thread; raises ClusterError."""
 
     def handle(self, stream: socket.socket, newcomer: InvitedJoinRequest) -> None:
-        """Answer somebody who says that he was invited; on another thread. Raises ClusterError for a refusal."""
+        """Reply to the join request of an invited node, on a worker thread; raises ClusterError to refuse it."""
 
     def leave(self) -> None:
-        """This node belongs to its cluster no more."""
+        """Discard the cluster's secrets, because this node has been removed from the cluster."""
 
 
 class NoInviteService:
-    """Where nodes have the files of somebody else's authority, or none."""
+    """The `InviteService` of a cluster with an external CA or without TLS: it refuses every request."""
 
     def invite(self) -> object:
-        """Nobody can be."""
+        """Raise ClusterError, since this node cannot issue certificates."""
         raise ClusterError("only a cluster that was begun with --secure makes certificates for new machines")
 
     def handle(self, stream: socket.socket, newcomer: InvitedJoinRequest) -> None:
-        """Likewise."""
+        """Raise ClusterError, since the invitation must come from another cluster."""
         del stream
         raise ClusterError(f"{newcomer.address} was invited by another cluster; this one invites nobody")
 
     def leave(self) -> None:
-        """There is nothing to forget."""
+        """Do nothing, since this node has no cluster secrets."""
 
 
 JoinHandler: TypeAlias = Callable[[JoinRequest], HelloReply]
-"""Has this node ask for a newcomer (`MembershipAdmin.join`); may take a while, and raises TimeoutError."""
+"""A function that submits a join request through this node (`MembershipAdmin.join`). May block or raise
+TimeoutError.
+"""
 
 InviteServiceFactory: TypeAlias = Callable[[JoinHandler, Callable[[], Identity]], InviteService]
-"""Makes the port from what a running node has; the second one says who belongs to the cluster."""
+"""A function that builds the `InviteService` from a running node's join handler and a getter of its identity."""
 
 
 def invite_handler(
     service: InviteService, refused: Callable[[str, str], None]
 ) -> Callable[[socket.socket, InvitedJoinRequest], None]:
-    """Takes connections of newcomers over, each for a thread of its own; `refused` is told who is refused, and why."""
+    """Return a callback that serves each invited node on a worker thread, and reports refusals to `refused`."""
 
     def handle(stream: socket.socket, newcomer: InvitedJoinRequest) -> None:
         try:
             service.handle(stream, newcomer)
         except ClusterError as error:
-            refused(remote_address(stream), as_text(str(error)))  # anybody may come, and say anything
+            refused(remote_address(stream), as_text(str(error)))  # the text may quote untrusted input
             raise
 
     return WorkerThreads("newcomer", handle).take

@@ -1,4 +1,4 @@
-"""What protects a node's port where the cluster makes its certificates itself."""
+"""The credential provider of a cluster that has its own CA and issues its own certificates (`--secure`)."""
 
 from collections.abc import Callable
 from functools import partial
@@ -14,11 +14,14 @@ from server.security.invite_server import InviteServer
 from server.security.invite_service import InviteServiceFactory
 
 CHECKS_PER_VALIDITY: Final = 30
-"""So often in the lifetime of a certificate, at least, its node looks whether it is time for a new one."""
+"""Minimum number of renewal checks within the validity period of a certificate."""
 
 
 class ManagedProvider:
-    """`founds`: this node is the first of its cluster. A `password` that was given now takes the place of the other."""
+    """The `CredentialProvider` that creates and renews the node's certificate itself.
+
+    With `founds`, this node starts a new cluster and creates its CA. A given `password` replaces the stored one.
+    """
 
     def __init__(self, credentials: Credentials, address: Address, password: bytes | None, *, founds: bool) -> None:
         self.tls: Tls | None = None
@@ -31,11 +34,13 @@ class ManagedProvider:
 
     @property
     def disk(self) -> str | None:
-        """It is named after the node's key."""
+        """The disk id that the data directory must have, derived from the node's key."""
         return self._credentials.disk
 
     def begin(self) -> None:
-        """Have a key, and make the authority if this is the first node; who is invited gets it when he is a member."""
+        """Create the node's key, and the CA if this is the first node. An invited node receives the CA when it
+        joins.
+        """
         self._credentials.ensure_key()
         if self._founds:
             self._credentials.create_secrets(self.password)
@@ -43,7 +48,7 @@ class ManagedProvider:
             self.complete()
 
     def complete(self) -> None:
-        """Have a certificate, which needs the authority, and a password."""
+        """Issue the node's certificate and load TLS and the password, unless that is done. Requires the CA."""
         if self.tls is None:
             self._credentials.renew(self._address)
             self.tls = tls_from(self._credentials.folder, owner_of)
@@ -52,13 +57,13 @@ class ManagedProvider:
             self.password = self._credentials.password
 
     def start_renewal(self, log: Callable[[str], None]) -> None:
-        """Sign a new certificate in time."""
+        """Start the thread that renews the certificate before it expires."""
         if self.tls is not None:
             renew = partial(self._credentials.renew, self._address)
             every_s = min(CHECK_INTERVAL_S, self._credentials.validity.total_seconds() / CHECKS_PER_VALIDITY)
             CertificateReloader(self._credentials.folder, self.tls, log, renew).start(every_s)
 
     def invite_service_factory(self, address: Address) -> InviteServiceFactory:
-        """Every member can invite others."""
+        """Return the factory of an `InviteServer`: every member can invite new nodes."""
         assert self.tls is not None
         return partial(InviteServer, address, self._credentials, self.tls)

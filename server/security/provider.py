@@ -1,4 +1,4 @@
-"""What protects a node's port: files that were given on the command line, or nothing on loopback."""
+"""Credential providers, which supply a node's TLS files and client password: the interface, and the one for files."""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -14,33 +14,36 @@ from util.text_files import unmarked
 
 
 class CredentialProvider(Protocol):
-    """Certificates and a password; not all of it may be there before the node belongs to a cluster."""
+    """The source of a node's certificates and client password. Some may be available only once it is a member."""
 
     tls: Tls | None
     password: bytes | None
     folder: Path | None
-    """It holds what clients check nodes by."""
+    """The folder with the CA certificate by which clients verify the node; None without TLS."""
     password_file: Path | None
 
     @property
     def disk(self) -> str | None:
-        """What the node's directory must be called; None: whatever it is."""
+        """The disk id that the data directory must have; None if any is allowed."""
 
     def begin(self) -> None:
-        """Make what the node needs to enter a cluster; raises ClusterError."""
+        """Create the credentials that the node needs to form or join a cluster; raises ClusterError."""
 
     def complete(self) -> None:
-        """It belongs to one; likewise."""
+        """Load the remaining credentials once the node is a member; raises ClusterError."""
 
     def start_renewal(self, log: Callable[[str], None]) -> None:
-        """Take new certificates while the node runs."""
+        """Start picking up new certificates in the background while the node runs."""
 
     def invite_service_factory(self, address: Address) -> InviteServiceFactory:
-        """What lets this node invite others, who find it at `address`."""
+        """Return the factory of the `InviteService` for this node, which invited nodes reach at `address`."""
 
 
 class FileProvider:
-    """`--tls` and `--password-file`; raises ClusterError for files that are of no use."""
+    """The `CredentialProvider` for `--tls` and `--password-file`, both optional on loopback.
+
+    Raises ClusterError for invalid files.
+    """
 
     disk = None
 
@@ -51,30 +54,30 @@ class FileProvider:
         self.password = None if password_file is None else read_password(password_file)
 
     def check(self, address: Address) -> None:
-        """Raise ClusterError where strangers could listen at `address`, or ask for everything."""
+        """Raise ClusterError if other machines can reach `address` and TLS or the password is missing."""
         check_protected(address, self.tls)
         if self.password is None and not is_loopback(address.host):
             raise ClusterError(f"Whoever reaches {address} could read and write everything: give --password-file, too.")
 
     def begin(self) -> None:
-        """All is there."""
+        """Do nothing, since the constructor has loaded the files."""
 
     def complete(self) -> None:
-        """Likewise."""
+        """Do nothing, since no credential depends on membership."""
 
     def start_renewal(self, log: Callable[[str], None]) -> None:
-        """Whoever has made the files may replace them."""
+        """Start the thread that reloads the `--tls` files when the operator replaces them."""
         if self.folder is not None and self.tls is not None:
             CertificateReloader(self.folder, self.tls, log).start()
 
     def invite_service_factory(self, address: Address) -> InviteServiceFactory:
-        """Nobody here can sign a certificate."""
+        """Return the factory of a `NoInviteService`: without the CA key, this node cannot invite others."""
         del address
         return lambda _join, _identity: NoInviteService()
 
 
 def read_password(path: Path) -> bytes:
-    """What clients must give; raises ClusterError, also for a file that would let everybody in."""
+    """Read the client password from a file; raises ClusterError, also for an empty one, which would admit anyone."""
     try:
         password = unmarked(path.read_bytes()).rstrip(b"\r\n")
     except OSError as error:

@@ -7,8 +7,8 @@ from server.net.worker_threads import WorkerThreads
 
 def test_an_unexpected_error_is_logged_and_closes_the_connection(caplog) -> None:
     ours, theirs = socket.socketpair()
-    visitors = WorkerThreads("backup", lambda _stream, _asked: 1 / 0)
-    visitors._attend(ours, None)
+    workers = WorkerThreads("backup", lambda _stream, _asked: 1 / 0)
+    workers._handle(ours, None)
     with theirs:
         assert theirs.recv(1) == b""
     assert caplog.messages == ["Cannot serve a backup request: unexpected error."]

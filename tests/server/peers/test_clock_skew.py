@@ -23,7 +23,7 @@ class Heard:
     def hear(self, node, ahead_ms, delays_ms=(1,)) -> None:
         for number in range(SAMPLES):
             self.now += 100
-            self.clocks.heard(node, self.now + ahead_ms - delays_ms[number % len(delays_ms)], self.now)
+            self.clocks.sample(node, self.now + ahead_ms - delays_ms[number % len(delays_ms)], self.now)
 
 
 @pytest.mark.parametrize(("ahead_ms", "how"), [(3000, "3.0 s ahead of"), (-1500, "1.5 s behind")])
@@ -48,7 +48,7 @@ def test_a_node_that_was_stopped_for_a_while_has_no_other_clock() -> None:
 def test_releases_that_do_not_say_the_time_are_not_judged() -> None:
     heard = Heard()
     for _ in range(SAMPLES):
-        heard.clocks.heard(A, 0, heard.now)
+        heard.clocks.sample(A, 0, heard.now)
     assert heard.said == []
 
 

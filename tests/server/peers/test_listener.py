@@ -20,7 +20,7 @@ def test_what_is_there_already_is_not_waited_for():
         wake = Mock(side_effect=port.wake)
         rescue = threading.Timer(20, wake)
         rescue.start()
-        has_news = port.take(60)
+        has_news = port.poll(60)
         rescue.cancel()
     assert has_news
     assert not wake.called

@@ -165,7 +165,7 @@ def test_where_one_connection_was_lost_the_other_one_is_made_anew_too(stage: Sta
     """All was lost on both; but on one for large messages, nobody would notice for seconds."""
     one, _ = stage.cluster(2)
     stage.until(lambda: len(one.audit.events("link.up")) == 2)
-    one.network._links["urgent"][B].renew(time.monotonic())
+    one.network._links["urgent"][B].reconnect_if_older(time.monotonic())
     stage.until(lambda: len(one.audit.events("link.up")) == 4)
     lost = [event["lane"] for event in one.audit.events("link.down")]
     assert lost == ["urgent", "bulk"]
@@ -175,8 +175,8 @@ def test_a_connection_that_was_made_since_is_kept(stage: Stage) -> None:
     before = time.monotonic()
     one, _ = stage.cluster(2)
     stage.until(lambda: len(one.audit.events("link.up")) == 2)
-    one.network._links["bulk"][B].renew(before)
-    one.network._links["urgent"][B].renew(before)
+    one.network._links["bulk"][B].reconnect_if_older(before)
+    one.network._links["urgent"][B].reconnect_if_older(before)
     one.network.send(SMALL)
     assert one.audit.events("link.down") == []
 

@@ -23,14 +23,14 @@ class Told:
         for _ in range(round(seconds * 10)):
             self.at = Instant(self.at + 0.1)
             for name, node in self.nodes.items():
-                sight = node.look(self.at)
+                sight = node.update(self.at)
                 for other in self.nodes:
                     if other != name and (name, other) not in self.cut:
-                        self.nodes[other].take(sight, self.at)
+                        self.nodes[other].receive(sight, self.at)
         return self
 
     def by(self) -> dict:
-        return {(name, other): by for name, node in self.nodes.items() for other, by in node.by.items()}
+        return {(name, other): by for name, node in self.nodes.items() for other, by in node.via.items()}
 
 
 def test_where_all_reach_each_other_there_are_no_detours() -> None:
@@ -73,9 +73,9 @@ def test_to_who_is_gone_there_is_no_detour() -> None:
 
 def test_only_of_who_is_heard_by_nobody_nothing_is_heard() -> None:
     told = Told((A, B), (B, A)).go_on(1)
-    assert {name: node.silent for name, node in told.nodes.items()} == dict.fromkeys((A, B, C, D), frozenset())
+    assert {name: node.unreachable for name, node in told.nodes.items()} == dict.fromkeys((A, B, C, D), frozenset())
     del told.nodes[B]
-    assert {node.silent for node in told.go_on(3 * REPORT_TIMEOUT_S).nodes.values()} == {frozenset({B})}
+    assert {node.unreachable for node in told.go_on(3 * REPORT_TIMEOUT_S).nodes.values()} == {frozenset({B})}
 
 
 def test_what_nobody_could_have_told_changes_nothing() -> None:
@@ -87,7 +87,7 @@ def test_what_nobody_could_have_told_changes_nothing() -> None:
         b'\x01{"node":"0001","hears":7}',
         b'\x01{"node":"00FF","hears":{}}',
     ):
-        told.nodes[A].take(payload, told.at)
+        told.nodes[A].receive(payload, told.at)
     assert told.go_on(0.1).by() == {}
 
 

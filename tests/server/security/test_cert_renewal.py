@@ -41,10 +41,10 @@ def test_who_comes_sees_the_new_certificate_and_who_was_there_stays(stage: Stage
     cluster = Secured(stage, tmp_path, 2)
     made, said = cluster.credentials[A], []
     moved = Address(host="db9", port=7001)
-    renewing = CertificateReloader(made.folder, cluster.tls[A], said.append, lambda: made.renew(moved))
+    reloader = CertificateReloader(made.folder, cluster.tls[A], said.append, lambda: made.renew(moved))
     before = visit(stage, cluster)
-    renewing.look()
-    renewing.look()
+    reloader.check()
+    reloader.check()
     after = visit(stage, cluster)
     assert said == [f"Reloaded {made.folder / 'node.pem'}: new connections use the new certificate."]
     assert before.getpeercert()["serialNumber"] != after.getpeercert()["serialNumber"]
@@ -72,20 +72,20 @@ def files(tmp_path: Path) -> Path:
 def test_files_of_ones_own_authority_are_read_again_when_they_were_replaced(files: Path, tmp_path: Path) -> None:
     said: list[str] = []
     tls = tls_from(files)
-    renewing, accepting = CertificateReloader(files, tls, said.append), tls.accepting
+    reloader, accepting = CertificateReloader(files, tls, said.append), tls.accepting
     other = Authority().directory(tmp_path / "other")
-    renewing.look()
+    reloader.check()
     assert said == []
     (files / "node.key").write_bytes((other / "node.key").read_bytes())
-    renewing.look()
+    reloader.check()
     assert said == [], "whoever replaces them has perhaps not finished"
-    renewing.look()
-    renewing.look()
+    reloader.check()
+    reloader.check()
     wrong = f"{files / 'node.key'} does not fit {files / 'node.pem'}."
     assert said == [f"{wrong} The previous certificate stays in use."]
     for name in ("authority.pem", "node.pem"):
         (files / name).write_bytes((other / name).read_bytes())
-    renewing.look()
+    reloader.check()
     assert said[1:] == [f"Reloaded {files / 'node.pem'}: new connections use the new certificate."]
     assert tls.accepting is accepting, "whoever has it shows what is new all the same"
     assert shown(tls) == ssl.PEM_cert_to_DER_cert((other / "node.pem").read_text("ascii"))
@@ -129,21 +129,21 @@ def test_an_encrypted_key_is_named_when_a_certificate_is_signed(name: str, tmp_p
 
 def test_reloading_continues_after_an_encrypted_key(files: Path) -> None:
     said: list[str] = []
-    renewing = CertificateReloader(files, tls_from(files), said.append)
+    reloader = CertificateReloader(files, tls_from(files), said.append)
     plain = encrypt(files / "node.key")
     os.utime(files / "node.key", (1, 1))
-    renewing.look()
-    renewing.look()
+    reloader.check()
+    reloader.check()
     (files / "node.key").write_bytes(plain)
     os.utime(files / "node.key", (2, 2))
-    renewing.look()
+    reloader.check()
     assert [message.event for message in said] == ["certificate.reload_failed", "certificate.reloaded"]
     assert "node.key: the key is encrypted" in said[0]
 
 
 def test_an_unexpected_error_at_renewal_is_logged_and_not_raised(files: Path) -> None:
     said: list[str] = []
-    renewing = CertificateReloader(files, tls_from(files), said.append, lambda: 1 / 0)
-    renewing.look()
-    renewing.look()
+    reloader = CertificateReloader(files, tls_from(files), said.append, lambda: 1 / 0)
+    reloader.check()
+    reloader.check()
     assert ["ZeroDivisionError" in message for message in said] == [True]
