@@ -1,7 +1,6 @@
 """How far one peer's log agrees with the leader's, what is under way to it, and when an answer to that is overdue."""
 
 from collections import deque
-from dataclasses import dataclass
 from typing import Final
 
 from msgspec import Struct
@@ -14,8 +13,8 @@ from messages.ids import Instant, LogIndex, Term
 from messages.message import with_dataclass_fields
 
 
-@dataclass(frozen=True, slots=True, order=True)
-class Position:
+@with_dataclass_fields
+class Position(Struct, frozen=True, order=True):
     """An entry of the log, by its index and its term: if two logs share one, they agree up to it (Raft §5.3)."""
 
     index: LogIndex

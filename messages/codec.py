@@ -220,13 +220,15 @@ def _invalid(error: str) -> Rejection:
     return Rejection(reason="malformed", where=where, detail=detail)
 
 
-def _impossible(message: Inbound, size: int, framing: Framing) -> Rejection | None:
+def _impossible(message: Inbound, size: int, framing: Framing) -> Rejection | None:  # noqa: PLR0911
     """Reject a well-formed message that no sender following the protocol could have produced."""
     match message:
-        case Get() | Put():
-            return _impossible_request(message)
         case AppendEntries():
             return _impossible_append(message) or _too_large(message, size, framing.entry_bytes_max)
+        case AppendAccepted():  # as frequent as AppendEntries, so it skips the cases below
+            return None
+        case Get() | Put():
+            return _impossible_request(message)
         case PreVote() | RequestVote():
             below = Term(message.term + 1) if isinstance(message, PreVote) else message.term
             return _impossible_position(message.last_log_index, message.last_log_term, "last_log_term", below=below)
