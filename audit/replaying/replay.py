@@ -185,7 +185,7 @@ class _Connections:
     def close(self, connection: int, /) -> None:
         """Ignore the request to close a connection."""
 
-    def hold(self, connection: int, held: bool, /) -> None:
+    def set_paused(self, connection: int, paused: bool, /) -> None:
         """Ignore the request to pause or resume reading."""
 
 

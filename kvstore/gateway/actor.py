@@ -319,7 +319,7 @@ class Gateway(Actor):
             self._connections.close(connection)
             self._forget(connection)
         else:
-            self._connections.hold(connection, session.should_pause_reading)
+            self._connections.set_paused(connection, session.should_pause_reading)
             if session.is_half_closed and not self._subscribers.stop_waiting(connection) and session.is_blocked:
                 self._half_closed.setdefault(connection, self._term)
 

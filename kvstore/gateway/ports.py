@@ -12,5 +12,5 @@ class Connections(Protocol):
     def close(self, connection: int, /) -> None:
         """Close the connection once all queued data has been sent."""
 
-    def hold(self, connection: int, held: bool, /) -> None:
-        """Pause reading from the client's socket if `held`, or else resume it (backpressure)."""
+    def set_paused(self, connection: int, paused: bool, /) -> None:
+        """Pause reading from the client's socket if `paused`, or else resume it (backpressure)."""

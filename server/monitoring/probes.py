@@ -139,9 +139,9 @@ class RequestProbe:
         self._since.pop(connection, None)
         self._connections.close(connection)
 
-    def hold(self, connection: int, held: bool, /) -> None:
+    def set_paused(self, connection: int, paused: bool, /) -> None:
         """Pass on."""
-        self._connections.hold(connection, held)
+        self._connections.set_paused(connection, paused)
 
 
 class TimedStorage(SqliteStorage):

@@ -174,11 +174,11 @@ class ClientConnections:
         if client is not None:
             self._begin_close(client)
 
-    def hold(self, connection: int, held: bool) -> None:
-        """Apply backpressure: pause reading from the client's socket if `held`, or else resume."""
+    def set_paused(self, connection: int, paused: bool) -> None:
+        """Apply backpressure: pause reading from the client's socket if `paused`, or else resume."""
         client = self._by_number.get(connection)
-        if client is not None and client.is_paused != held:
-            client.is_paused = held
+        if client is not None and client.is_paused != paused:
+            client.is_paused = paused
             self._update_polling(client)
 
     def sweep(self, at: Instant) -> None:

@@ -41,7 +41,7 @@ class Door:
     def close(self, connection) -> None:
         self._stage.clients.pop(connection, None)
 
-    def hold(self, connection, held) -> None:
+    def set_paused(self, connection, paused) -> None:
         pass
 
 

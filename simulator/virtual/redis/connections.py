@@ -92,9 +92,9 @@ class Connection:
                 self.node_connections.come(self, b"")
             self._on_data(piece)
 
-    def hold(self, held: bool) -> None:
+    def set_paused(self, paused: bool) -> None:
         """Leave what comes where it is, or take it."""
-        self.is_held = held
+        self.is_held = paused
         while self._waiting and not self.is_held:
             self._arrive(self._waiting.pop(0))
 
@@ -172,11 +172,11 @@ class NodeConnections:
         if client is not None:
             client.answer(None)
 
-    def hold(self, connection: int, held: bool) -> None:
+    def set_paused(self, connection: int, paused: bool) -> None:
         """Leave what the client sends in its socket, or go on reading."""
         client = self._open.get(connection)
-        if client is not None and client.is_held != held:
-            client.hold(held)
+        if client is not None and client.is_held != paused:
+            client.set_paused(paused)
 
     def shut(self) -> None:
         """The process is gone, and its connections with it."""

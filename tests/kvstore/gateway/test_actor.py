@@ -27,7 +27,7 @@ class Door:
     def close(self, connection) -> None:
         self.sent[connection] += b"closed"
 
-    def hold(self, connection, held) -> None:
+    def set_paused(self, connection, paused) -> None:
         pass
 
 

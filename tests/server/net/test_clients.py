@@ -150,12 +150,12 @@ def test_who_is_held_notices_that_he_is_not_read(stage: Stage) -> None:
     node = stage.alone()
     stream = client(stage, node, b"a")
     stage.until(lambda: connected(node))
-    node.network.connections.hold(1, True)
+    node.network.connections.set_paused(1, True)
     stream.sendall(b"b")
     client(stage, node, b"c")
     stage.until(lambda: received(node, 2))
     assert received(node, 1) == b"a"
-    node.network.connections.hold(1, False)
+    node.network.connections.set_paused(1, False)
     stage.until(lambda: received(node, 1) == b"ab")
 
 

@@ -57,10 +57,10 @@ def test_a_client_speaks_on_the_same_port(
         ]
         node.network.connections.send(1, b"+PONG\r\n")
         assert client.recv(100) == b"+PONG\r\n"
-        node.network.connections.hold(1, held=True)
+        node.network.connections.set_paused(1, paused=True)
         client.sendall(b"QUIT\r\n")
         node.turn()
-        node.network.connections.hold(1, held=False)
+        node.network.connections.set_paused(1, paused=False)
         stage.until(lambda: node.events()[2:] == [Received(connection=1, data=b"QUIT\r\n")])
     stage.until(lambda: len(node.events()) == 4)
     assert node.events()[3] == Disconnected(connection=1, half_closed=True)

@@ -82,11 +82,11 @@ def test_what_is_held_waits_in_its_order() -> None:
     line = Line()
     line.connection.send(b"a")
     line.wait()
-    line.node_connections.hold(1, True)
+    line.node_connections.set_paused(1, True)
     line.connection.send(b"b")
     line.connection.send(b"c")
     assert line.wait() == [Connected, b"a"]
-    line.node_connections.hold(1, False)
+    line.node_connections.set_paused(1, False)
     assert line.wait() == [Connected, b"a", b"b", b"c"]
 
 
