@@ -31,8 +31,8 @@ from benchmarks.support.packet_capture import PacketCapture
 REPLIES: Final = 300
 """The number of requests to capture in the control run without TLS."""
 
-FOREIGN: Final = "its certificate is not from the authority of authority.pem"
-REFUSED: Final = "it says that this node's certificate is not from its authority"
+FOREIGN: Final = "its certificate was not issued by the CA in authority.pem"
+REFUSED: Final = "the peer reports that this node's certificate was not issued by its CA"
 
 
 def main(arguments: list[str]) -> int:

@@ -178,7 +178,7 @@ class _Scenario:
         with self._capturing(secret):
             node.run(*options, *self._lifetime_option)
             node.wait_until_serving()
-        self._expect_rejection(("--invitation", options[-1]), "the invitation was used already, by another node")
+        self._expect_rejection(("--invitation", options[-1]), "the invitation was already used by another node")
 
     def _expect_rejection(self, options: tuple[str, ...], sentence: str) -> None:
         """Start a fresh node on the last machine, and check that it exits with code 2 and logs `sentence`."""
@@ -251,7 +251,7 @@ class _Scenario:
         forged.ensure_key()
         forged.renew(Address(host=address_of(2), port=PORT + 1))
         options = ("--join", self._nodes[0].name, "--tls", str(stolen), "--password-file", str(stolen / "password"))
-        self._expect_rejection(options, "shows the key of no member")
+        self._expect_rejection(options, "presented a key that belongs to no member")
 
 
 if __name__ == "__main__":

@@ -63,7 +63,9 @@ def bootstrap_node(
     """
     identity_file = IdentityFile(directory, disk)
     if disk not in {None, identity_file.disk}:
-        raise ClusterError(f"{directory} has been used with other keys, or without any; name a new directory.")
+        raise ClusterError(
+            f"{directory} was created with a different node key, or without one; use a new data directory."
+        )
     with _locked(directory):
         known = identity_file.identity()
         others = cluster if joining is None else joining.places
@@ -77,7 +79,8 @@ def bootstrap_node(
             )
         elif identity_file.is_joining:
             raise ClusterError(
-                f"{directory} belongs to no cluster yet, and was to join one: start it as before, or name a new one."
+                f"{directory} has not finished joining a cluster; start it with the same options as before, or use a "
+                "new data directory."
             )
         else:
             identity = _form_cluster(
@@ -98,7 +101,9 @@ def _locked(directory: Path) -> Iterator[None]:
         fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
         yield
     except BlockingIOError:
-        raise ClusterError(f"{directory} is in use by another process; end that first, or name another one.") from None
+        raise ClusterError(
+            f"{directory} is in use by another process; stop that process, or use another directory."
+        ) from None
     finally:
         os.close(descriptor)
 
@@ -113,7 +118,7 @@ def _form_cluster(
     log: Callable[[str], None],
 ) -> Identity:
     if address not in cluster:
-        raise ClusterError(f"{address} is not in --cluster; name all nodes there, this one, too.")
+        raise ClusterError(f"{address} is not in --cluster; list all nodes there, including this one.")
     me = BootstrapRequest(
         disk=disk, address=str(address), cluster=tuple(sorted({str(each) for each in cluster})), restored=restored
     )
@@ -132,9 +137,9 @@ def _lost_member_error(link: LinkRequest, address: Address) -> str:
     """
     member, node = link.sender.address, link.to
     return (
-        f"{member} looks for node {node} of its cluster at {address}, and this directory is new. If that node has lost "
-        f"its disk, add --join {member} --replace {node}; otherwise, name the directory that it had. For a cluster of "
-        "its own, choose another --address."
+        f"{member} expects node {node} of its cluster at {address}, but this data directory is new. If that node has "
+        f"lost its disk, add --join {member} --replace {node}; otherwise, use its original data directory. "
+        "To start a separate cluster, choose another --address."
     )
 
 
@@ -212,8 +217,8 @@ class InitialClusterBootstrap:
         identity = identity_of(founded.cluster, self._me.disk, founded.members, founded.configuration)
         if identity is None:
             raise ClusterError(
-                f"{other} belongs to cluster {founded.cluster[:8]} already, and this directory is new to it; "
-                "start this node with the directory that it had, or with --join instead of --cluster."
+                f"{other} already belongs to cluster {founded.cluster[:8]}, and this data directory is not a member's; "
+                "start this node with its original data directory, or with --join instead of --cluster."
             )
         return identity
 
@@ -224,19 +229,19 @@ def _objection(me: BootstrapRequest, address: str, other: BootstrapRequest, disk
         return wrong
     if other.disk in disks.values():
         twin = next(each for each, disk in disks.items() if disk == other.disk)
-        return f"{address} and {twin} are one node, or have copies of one directory; give each node a new one"
+        return f"{address} and {twin} are the same node, or have copies of one data directory; give each node a new one"
     if other.cluster != me.cluster:
         return (
             f"{address} was started with --cluster {','.join(other.cluster)} and {me.address} with "
-            f"{','.join(me.cluster)}; start all nodes with the same"
+            f"{','.join(me.cluster)}; start all nodes with the same list"
         )
     if other.restored != me.restored:
         return (
-            f"{address} and {me.address} do not begin with the same; restore one and the same backup for each node, "
+            f"{address} and {me.address} have different initial data; restore the same backup for each node, "
             "or for none"
         )
     if other.address != address:
-        return f"who answers at {address} was started with --address {other.address}; start it with --address {address}"
+        return f"the node at {address} was started with --address {other.address}; start it with --address {address}"
     return None
 
 

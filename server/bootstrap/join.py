@@ -13,7 +13,7 @@ from typing import Final, Protocol
 
 from messages.ids import NodeId
 from messages.versions import NEWEST
-from server.bootstrap.responder import BootstrapResponder
+from server.bootstrap.responder import NO_CLUSTER_YET, BootstrapResponder
 from server.net.address import Address
 from server.net.errors import ClusterError
 from server.net.hello import BootstrapRequest, ClusterInfo, HelloReply, JoinRequest, RetryLater
@@ -95,7 +95,7 @@ class _JoinLoop:
                     return self._identity(address, reply)
                 if isinstance(reply, RetryLater):
                     self._leader = Address.parse(reply.leader) if reply.leader else address
-                    self._log_change(f"Waiting for {address}: {reply.reason or 'it looks for the leader'}.")
+                    self._log_change(f"Waiting for {address}: {reply.reason or 'the leader is not known yet'}.")
                     break
             time.sleep(random.uniform(*RETRY_DELAY_S))
 
@@ -106,11 +106,13 @@ class _JoinLoop:
         try:
             stream, reply = dial(address, self._joiner, self._tls)
         except RefusedError as error:
-            if str(error).endswith("belongs to no cluster yet"):
+            if str(error).endswith(NO_CLUSTER_YET):
                 self._log_change(f"{error}.")
                 return None
             if str(error).endswith(ONLY_TLS):
-                raise ClusterError(f"{error}: give --tls, or what `typed-raft invite {address}` prints.") from None
+                raise ClusterError(
+                    f"{error}: pass --tls, or run the command that `typed-raft invite {address}` prints."
+                ) from None
             raise ClusterError(f"{error}.") from None
         except ClusterError as error:
             self._leader = None
@@ -122,7 +124,7 @@ class _JoinLoop:
     def _identity(self, address: Address, founded: ClusterInfo) -> Identity:
         identity = identity_of(founded.cluster, self._joiner.disk, founded.members, founded.configuration)
         if identity is None:
-            raise ClusterError(f"{address} says that this node is a member, and does not know it.")
+            raise ClusterError(f"{address} accepted this node, but its member list does not include it.")
         return identity
 
     def _log_change(self, text: str) -> None:

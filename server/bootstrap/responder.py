@@ -14,6 +14,9 @@ from server.net.tls import Tls
 from server.peers.listener import SWEEP_S, Listener
 from trail import audit_log
 
+NO_CLUSTER_YET: Final = "belongs to no cluster yet"
+"""End of the refusal that makes a joining node retry. Earlier releases match this text, so it must not change."""
+
 LOADING: Final = b"-LOADING this node belongs to no cluster yet\r\n"
 """The error reply to clients during bootstrap. The command was not executed, so a retry is safe."""
 
@@ -67,7 +70,7 @@ class BootstrapResponder:
         if isinstance(hello, LinkRequest):
             self._link_request = hello
             self._link_requested.set()
-        return Refusal(reason=f"{self._me.address} belongs to no cluster yet")
+        return Refusal(reason=f"{self._me.address} {NO_CLUSTER_YET}")
 
     def _run(self) -> None:
         clients = self._listener.clients

@@ -33,5 +33,5 @@ class Address:
             host = ""
         is_host = 0 < len(host) <= HOST_MAX and host.isprintable() and _SEPARATORS.isdisjoint(host)
         if not (is_host and colon and port.isascii() and port.isdigit() and 0 < int(port[:6]) <= PORT_MAX):
-            raise ClusterError(f"{text!r} is no address; write HOST:PORT, such as db1:7001 or [::1]:7001.")
+            raise ClusterError(f"{text!r} is not a valid address; use HOST:PORT, such as db1:7001 or [::1]:7001.")
         return cls(host=host.lower(), port=int(port))

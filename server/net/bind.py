@@ -27,7 +27,7 @@ def loopback_warning(address: Address) -> str | None:
     if not is_loopback(address.host):
         return None
     return (
-        f"Only this machine reaches {address}: for others to join, start that node again with --address, such as "
+        f"{address} is reachable only from this machine. To let others join, restart that node with --address, such as "
         f"{socket.gethostname()}:{address.port}."
     )
 
@@ -36,14 +36,14 @@ def check_advertised(address: Address, others: Iterable[Address]) -> None:
     """Raise ClusterError if the nodes at `others` could not reach this node at `address`."""
     if address.host in {"0.0.0.0", "::", "0", "*"}:  # noqa: S104 # the wildcard address is rejected, not bound
         raise ClusterError(
-            f"{address} says where to listen, and not where others find this node; "
-            f"name an address or a name of this machine, such as {socket.gethostname()}:{address.port}."
+            f"{address} is a wildcard address, which other nodes cannot connect to; "
+            f"use an IP address or host name of this machine, such as {socket.gethostname()}:{address.port}."
         )
     elsewhere = [other for other in others if is_loopback(other.host) != is_loopback(address.host)]
     if elsewhere:
         here, there = (address, elsewhere[0]) if is_loopback(address.host) else (elsewhere[0], address)
         raise ClusterError(
-            f"{here} can be reached from its own machine only, and {there} is on another; "
+            f"{here} is a loopback address, but {there} is on another machine; "
             "give each node an address that all others can reach."
         )
 
@@ -58,7 +58,7 @@ def local_address_towards(host: Address, port: int) -> Address:
     except (OSError, UnicodeError) as error:
         reason = error.strerror if isinstance(error, OSError) else None
         raise ClusterError(
-            f"{host}: {(reason or str(error)).lower()}; or say with --address where this node is."
+            f"{host}: {(reason or str(error)).lower()}; or set this node's address with --address."
         ) from None
 
 
@@ -66,8 +66,8 @@ def check_protected(address: Address, tls: Tls | None) -> None:
     """Raise ClusterError if `address` is not loopback and has no TLS: traffic and passwords could be intercepted."""
     if tls is None and not is_loopback(address.host):
         raise ClusterError(
-            f"{address} can be reached from other machines, and all would be said in clear there; give --tls a "
-            "directory with certificates, let --secure make them, or use an address such as 127.0.0.1."
+            f"{address} is reachable from other machines, and traffic would be unencrypted; pass --tls a "
+            "directory with certificates, generate them with --secure, or use an address such as 127.0.0.1."
         )
 
 

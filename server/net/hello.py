@@ -212,8 +212,8 @@ def protocol_mismatch(protocol: tuple[int, int], other: str, me: str) -> str | N
     if lowest <= high and low <= highest:
         return None
     return (
-        f"{other} speaks the protocol's versions {lowest} to {highest}, and {me} {low} to {high}; "
-        f"update {me if highest > high else other}"
+        f"{other} supports protocol versions {lowest} to {highest}, but {me} supports {low} to {high}; "
+        f"upgrade {me if highest > high else other}"
     )
 
 
@@ -235,9 +235,11 @@ class HelloReader:
             self._begin += data[:lacking]
             data = data[lacking:]
             if self._begin[0] == TLS_FIRST_BYTE:
-                raise ClusterError("it speaks TLS, and this node was started without --tls; start all nodes alike")
+                raise ClusterError(
+                    "the peer uses TLS, but this node was started without --tls; start all nodes with TLS, or none"
+                )
             if not MAGIC.startswith(self._begin):
-                raise ClusterError("who speaks there is no node of Typed Raft")
+                raise ClusterError("the peer is not a Typed Raft node")
         if not data:
             return None
         try:
@@ -261,7 +263,7 @@ def _read(decode: Callable[[bytes], T], payload: bytes) -> T:
     try:
         return decode(payload)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
-        raise ClusterError(f"its first frame cannot be read: {error}") from None
+        raise ClusterError(f"malformed handshake: {error}") from None
 
 
 def exchange_hello(stream: socket.socket, message: Hello) -> HelloReply:
@@ -271,4 +273,4 @@ def exchange_hello(stream: socket.socket, message: Hello) -> HelloReply:
     while data := stream.recv(LENGTH_BYTES + HELLO_BYTES_MAX):
         if (payload := first.receive(data)) is not None:
             return decode_reply(payload)
-    raise ClusterError("it closes the connection without a word")
+    raise ClusterError("connection closed during the handshake")

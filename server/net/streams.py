@@ -70,7 +70,7 @@ class FrameReader:
             return body
         length = int.from_bytes(data[begin:body], "big")
         if length > self._bytes_max:
-            raise FrameError(f"a frame of {length} bytes is announced, and {self._bytes_max} are allowed")
+            raise FrameError(f"a frame of {length} bytes exceeds the limit of {self._bytes_max}")
         return body + length
 
 

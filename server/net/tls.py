@@ -32,10 +32,10 @@ PASSWORD_FILE: Final = "password"  # noqa: S105  # a file name
 
 ENCRYPTED: Final = "the key is encrypted, and passphrases are not supported; decrypt it with `openssl pkey`"
 
-_EXPIRED: Final = "has expired, by this machine's clock"
-_EARLY: Final = "is not valid yet, by this machine's clock"
-_FOREIGN: Final = f"is not from the authority of {CA_CERTIFICATE}"
-_MISNAMED: Final = "is not for the name or address that was dialled"
+_EXPIRED: Final = "has expired according to this machine's clock"
+_EARLY: Final = "is not valid yet according to this machine's clock"
+_FOREIGN: Final = f"was not issued by the CA in {CA_CERTIFICATE}"
+_MISNAMED: Final = "does not match the host name or address"
 _BY_CODE: Final[Mapping[int, str]] = {
     9: _EARLY,
     10: _EXPIRED,
@@ -43,17 +43,17 @@ _BY_CODE: Final[Mapping[int, str]] = {
     19: _FOREIGN,
     20: _FOREIGN,
     21: _FOREIGN,
-    26: "is not for this purpose: it must serve both sides, client and server",
+    26: "has the wrong extended key usage: it must allow both client and server authentication",
     62: _MISNAMED,
     64: _MISNAMED,
 }
 """Error texts by OpenSSL's X509_V_ERR_* code, as found in `SSLCertVerificationError.verify_code`."""
 
 _ALERTS: Final[Mapping[str, str]] = {
-    "TLSV1_ALERT_UNKNOWN_CA": "it says that this node's certificate is not from its authority",
-    "SSLV3_ALERT_CERTIFICATE_EXPIRED": "it says that this node's certificate has expired",
-    "SSLV3_ALERT_BAD_CERTIFICATE": "it does not accept this node's certificate: its names, or the time",
-    "WRONG_VERSION_NUMBER": "it speaks no TLS, and this node speaks nothing else; start all nodes alike",
+    "TLSV1_ALERT_UNKNOWN_CA": "the peer reports that this node's certificate was not issued by its CA",
+    "SSLV3_ALERT_CERTIFICATE_EXPIRED": "the peer reports that this node's certificate has expired",
+    "SSLV3_ALERT_BAD_CERTIFICATE": "the peer rejects this node's certificate; check its host names and validity period",
+    "WRONG_VERSION_NUMBER": "the peer does not use TLS, but this node requires it; start all nodes with TLS, or none",
 }
 
 
@@ -99,7 +99,7 @@ class Tls:
     def _check(self, secured: ssl.SSLSocket) -> None:
         owner = self.owner(secured)
         if owner is not None and not self.trusts(owner):
-            raise ClusterError("who answers there shows the key of no member that is known here")
+            raise ClusterError("the server's key does not belong to any known member")
 
     def owner(self, stream: socket.socket) -> str | None:
         """Return the disk id derived from the peer's certificate, or None if nodes are not identified by their keys.
@@ -108,7 +108,7 @@ class Tls:
         """
         certificate = stream.getpeercert(binary_form=True) if isinstance(stream, ssl.SSLSocket) else None
         if not certificate:
-            raise ClusterError("nodes must show a certificate, and it has shown none")
+            raise ClusterError("nodes must present a certificate, but the peer presented none")
         return None if self._owner is None else self._owner(certificate)
 
 
@@ -125,7 +125,7 @@ def _contexts(directory: Path) -> tuple[ssl.SSLContext, ssl.SSLContext]:
         dialling = _context(directory, ssl.PROTOCOL_TLS_CLIENT)
         accepting = _context(directory, ssl.PROTOCOL_TLS_SERVER)
     except OSError as error:
-        raise ClusterError(f"{error.filename or directory} cannot be read: {(error.strerror or '').lower()}.") from None
+        raise ClusterError(f"Cannot read {error.filename or directory}: {(error.strerror or '').lower()}.") from None
     try:
         _handshake_with_self(dialling, accepting)
     except ssl.SSLError as error:
@@ -147,13 +147,15 @@ def _context(directory: Path, protocol: int) -> ssl.SSLContext:
     try:
         context.load_verify_locations(directory / CA_CERTIFICATE)
     except ssl.SSLError:
-        raise ClusterError(f"{directory / CA_CERTIFICATE} holds no certificate.") from None
+        raise ClusterError(f"{directory / CA_CERTIFICATE} contains no certificate.") from None
     try:
         context.load_cert_chain(directory / CERTIFICATE, directory / KEY, password=refuse_passphrase)
     except ssl.SSLError as error:
         if error.reason == "KEY_VALUES_MISMATCH":
-            raise ClusterError(f"{directory / KEY} does not fit {directory / CERTIFICATE}.") from None
-        raise ClusterError(f"{directory} holds no certificate in {CERTIFICATE}, or no key in {KEY}.") from None
+            raise ClusterError(f"{directory / KEY} does not match {directory / CERTIFICATE}.") from None
+        raise ClusterError(
+            f"{directory} has no valid certificate in {CERTIFICATE}, or no valid key in {KEY}."
+        ) from None
     return context
 
 
@@ -179,4 +181,4 @@ def describe_tls_error(error: ssl.SSLError, whose: str = "its certificate") -> s
     """Return an operator's explanation of a TLS error; `whose` names the certificate that failed verification."""
     if isinstance(error, ssl.SSLCertVerificationError):
         return f"{whose} {_BY_CODE.get(error.verify_code, error.verify_message)}"
-    return _ALERTS.get(error.reason or "", f"no TLS is possible with it ({error.reason or error})")
+    return _ALERTS.get(error.reason or "", f"TLS handshake failed ({error.reason or error})")

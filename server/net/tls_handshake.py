@@ -23,6 +23,7 @@ HANDSHAKES_MAX: Final = 1024
 """Maximum number of handshakes in progress. A further connection evicts the oldest."""
 
 ONLY_TLS: Final = "this node speaks TLS only"
+"""The error for a plaintext connection. Nodes and commands of earlier releases match it, so it must not change."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -149,7 +150,7 @@ class TlsHandshaker:
         stream.recv(SLICE_BYTES)
         is_node = begin[0] == MAGIC[0]
         stream.send(encode_hello(Refusal(reason=ONLY_TLS)) if is_node else f"-ERR {ONLY_TLS}\r\n".encode())
-        self._fail(fd, "it speaks no TLS, and this node speaks nothing else")
+        self._fail(fd, "the peer does not use TLS, but this node requires it")
 
     def _fail(self, fd: int, reason: str) -> None:
         pending = self._remove(fd)

@@ -131,7 +131,7 @@ class Admission:
         `owner` is the disk id derived from the sender's certificate, if nodes are identified by their keys.
         """
         if isinstance(hello, BackupRequest | InvitedJoinRequest):
-            raise ClusterError("this cannot be had here")
+            raise ClusterError("this node does not serve this type of request")
         if isinstance(hello, LinkRequest):
             return self._reply_to_link(hello.sender, owner)
         if self._is_unverified(hello.address, owner):
@@ -141,7 +141,7 @@ class Admission:
         if wrong := protocol_mismatch(hello.protocol, hello.address, self.me.address):
             raise ClusterError(wrong)
         if (removed := self._registry.identity.removed.get(hello.disk)) is not None:
-            return Refusal(reason=f"node {removed} was removed; to join again, start with a new directory")
+            return Refusal(reason=f"node {removed} was removed; to join again, start with a new data directory")
         Address.parse(hello.address)  # validate it: an invalid address in the log would stop every member
         return self._join(hello)
 
@@ -162,12 +162,13 @@ class Admission:
         membership = "member" if owner is None else self._membership_of(owner)
         if membership == "stranger":
             raise ClusterError(
-                f"{address} shows the key of no member; `typed-raft invite {self.me.address}` says how to join"
+                f"{address} presented a key that belongs to no member; "
+                f"`typed-raft invite {self.me.address}` prints the command to join"
             )
         return membership == "unclear"
 
     def _verifying_reason(self, address: str) -> str:
-        return f"{self.me.address} asks the others whether {address} is a member"
+        return f"{self.me.address} is asking the other members whether {address} is a member"
 
     def cluster_info(self) -> ClusterInfo:
         """Return the cluster id and the members, as far as this node knows them."""
@@ -197,10 +198,12 @@ class Admission:
         if other.cluster != me.cluster:
             return (
                 f"{other.address} belongs to cluster {other.cluster[:8]} and {me.address} to {me.cluster[:8]}; "
-                "start one of them with a directory of the other's cluster, or with a new one, to join it"
+                "restart one of them with a data directory of the other's cluster, or join it with a new one"
             )
         if identity.configuration is not None and MEMBERS not in other.features:
-            return f"{other.address} runs release {other.release}, which knows nothing of members that come; update it"
+            return (
+                f"{other.address} runs release {other.release}, which does not support membership changes; upgrade it"
+            )
         if wrong := self._outdated(other):
             return wrong
         if other.node == me.node and other.disk == me.disk and other.process != me.process:
@@ -214,15 +217,15 @@ def _identity_mismatch(other: PeerInfo, identity: Identity, owner: str | None) -
     A node id newer than the latest configuration known here is accepted.
     """
     if owner not in {None, other.disk}:
-        return f"{other.address} shows the key of another directory than that of node {other.node}"
+        return f"{other.address} presented a key that does not belong to node {other.node}"
     if other.node not in identity.disks:
         if MEMBERS in other.features and int(other.node, 16) >= identity.last_configuration.next:
             return None
-        return f"{other.address} says that it is node {other.node}, and this cluster has none of that name"
+        return f"{other.address} claims to be node {other.node}, but this cluster has no such node"
     if other.disk != identity.disks[NodeId(other.node)]:
         return (
-            f"{other.address} says that it is node {other.node}, but its directory is not that node's; "
-            f"start it with the directory that it had"
+            f"{other.address} claims to be node {other.node}, but does not have that node's data directory; "
+            f"start it with its original data directory"
         )
     return None
 
@@ -230,6 +233,6 @@ def _identity_mismatch(other: PeerInfo, identity: Identity, owner: str | None) -
 def duplicate_node_reason(other: PeerInfo, address: str) -> str:
     """Return the error text for two processes that run as the same node, from one data directory or copies of it."""
     return (
-        f"{other.address} and {address} both run as node {other.node}, so one has a copy of the other's directory; "
-        f"stop the one that was copied later, and remove its directory"
+        f"{other.address} and {address} both run as node {other.node}, so one has a copy of the other's data "
+        "directory; stop the copy and delete its directory"
     )

@@ -37,7 +37,7 @@ def connect_to(address: Address) -> socket.socket:
     try:
         stream.settimeout(HELLO_TIMEOUT_S)
         if stream.getsockname() == stream.getpeername():
-            raise ConnectionRefusedError("nobody listens there")  # TCP allows a socket to connect to itself
+            raise ConnectionRefusedError("connection refused")  # TCP allows a socket to connect to itself
         stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         stream.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     except OSError:
@@ -90,14 +90,14 @@ def dial(address: Address, hello: Hello, tls: TlsClient | None) -> tuple[socket.
         raise ClusterError(f"{address}: {_reason(error)}") from None
     if isinstance(reply, Refusal):
         stream.close()
-        raise RefusedError(f"{address} refuses: {reply.reason}", is_final=reply.is_final)
+        raise RefusedError(f"{address} refused the connection: {reply.reason}", is_final=reply.is_final)
     return stream, reply
 
 
 def _reason(error: Exception) -> str:
     """Return a short description of a connection error, for the operator."""
     if isinstance(error, TimeoutError):
-        return "no answer"
+        return "timed out"
     if isinstance(error, ssl.SSLError):
         return describe_tls_error(error)
     return error.strerror.lower() if isinstance(error, OSError) and error.strerror else str(error)
@@ -170,7 +170,7 @@ class Dialer:
                 return stream
             stream.close()
             failed = failed or ClusterError(f"{address}: {objection}")
-        raise failed or ClusterError("nobody has said where it is")
+        raise failed or ClusterError("its address is unknown")
 
     def _candidates(self, node: NodeId) -> tuple[Address, ...]:
         """Return the addresses at which to look for `node`, the most likely first."""
@@ -186,10 +186,10 @@ class Dialer:
         recorded.
         """
         if not isinstance(reply, Welcome):
-            return "it answers something else than it was asked"
+            return "unexpected handshake reply"
         if objection := self._admission.objection(reply.sender, owner):
             return objection
         self.learn(reply.sender.node, address)
         self._reported.update(_parse_addresses(reply.others))
         self._peer_infos[reply.sender.node] = reply.sender
-        return None if reply.sender.node == node else f"node {reply.sender.node} is there, and not {node}"
+        return None if reply.sender.node == node else f"expected node {node}, but found node {reply.sender.node}"

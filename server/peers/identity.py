@@ -124,7 +124,7 @@ class IdentityFile:
             self.directory.mkdir(PRIVATE, parents=True, exist_ok=True)
             sync(self.directory.parent)
         except OSError as error:
-            raise ClusterError(f"{self.directory} cannot be made: {error.strerror}.") from None
+            raise ClusterError(f"Cannot create {self.directory}: {error.strerror}.") from None
         self._write(_File(format=1, disk=disk))
         return disk
 
@@ -174,11 +174,11 @@ class IdentityFile:
         except FileNotFoundError:
             return None
         except OSError as error:
-            raise ClusterError(f"{path} cannot be read: {error.strerror}.") from None
+            raise ClusterError(f"Cannot read {path}: {error.strerror}.") from None
         except (msgspec.DecodeError, UnicodeDecodeError) as error:
-            raise ClusterError(f"{path} is damaged ({error}); put back a copy of this one file.") from None
+            raise ClusterError(f"{path} is damaged ({error}); restore this file from a copy.") from None
         if known.format > FORMAT:
-            raise ClusterError(f"{path} was written by a later version; start that one.")
+            raise ClusterError(f"{path} was written by a newer release; start the node with that release.")
         return known
 
     def _write(self, content: _File) -> None:
@@ -186,7 +186,7 @@ class IdentityFile:
         try:
             write_atomically(path, msgspec.json.encode(content) + b"\n")
         except OSError as error:
-            raise ClusterError(f"{path} cannot be written: {error.strerror}.") from None
+            raise ClusterError(f"Cannot write {path}: {error.strerror}.") from None
 
 
 def identity_of(

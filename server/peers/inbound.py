@@ -199,7 +199,7 @@ class InboundConnections:
                 if at - other.last_active >= (RESTART_TIMEOUT_S if known.address == sender.address else IDLE_TIMEOUT_S):
                     continue
                 if known.address == sender.address:
-                    return f"connections of node {sender.node}'s earlier process are still open"
+                    return f"connections of node {sender.node}'s previous process are still open"
                 return duplicate_node_reason(sender, known.address)
         return None
 
@@ -214,7 +214,7 @@ class InboundConnections:
         if reason not in self._refusals and len(self._refusals) < LOGGED_REFUSALS_MAX:
             self._refusals.add(reason)
             self._audit.warning("link.refused", peer=origin, reason=reason)
-            text = f"A connection from {origin} was refused: {reason}."
+            text = f"Refused a connection from {origin}: {reason}."
             self._log(LogMessage("warning", "peer.refused", text, peer=origin, reason=reason))
 
     def _send_reply(self, connection: InboundConnection, reply: HelloReply) -> None:

@@ -280,7 +280,7 @@ class OutboundLink:
                     self._flush(stream)
                 if lost := self._lost or self._check_connection(stream):
                     return lost
-        return "this node ends"
+        return "this node is shutting down"
 
     def _check_connection(self, stream: socket.socket) -> str:
         """Return the reason if the peer has closed or stopped reading, or else an empty string. Input is discarded."""
@@ -288,9 +288,9 @@ class OutboundLink:
         if not self._outbox.size:
             self._progress_at = now
         elif now - self._progress_at > IDLE_TIMEOUT_S:
-            return "it takes nothing any more"
+            return "the peer has stopped reading"
         try:
-            return "" if stream.recv(SLICE_BYTES) else "it has closed the connection"
+            return "" if stream.recv(SLICE_BYTES) else "connection closed by the peer"
         except WOULD_BLOCK:
             return ""
         except OSError as error:

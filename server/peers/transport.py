@@ -205,7 +205,7 @@ class Network:
         stream, reply = dial(address, BootstrapRequest(disk=me.disk, address=me.address, cluster=()), self._tls)
         stream.close()
         if not isinstance(reply, ClusterInfo):
-            raise ClusterError(f"{address} does not know it.")
+            raise ClusterError(f"{address} did not return the member list.")
         return reply
 
     def set_request_handlers(

@@ -18,7 +18,7 @@ from cryptography.hazmat.primitives.asymmetric.types import CertificatePublicKey
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from server.net.errors import ClusterError
-from server.net.tls import ENCRYPTED
+from server.net.tls import CA_CERTIFICATE, ENCRYPTED
 
 CA_VALIDITY: Final = timedelta(days=20 * 365)
 BACKDATING: Final = timedelta(hours=1)
@@ -47,7 +47,7 @@ def owner_of(certificate: bytes) -> str:
     try:
         return _disk_id(x509.load_der_x509_certificate(certificate).public_key())
     except Exception:  # noqa: BLE001 # untrusted input must not stop the node
-        raise ClusterError("its certificate cannot be read") from None
+        raise ClusterError("cannot parse the peer's certificate") from None
 
 
 def _disk_id(key: CertificatePublicKeyTypes) -> str:
@@ -64,7 +64,7 @@ def _private(key: bytes) -> ec.EllipticCurvePrivateKey:
     except (ValueError, UnsupportedAlgorithm):
         found = None
     if not isinstance(found, ec.EllipticCurvePrivateKey):
-        raise ClusterError("it holds no key for an elliptic curve that could be read")
+        raise ClusterError("it contains no valid elliptic-curve private key")
     return found
 
 
@@ -90,7 +90,7 @@ def verify_proof(proof: str) -> str:
     except Exception:  # noqa: BLE001 # untrusted input must not stop the node
         disk = ""
     if not disk:
-        raise ClusterError("it does not show that it has a key")
+        raise ClusterError("invalid proof of key possession")
     return disk
 
 
@@ -126,7 +126,7 @@ def sign_certificate(
     """
     issuer, private, signer = _certificate(authority), _private(key), _private(authority_key)
     if issuer.public_key() != signer.public_key():
-        raise ClusterError("it does not fit the first certificate of the authority")
+        raise ClusterError(f"it does not match the first certificate in {CA_CERTIFICATE}")
     by = x509.AuthorityKeyIdentifier.from_issuer_public_key(signer.public_key())
     purposes = [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
     return (
@@ -160,7 +160,7 @@ def _certificate(text: bytes) -> x509.Certificate:
     try:
         return x509.load_pem_x509_certificate(text)
     except ValueError:
-        raise ClusterError("it holds no certificate") from None
+        raise ClusterError("it contains no certificate") from None
 
 
 def _certificate_builder(

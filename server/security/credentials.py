@@ -59,7 +59,7 @@ class Credentials:
                     each.mkdir(PRIVATE, parents=True, exist_ok=True)
                     sync(each.parent)
             except OSError as error:
-                raise ClusterError(f"{self.folder} cannot be made: {error.strerror}.") from None
+                raise ClusterError(f"Cannot create {self.folder}: {error.strerror}.") from None
             self._write(KEY, new_key())
 
     @property
@@ -118,7 +118,7 @@ class Credentials:
         try:
             (self.folder / CA_KEY).unlink(missing_ok=True)
         except OSError as error:
-            raise ClusterError(f"{self.folder / CA_KEY} cannot be removed: {error.strerror}.") from None
+            raise ClusterError(f"Cannot delete {self.folder / CA_KEY}: {error.strerror}.") from None
         self.store_password(secrets.token_hex(32).encode())
 
     def renew(self, address: Address) -> bool:
@@ -140,19 +140,19 @@ class Credentials:
         try:
             return parse(content)
         except ClusterError as error:
-            raise ClusterError(f"{self.folder / name} is of no use: {error}.") from None
+            raise ClusterError(f"Cannot use {self.folder / name}: {error}.") from None
 
     def _read(self, name: str) -> bytes:
         try:
             return (self.folder / name).read_bytes()
         except OSError as error:
-            raise ClusterError(f"{self.folder / name} cannot be read: {(error.strerror or '').lower()}.") from None
+            raise ClusterError(f"Cannot read {self.folder / name}: {(error.strerror or '').lower()}.") from None
 
     def _write(self, name: str, content: bytes, mode: int = MODE_PRIVATE) -> None:
         try:
             write_atomically(self.folder / name, content, mode)
         except OSError as error:
-            raise ClusterError(f"{self.folder / name} cannot be written: {error.strerror}.") from None
+            raise ClusterError(f"Cannot write {self.folder / name}: {error.strerror}.") from None
 
 
 def _ascii(host: str) -> str:
@@ -160,4 +160,4 @@ def _ascii(host: str) -> str:
     try:
         return host.encode("idna").decode("ascii") if not host.isascii() else host
     except UnicodeError:
-        raise ClusterError(f"{host!r} is no name that a certificate could have.") from None
+        raise ClusterError(f"{host!r} is not a valid host name for a certificate.") from None

@@ -53,7 +53,7 @@ class Invitation:
         """Parse the last word of `text`, so that the whole output of `typed-raft invite` works; raises ClusterError."""
         found = _FORM.fullmatch("".join(text.split()[-1:]))
         if found is None:
-            raise ClusterError("This is no invitation: give all of the line that `typed-raft invite` has printed.")
+            raise ClusterError("Invalid invitation: pass the whole line that `typed-raft invite` has printed.")
         rest = base64.urlsafe_b64decode(found["rest"] + "=")
         return cls(
             address=Address.parse(found["address"]),
@@ -95,15 +95,13 @@ class IssuedInvitations:
         with self._lock:
             made = self._issued.get(_digest(secret))
             if made is None:
-                raise ClusterError(
-                    "the invitation is not known here: this node was started again since, or never made it"
-                )
+                raise ClusterError("unknown invitation: this node has restarted since, or did not issue it")
             if made.disk == disk:
                 return
             if made.disk:
-                raise ClusterError("the invitation was used already, by another node; each is good once")
+                raise ClusterError("the invitation was already used by another node; each is valid once")
             if self._clock() > made.until:
-                raise ClusterError(f"the invitation has expired; each is good for {VALID_S / 60:.0f} minutes")
+                raise ClusterError(f"the invitation has expired; each is valid for {VALID_S / 60:.0f} minutes")
             self._issued[_digest(secret)] = replace(made, disk=disk)
 
 

@@ -51,14 +51,14 @@ class JoinByInvitation:
                 joining_node.log(LogMessage("info", "join.waiting", f"Waiting for {reply}."))
             time.sleep(random.uniform(*RETRY_DELAY_S))
         if fingerprint(reply.authority.encode()) != self.invitation.authority:
-            raise ClusterError(
-                f"{self.invitation.address} gives the certificate of another authority than it has said."
-            )
+            raise ClusterError(f"{self.invitation.address} sent a CA certificate that does not match the invitation.")
         identity = identity_of(
             reply.founded.cluster, joining_node.disk, reply.founded.members, reply.founded.configuration
         )
         if identity is None:
-            raise ClusterError(f"{self.invitation.address} says that this node is a member, and does not know it.")
+            raise ClusterError(
+                f"{self.invitation.address} accepted this node, but its member list does not include it."
+            )
         self.credentials.store_secrets(
             ClusterSecrets(
                 authority=reply.authority.encode(),
@@ -81,9 +81,8 @@ class JoinByInvitation:
             return str(error)
         if isinstance(reply, InviteAccepted):
             return reply
-        return (
-            f"{self.invitation.address}: {reply.reason if isinstance(reply, RetryLater) else 'it looks for the leader'}"
-        )
+        reason = reply.reason if isinstance(reply, RetryLater) else "the leader is not known yet"
+        return f"{self.invitation.address}: {reason}"
 
     def _wrong_node_error(self, address: Address) -> ClusterError:
         """Build the error for a node at the invitation's address that is not its issuer.
@@ -97,7 +96,7 @@ class JoinByInvitation:
             return ClusterError(f"{as_text(str(error))}.")
         except ClusterError:
             pass
-        return ClusterError(f"{self.invitation.address} is not the node that has made this invitation.")
+        return ClusterError(f"{self.invitation.address} is not the node that issued this invitation.")
 
     def _request(self, address: Address, secret: str) -> InvitedJoinRequest:
         return InvitedJoinRequest(
@@ -135,5 +134,5 @@ class _PinnedTls:
         if self._disk and (not shown or owner_of(shown) != self._disk):
             self.is_mismatch = True
             secured.close()
-            raise ClusterError("another node is there")
+            raise ClusterError("the server's key does not match the invitation")
         return secured

@@ -103,14 +103,16 @@ class InviteServer:
         identity = self._identity()
         issuer = next((node for node, disk in identity.disks.items() if disk == host), None)
         if issuer is None:
-            raise ClusterError(f"the invitation was made by no member of the cluster of {self._address}")
-        raise ClusterError(f"the invitation was made by node {issuer}: only {identity.members[issuer]} takes it")
+            raise ClusterError(f"the invitation was not issued by a member of the cluster of {self._address}")
+        raise ClusterError(f"the invitation was issued by node {issuer}: only {identity.members[issuer]} accepts it")
 
     def _check_clock(self, newcomer: InvitedJoinRequest) -> None:
         ahead_s = newcomer.unix_s - time.time()
         if abs(ahead_s) > CLOCK_SKEW_MAX_S:
             differs = f"{_format_duration(abs(ahead_s))} {'ahead of' if ahead_s > 0 else 'behind'}"
-            raise ClusterError(f"the clock of {newcomer.address} is {differs} that of {self._address}; set both right")
+            raise ClusterError(
+                f"the clock of {newcomer.address} is {differs} that of {self._address}; synchronize both clocks"
+            )
 
     def _join_via_leader(self, joiner: JoinRequest) -> HelloReply:
         """Submit the join request, forwarding it if another node leads. The leader trusts it because a member

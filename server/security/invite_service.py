@@ -30,12 +30,12 @@ class NoInviteService:
 
     def invite(self) -> object:
         """Raise ClusterError, since this node cannot issue certificates."""
-        raise ClusterError("only a cluster that was begun with --secure makes certificates for new machines")
+        raise ClusterError("only a cluster that was created with --secure issues certificates for new machines")
 
     def handle(self, stream: socket.socket, newcomer: InvitedJoinRequest) -> None:
         """Raise ClusterError, since the invitation must come from another cluster."""
         del stream
-        raise ClusterError(f"{newcomer.address} was invited by another cluster; this one invites nobody")
+        raise ClusterError(f"{newcomer.address} has an invitation from another cluster; this one issues none")
 
     def leave(self) -> None:
         """Do nothing, since this node has no cluster secrets."""

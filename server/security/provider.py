@@ -57,7 +57,10 @@ class FileProvider:
         """Raise ClusterError if other machines can reach `address` and TLS or the password is missing."""
         check_protected(address, self.tls)
         if self.password is None and not is_loopback(address.host):
-            raise ClusterError(f"Whoever reaches {address} could read and write everything: give --password-file, too.")
+            raise ClusterError(
+                f"{address} is reachable from other machines, and anyone could read and write all data; "
+                "add --password-file."
+            )
 
     def begin(self) -> None:
         """Do nothing, since the constructor has loaded the files."""
@@ -81,9 +84,11 @@ def read_password(path: Path) -> bytes:
     try:
         password = unmarked(path.read_bytes()).rstrip(b"\r\n")
     except OSError as error:
-        raise ClusterError(f"{path} cannot be read: {(error.strerror or str(error)).lower()}.") from None
+        raise ClusterError(f"Cannot read {path}: {(error.strerror or str(error)).lower()}.") from None
     except UnicodeDecodeError as error:
-        raise ClusterError(f"{path} is no text in {error.encoding.upper()}, as its first bytes say.") from None
+        raise ClusterError(
+            f"{path} is not valid {error.encoding.upper()}, although its byte order mark says so."
+        ) from None
     if not password:
-        raise ClusterError(f"{path} is empty, and should hold the password.")
+        raise ClusterError(f"{path} is empty; it must contain the password.")
     return password

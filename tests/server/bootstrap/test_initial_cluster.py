@@ -96,7 +96,7 @@ def test_a_node_whose_disk_is_lost_founds_no_cluster_where_its_own_one_looks_for
         with pytest.raises(RefusedError, match="belongs to no cluster yet"):
             dial(address, LinkRequest(sender=sender, to=NodeId("0001"), lane="urgent"), None)
         one.until(started.done)
-        sentence = f"^db2:7001 looks for node 0001 of its cluster at {address}, .* add --join db2:7001 --replace 0001;"
+        sentence = f"^db2:7001 expects node 0001 of its cluster at {address}, .* add --join db2:7001 --replace 0001;"
         assert re.match(sentence, str(started.exception()))
         assert one.found(0, cluster=()).node == "0001", "nobody looks for it any more"
 
@@ -133,8 +133,8 @@ def test_a_new_directory_cannot_take_the_place_of_a_founder(three: Founders, tmp
     three.directories[2] = tmp_path / "wiped"
     refused = three.start(2)
     three.until(refused.done)
-    assert " belongs to cluster " in str(refused.exception())
-    assert "and this directory is new to it; start this node with the directory that it had" in str(refused.exception())
+    assert " already belongs to cluster " in str(refused.exception())
+    assert "is not a member's; start this node with its original data directory" in str(refused.exception())
 
 
 def test_copies_of_a_directory_are_told_apart_from_nodes(three: Founders) -> None:
@@ -144,7 +144,9 @@ def test_copies_of_a_directory_are_told_apart_from_nodes(three: Founders) -> Non
     (three.directories[1] / "node.json").write_bytes((three.directories[0] / "node.json").read_bytes())
     waiting = three.start(0)
     three.until(lambda: three.said[0])
-    with pytest.raises(ClusterError, match="are one node, or have copies of one directory; give each node a new one"):
+    with pytest.raises(
+        ClusterError, match="are the same node, or have copies of one data directory; give each node a new one"
+    ):
         three.found(1)
     (three.directories[1] / "node.json").unlink()
     check_agreed(three.results(waiting, three.start(1), three.start(2)), three.addresses)
@@ -164,7 +166,7 @@ def test_a_client_that_comes_before_the_cluster_is_there_is_told_to_try_again(th
     ("content", "sentence"),
     [
         (b'{"format":1,"di', "node.json is damaged"),
-        (b'{"format":3,"disk":"d"}', "node.json was written by a later version; start that one."),
+        (b'{"format":3,"disk":"d"}', "node.json was written by a newer release; start the node with that release."),
     ],
 )
 def test_a_file_that_cannot_be_understood_is_left_alone(three: Founders, content: bytes, sentence: str) -> None:
@@ -205,5 +207,5 @@ def test_a_directory_that_was_to_join_a_cluster_founds_none(tmp_path):
         for _ in range(2):
             with pytest.raises(KeyboardInterrupt):
                 start(Interrupted())
-            with pytest.raises(ClusterError, match="belongs to no cluster yet, and was to join one"):
+            with pytest.raises(ClusterError, match="has not finished joining a cluster"):
                 start()

@@ -27,27 +27,27 @@ def test_an_address_is_a_host_and_a_port(text: str, host: str) -> None:
     ],
 )
 def test_what_is_no_address_is_refused(text: str) -> None:
-    with pytest.raises(ClusterError, match="is no address; write HOST:PORT"):
+    with pytest.raises(ClusterError, match="is not a valid address; use HOST:PORT"):
         Address.parse(text)
 
 
 @pytest.mark.parametrize("host", ["db1", "10.0.0.1", "fd00::1"])
 def test_nothing_is_said_in_clear_between_machines(host: str) -> None:
-    with pytest.raises(ClusterError, match="all would be said in clear there; give --tls a directory"):
+    with pytest.raises(ClusterError, match="traffic would be unencrypted; pass --tls a directory"):
         check_protected(Address(host=host, port=7001), None)
     check_protected(Address(host="127.0.0.1", port=7001), None)
 
 
 @pytest.mark.parametrize("host", ["0.0.0.0", "::"])
 def test_where_to_listen_is_no_address_for_others(host: str) -> None:
-    with pytest.raises(ClusterError, match="says where to listen, and not where others find this node"):
+    with pytest.raises(ClusterError, match="is a wildcard address, which other nodes cannot connect to"):
         check_advertised(Address(host=host, port=7001), ())
 
 
 @pytest.mark.parametrize("hosts", [("127.0.0.1", "db2"), ("db1", "localhost"), ("::1", "10.0.0.1")])
 def test_loopback_is_no_address_for_nodes_on_other_machines(hosts: tuple[str, str]) -> None:
     here, there = (Address(host=host, port=7001) for host in hosts)
-    with pytest.raises(ClusterError, match="can be reached from its own machine only"):
+    with pytest.raises(ClusterError, match=r"is a loopback address, but .* is on another machine"):
         check_advertised(here, (here, there))
 
 
@@ -63,7 +63,7 @@ def test_a_machine_is_where_it_is_seen_from_another(host: str, own: str) -> None
 
 
 def test_who_cannot_find_out_where_his_machine_is_is_asked() -> None:
-    with pytest.raises(ClusterError, match=r"; or say with --address where this node is\.$"):
+    with pytest.raises(ClusterError, match=r"; or set this node's address with --address\.$"):
         local_address_towards(Address(host="a" * 64, port=7001), 7001)
 
 

@@ -25,7 +25,7 @@ def test_frames_come_out_whole_when_cut_once_at_any_byte() -> None:
 
 def test_a_length_above_the_limit_is_refused_before_anything_else_comes() -> None:
     assert FrameReader(400).receive(frame(b"x" * 400)) == [b"x" * 400]
-    with pytest.raises(FrameError, match="a frame of 401 bytes is announced, and 400 are allowed"):
+    with pytest.raises(FrameError, match="a frame of 401 bytes exceeds the limit of 400"):
         FrameReader(400).receive((401).to_bytes(4, "big"))
 
 
@@ -41,9 +41,9 @@ def test_a_first_frame_may_come_a_byte_at_a_time() -> None:
 @pytest.mark.parametrize(
     ("said", "wrong"),
     [
-        (b"-ERR unknown command\r\n", "no node of Typed Raft"),
-        (b"\0typed-rift\n", "no node of Typed Raft"),
-        (MAGIC + b"\x7f\0\0\0", "a frame of 2130706432 bytes is announced"),
+        (b"-ERR unknown command\r\n", "not a Typed Raft node"),
+        (b"\0typed-rift\n", "not a Typed Raft node"),
+        (MAGIC + b"\x7f\0\0\0", "a frame of 2130706432 bytes exceeds the limit"),
     ],
 )
 def test_who_speaks_another_language_is_told_apart(said: bytes, wrong: str) -> None:
@@ -55,7 +55,7 @@ def test_who_speaks_another_language_is_told_apart(said: bytes, wrong: str) -> N
     "payload", [b"", b"{}", b"\xff", b'{"type":"song"}', b'{"type":"link","lane":"slow"}', b"[" * 9999]
 )
 def test_a_first_frame_that_says_nothing_known_is_refused(payload: bytes) -> None:
-    with pytest.raises(ClusterError, match="its first frame cannot be read: "):
+    with pytest.raises(ClusterError, match="malformed handshake: "):
         decode_hello(payload)
 
 

@@ -69,7 +69,7 @@ def test_a_node_of_another_authority_is_refused_on_both_sides(
 ) -> None:
     other = Authority("other")
     one, two = pair(stage, tls_from(authority.directory(tmp_path / "a")), tls_from(other.directory(tmp_path / "b")))
-    wrong = "its certificate is not from the authority of authority.pem"
+    wrong = "its certificate was not issued by the CA in authority.pem"
     stage.until(lambda: all(any(wrong in said for said in node.said) for node in (one, two)))
     assert one.audit.events("link.up") == two.audit.events("link.up") == []
 
@@ -77,8 +77,18 @@ def test_a_node_of_another_authority_is_refused_on_both_sides(
 @pytest.mark.parametrize(
     ("since", "until", "here", "there"),
     [
-        (2 * DAY, -DAY, "its certificate has expired, by this machine's clock", "this node's certificate has expired"),
-        (-DAY, 2 * DAY, "its certificate is not valid yet, by this machine's clock", "its names, or the time"),
+        (
+            2 * DAY,
+            -DAY,
+            "its certificate has expired according to this machine's clock",
+            "this node's certificate has expired",
+        ),
+        (
+            -DAY,
+            2 * DAY,
+            "its certificate is not valid yet according to this machine's clock",
+            "check its host names and validity period",
+        ),
     ],
 )
 def test_a_certificate_at_the_wrong_time_is_refused_on_both_sides(
@@ -102,10 +112,10 @@ def test_a_certificate_at_the_wrong_time_is_refused_on_both_sides(
 def test_nodes_with_and_without_tls_say_what_is_wrong(stage: Stage, authority: Authority, tmp_path: Path) -> None:
     safe, in_clear = pair(stage, tls_from(authority.directory(tmp_path / "a")), None)
     stage.until(lambda: len(safe.said) >= 2 and len(in_clear.said) >= 2)
-    assert any("refused: it speaks no TLS, and this node speaks nothing else" in said for said in safe.said)
-    assert any("it speaks no TLS, and this node speaks nothing else; start all" in said for said in safe.said)
-    assert any("refuses: this node speaks TLS only" in said for said in in_clear.said)
-    assert any("it speaks TLS, and this node was started without --tls" in said for said in in_clear.said)
+    assert any(": the peer does not use TLS, but this node requires it" in said for said in safe.said)
+    assert any("the peer does not use TLS, but this node requires it; start all" in said for said in safe.said)
+    assert any("refused the connection: this node speaks TLS only" in said for said in in_clear.said)
+    assert any("the peer uses TLS, but this node was started without --tls" in said for said in in_clear.said)
 
 
 @pytest.fixture
@@ -147,7 +157,7 @@ def test_a_node_that_shows_no_certificate_is_refused(stage: Stage, safe: Node, t
     with ThreadPoolExecutor(1) as thread:
         reply = thread.submit(exchange_hello, stream, LinkRequest(sender=me, to=A, lane="urgent"))
         stage.until(reply.done)
-    assert reply.result() == Refusal(reason="nodes must show a certificate, and it has shown none")
+    assert reply.result() == Refusal(reason="nodes must present a certificate, but the peer presented none")
 
 
 def test_a_client_that_speaks_in_clear_is_told_so(stage: Stage, safe: Node) -> None:
@@ -188,10 +198,10 @@ def test_a_certificate_at_the_wrong_time_is_refused_at_the_start(
 @pytest.mark.parametrize(
     ("file", "other", "sentence"),
     [
-        ("node.key", None, "node.key cannot be read: no such file or directory."),
-        ("node.key", "node.key", "node.key does not fit .*node.pem."),
-        ("authority.pem", "node.key", "authority.pem holds no certificate."),
-        ("node.pem", "node.key", "holds no certificate in node.pem, or no key in node.key."),
+        ("node.key", None, "Cannot read .*node.key: no such file or directory."),
+        ("node.key", "node.key", "node.key does not match .*node.pem."),
+        ("authority.pem", "node.key", "authority.pem contains no certificate."),
+        ("node.pem", "node.key", "has no valid certificate in node.pem, or no valid key in node.key."),
     ],
 )
 def test_a_file_that_is_of_no_use_is_named(

@@ -62,14 +62,20 @@ def test_who_belongs_here_is_welcome(stage: Stage, node: Node) -> None:
     [
         (
             {"cluster": "c2"},
-            "db2:7001 belongs to cluster c2 and 127.0.0.1:PORT to c1; start one of them with a directory of the "
-            "other's cluster, or with a new one, to join it",
+            "db2:7001 belongs to cluster c2 and 127.0.0.1:PORT to c1; restart one of them with a data directory "
+            "of the other's cluster, or join it with a new one",
         ),
-        ({"node": C}, "db2:7001 says that it is node 0003, and this cluster has none of that name"),
-        ({"disk": "new"}, "db2:7001 says that it is node 0002, but its directory is not that node's; start it with"),
+        ({"node": C}, "db2:7001 claims to be node 0003, but this cluster has no such node"),
+        (
+            {"disk": "new"},
+            "db2:7001 claims to be node 0002, but does not have that node's data directory; start it with",
+        ),
         ({"node": A, "disk": "disk of 0001"}, "db2:7001 and 127.0.0.1:PORT both run as node 0001, so one has a copy"),
-        ({"protocol": (2, 3)}, "db2:7001 speaks the protocol's versions 2 to 3, and 127.0.0.1:PORT 1 to 1; update"),
-        ({"address": "nowhere"}, "'nowhere' is no address"),
+        (
+            {"protocol": (2, 3)},
+            "db2:7001 supports protocol versions 2 to 3, but 127.0.0.1:PORT supports 1 to 1; upgrade",
+        ),
+        ({"address": "nowhere"}, "'nowhere' is not a valid address"),
     ],
 )
 def test_who_does_not_is_refused_and_both_sides_know_why(
@@ -90,7 +96,7 @@ def test_a_directory_that_was_removed_cannot_join_again_also_after_a_restart(
     assert greet(stage, node, joiner) == Refusal(reason="db2:7001 cannot join here"), "nobody can, in this test"
     alone = Configuration(members=(Member(node=A, disk="disk of 0001", address=str(address_of(node.bound))),), next=3)
     node.network.configure(alone)
-    refusal = Refusal(reason="node 0002 was removed; to join again, start with a new directory")
+    refusal = Refusal(reason="node 0002 was removed; to join again, start with a new data directory")
     assert greet(stage, node, joiner) == refusal
     papers = IdentityFile(tmp_path)
     papers.save(replace(node.network.registry.identity, disks={A: papers.disk}))
@@ -104,9 +110,9 @@ def test_a_directory_that_was_removed_cannot_join_again_also_after_a_restart(
 @pytest.mark.parametrize(
     ("change", "sentence"),
     [
-        ({"address": "nowhere"}, "'nowhere' is no address"),
-        ({"address": "a" * 300 + ":7001"}, "' is no address"),
-        ({"disk": "d" * 33}, "its first frame cannot be read"),
+        ({"address": "nowhere"}, "'nowhere' is not a valid address"),
+        ({"address": "a" * 300 + ":7001"}, "' is not a valid address"),
+        ({"disk": "d" * 33}, "malformed handshake"),
     ],
 )
 def test_nobody_joins_whom_the_log_could_not_name(
@@ -127,9 +133,7 @@ def test_a_link_on_which_too_much_is_announced_is_closed(stage: Stage, node: Nod
         closed = thread.submit(lambda: [stream.recv(10_000), stream.recv(10_000)])
         stage.until(closed.done)
     assert closed.result()[-1] == b""
-    assert node.said == [
-        "A connection from 0002 was refused: a frame of 4294967295 bytes is announced, and 67108864 are allowed."
-    ]
+    assert node.said == ["Refused a connection from 0002: a frame of 4294967295 bytes exceeds the limit of 67108864."]
 
 
 def test_a_refusal_is_told_once_however_often_somebody_comes(stage: Stage, node: Node) -> None:
@@ -156,7 +160,7 @@ def test_a_node_whose_machine_was_switched_off_is_soon_let_in_again(
     greet(stage, node, LinkRequest(sender=OTHER, to=A, lane="urgent"))
     again = LinkRequest(sender=msgspec.structs.replace(OTHER, process="q"), to=A, lane="urgent")
     at[0] += inbound.RESTART_TIMEOUT_S * 0.9
-    assert greet(stage, node, again) == Refusal(reason="connections of node 0002's earlier process are still open")
+    assert greet(stage, node, again) == Refusal(reason="connections of node 0002's previous process are still open")
     at[0] += inbound.RESTART_TIMEOUT_S * 0.2
     assert isinstance(greet(stage, node, again), Welcome)
 
@@ -170,15 +174,16 @@ def test_nodes_of_two_clusters_both_say_what_is_wrong(stage: Stage, monkeypatch:
     one.network.start()
     wrong = f"{members[A]} belongs to cluster here and {members[B]} to there"
     stage.until(lambda: one.said and two.said)
-    assert one.said[0].startswith(f"Cannot reach node 0002: {members[B]} refuses: {wrong}")
-    assert f"was refused: {wrong}" in two.said[0]
+    assert one.said[0].startswith(f"Cannot reach node 0002: {members[B]} refused the connection: {wrong}")
+    assert two.said[0].startswith("Refused a connection from ")
+    assert f": {wrong}" in two.said[0]
 
 
 def test_who_does_not_know_the_data_is_refused_even_if_it_was_welcome_before(stage: Stage, node: Node) -> None:
     older = LinkRequest(sender=msgspec.structs.replace(OTHER, features=(MEMBERS,), knows=9), to=A, lane="urgent")
     assert isinstance(greet(stage, node, older), Welcome)
     known = node.network.registry.identity.last_configuration
-    node.network.configure(msgspec.structs.replace(known, version=10))
+    node.network.configure(replace(known, version=10))
     assert node.network._linked() == {}
     refusal = greet(stage, node, older)
     assert isinstance(refusal, Refusal)

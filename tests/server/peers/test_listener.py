@@ -11,7 +11,7 @@ from server.peers.listener import Listener
 
 
 def test_what_is_there_already_is_not_waited_for():
-    unused = {name: Mock() for name in ("host", "heard", "audit", "say")}
+    unused = {name: Mock() for name in ("handler", "on_linked", "audit", "log")}
     with (
         socket.create_server(("127.0.0.1", 0)) as listener,
         closing(Listener(listener, frame_bytes_max=100, limits=ClientLimits(), tls=None, **unused)) as port,

@@ -156,7 +156,7 @@ def test_who_takes_nothing_any_more_is_dialled_anew(stage: Stage, monkeypatch: p
     while not wire.audit.events("link.full"):
         wire.link.send(frame(b"x" * 10_000))
     stage.until(lambda: len(wire.ends) == 2)
-    assert wire.audit.events("link.down")[0]["reason"] == "it takes nothing any more"
+    assert wire.audit.events("link.down")[0]["reason"] == "the peer has stopped reading"
     for end in wire.ends:
         end.close()
 
@@ -203,7 +203,7 @@ def test_messages_are_lost_while_nobody_is_linked_and_not_kept_for_later(stage: 
     with wire.ends[0] as end:
         assert end.recv(100) == frame(b"late")
     wire.until(stage, "link.down")
-    assert wire.audit.events("link.down")[0]["reason"] == "it has closed the connection"
+    assert wire.audit.events("link.down")[0]["reason"] == "connection closed by the peer"
     stage.until(lambda: len(wire.ends) == 2)
     wire.ends[1].close()
 

@@ -57,7 +57,7 @@ def test_nodes_go_on_dialling_one_another_with_new_certificates(stage: Stage, tm
     cluster = Secured(stage, tmp_path, 2)
     for name, made in cluster.credentials.items():
         made.renew(Address(host="db9", port=7001))
-        cluster.tls[name].read_again()
+        cluster.tls[name].reload()
     one, two = cluster.nodes.values()
     one.network.start()
     two.network.start()
@@ -69,7 +69,7 @@ def files(tmp_path: Path) -> Path:
     return Authority().directory(tmp_path / "tls")
 
 
-def test_files_of_ones_own_authority_are_read_again_when_they_were_replaced(files: Path, tmp_path: Path) -> None:
+def test_files_of_ones_own_authority_are_reload_when_they_were_replaced(files: Path, tmp_path: Path) -> None:
     said: list[str] = []
     tls = tls_from(files)
     reloader, accepting = CertificateReloader(files, tls, said.append), tls.accepting
@@ -81,7 +81,7 @@ def test_files_of_ones_own_authority_are_read_again_when_they_were_replaced(file
     assert said == [], "whoever replaces them has perhaps not finished"
     reloader.check()
     reloader.check()
-    wrong = f"{files / 'node.key'} does not fit {files / 'node.pem'}."
+    wrong = f"{files / 'node.key'} does not match {files / 'node.pem'}."
     assert said == [f"{wrong} The previous certificate stays in use."]
     for name in ("authority.pem", "node.pem"):
         (files / name).write_bytes((other / name).read_bytes())
@@ -123,7 +123,7 @@ def test_an_encrypted_key_is_named_at_the_start(files: Path) -> None:
 def test_an_encrypted_key_is_named_when_a_certificate_is_signed(name: str, tmp_path: Path) -> None:
     made = credentials(tmp_path / "secure")
     encrypt(made.folder / name)
-    with pytest.raises(ClusterError, match=f"{name} .*: the key is encrypted"):
+    with pytest.raises(ClusterError, match=f"Cannot use .*{name}: the key is encrypted"):
         made.renew(Address(host="db9", port=7001))
 
 

@@ -47,14 +47,14 @@ def test_a_directory_is_named_after_its_key_and_its_certificate_says_so(tmp_path
 
 @pytest.mark.parametrize("certificate", [b"", b"0\x80", b"0\x03\x02\x01\x01", b"no certificate"])
 def test_a_certificate_that_cannot_be_read_ends_no_node(certificate: bytes) -> None:
-    with pytest.raises(ClusterError, match=r"^its certificate cannot be read$"):
+    with pytest.raises(ClusterError, match=r"^cannot parse the peer's certificate$"):
         owner_of(certificate)
 
 
 def test_nobody_can_show_a_key_that_he_does_not_have() -> None:
     mine, other = proof_of(new_key()).splitlines(), proof_of(new_key()).splitlines()
     for forged in ("", "no request", "\n".join([*mine[:-2], *other[-2:]])):
-        with pytest.raises(ClusterError, match=r"^it does not show that it has a key$"):
+        with pytest.raises(ClusterError, match=r"^invalid proof of key possession$"):
             verify_proof(forged)
 
 
@@ -121,7 +121,7 @@ def test_who_was_removed_keeps_nothing_that_others_have_and_can_still_be_started
     made = credentials(tmp_path / "tls")
     made.discard_secrets()
     assert made.password != b"open sesame"
-    with pytest.raises(ClusterError, match=r"authority\.key cannot be read"):
+    with pytest.raises(ClusterError, match=r"Cannot read .*authority\.key"):
         _ = made.cluster_secrets
     assert not made.renew(Address(host="db9", port=7001))
     tls_from(made.folder, owner_of)
@@ -132,7 +132,7 @@ def test_an_empty_file_lets_nobody_in(tmp_path: Path, content: bytes) -> None:
     """Whoever replaces it may find the disk full."""
     made = credentials(tmp_path / "tls")
     (made.folder / "password").write_bytes(content)
-    with pytest.raises(ClusterError, match=r"password is empty, and should hold the password\.$"):
+    with pytest.raises(ClusterError, match=r"password is empty; it must contain the password\.$"):
         _ = made.password
 
 
@@ -140,7 +140,7 @@ def test_files_of_two_authorities_are_noticed(tmp_path: Path) -> None:
     made = credentials(tmp_path / "tls")
     (made.folder / "authority.pem").write_bytes(new_authority(new_key()))
     with pytest.raises(
-        ClusterError, match=r"authority\.key is of no use: it does not fit the first certificate of the"
+        ClusterError, match=r"authority\.key: it does not match the first certificate in authority\.pem"
     ):
         made.renew(HERE)
 
@@ -148,9 +148,9 @@ def test_files_of_two_authorities_are_noticed(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("name", "sentence"),
     [
-        ("node.key", "node.key is of no use: it holds no key for an elliptic curve that could be read."),
-        ("authority.key", "authority.key is of no use: it holds no key for an elliptic curve that could be read."),
-        ("authority.pem", "authority.pem is of no use: it holds no certificate."),
+        ("node.key", "node.key: it contains no valid elliptic-curve private key."),
+        ("authority.key", "authority.key: it contains no valid elliptic-curve private key."),
+        ("authority.pem", "authority.pem: it contains no certificate."),
     ],
 )
 def test_a_file_that_is_damaged_is_named(tmp_path: Path, name: str, sentence: str) -> None:
@@ -158,7 +158,7 @@ def test_a_file_that_is_damaged_is_named(tmp_path: Path, name: str, sentence: st
     (made.folder / name).write_text("-----BEGIN PRIVATE KEY-----\nno\n-----END PRIVATE KEY-----\n")
     with pytest.raises(ClusterError) as refused:
         _ = made.disk, made.fingerprint, made.renew(HERE)
-    assert str(refused.value) == f"{made.folder}/{sentence}"
+    assert str(refused.value) == f"Cannot use {made.folder}/{sentence}"
 
 
 def test_an_authority_takes_the_place_of_another_while_clients_trust_both(tmp_path: Path) -> None:

@@ -42,7 +42,7 @@ def test_the_fingerprint_of_the_authority_can_be_read_in_it() -> None:
     "text", ["", " ", "db1:7001", str(INVITATION)[:-1], f"{INVITATION}x", str(INVITATION).replace("0a", "0A", 1)]
 )
 def test_what_is_not_whole_is_no_invitation(text: str) -> None:
-    with pytest.raises(ClusterError, match=r"^This is no invitation: give all of the line that `typed-raft invite`"):
+    with pytest.raises(ClusterError, match=r"^Invalid invitation: pass the whole line that `typed-raft invite`"):
         Invitation.parse(text)
 
 
@@ -50,7 +50,7 @@ def test_an_invitation_is_good_for_one_directory_which_may_ask_again(made: Issue
     secret = made.make()
     made.use(secret, "one")
     made.use(secret, "one")
-    with pytest.raises(ClusterError, match="was used already, by another node"):
+    with pytest.raises(ClusterError, match="was already used by another node"):
         made.use(secret, "two")
     clock.at += 2 * VALID_S
     made.use(secret, "one")
@@ -61,12 +61,12 @@ def test_an_invitation_expires_after_an_hour(made: IssuedInvitations, clock: Clo
     clock.at += 3599
     made.use(early, "one")
     clock.at += 2
-    with pytest.raises(ClusterError, match="has expired; each is good for 60 minutes"):
+    with pytest.raises(ClusterError, match="has expired; each is valid for 60 minutes"):
         made.use(late, "two")
 
 
 def test_no_invitation_outlives_the_process_that_has_made_it(made: IssuedInvitations) -> None:
-    with pytest.raises(ClusterError, match="is not known here: this node was started again since, or never made it"):
+    with pytest.raises(ClusterError, match="unknown invitation: this node has restarted since, or did not issue it"):
         IssuedInvitations().use(made.make(), "one")
 
 
@@ -78,11 +78,11 @@ def test_who_invites_to_where_no_other_machine_comes_is_told_so(host, lines, mon
     said = capsys.readouterr()
     assert said.out == f"typed-raft start data --invitation {invitation}\n"
     assert said.err.count("\n") == lines
-    assert ("Only this machine reaches 127.0.0.1:7001: for others to join, start that" in said.err) == (lines == 2)
+    assert ("127.0.0.1:7001 is reachable only from this machine. To let others join" in said.err) == (lines == 2)
 
 
 def test_when_too_many_are_made_the_oldest_is_forgotten(made: IssuedInvitations) -> None:
     oldest, *others = (made.make() for _ in range(REMEMBERED_MAX + 1))
-    with pytest.raises(ClusterError, match="is not known here"):
+    with pytest.raises(ClusterError, match="unknown invitation"):
         made.use(oldest, "one")
     made.use(others[0], "one")

@@ -52,9 +52,9 @@ class Seen(InviteServer):
 
     heard: list[InvitedJoinRequest]
 
-    def attend(self, stream: socket.socket, newcomer: InvitedJoinRequest) -> None:
+    def handle(self, stream: socket.socket, newcomer: InvitedJoinRequest) -> None:
         self.heard.append(newcomer)
-        super().attend(stream, newcomer)
+        super().handle(stream, newcomer)
 
 
 class Host:
@@ -107,8 +107,9 @@ class Host:
             self.enters(invitation, self.newcomer("refused"))
         node = self.cluster.nodes[name]
         self.stage.until(lambda: node.said)
-        reason = str(refused.value).partition(" refuses: ")[2]
-        assert node.said[-1].endswith(f" was refused: {reason}")
+        reason = str(refused.value).partition(" refused the connection: ")[2]
+        assert node.said[-1].startswith("Refused a connection from ")
+        assert node.said[-1].endswith(f": {reason}")
         return reason
 
 
@@ -123,7 +124,7 @@ def test_who_was_invited_becomes_a_member_with_all_that_members_have(host: Host)
     who, said = host.enters(host.invites(), made)
     assert (who.node, who.disks[C], len(who.members)) == (C, made.disk, 3)
     assert said == [f"Waiting for {host.cluster.members[A]}: a majority is to store it."]
-    assert made.cluster_secrets == host.cluster.credentials[A].shared
+    assert made.cluster_secrets == host.cluster.credentials[A].cluster_secrets
     made.renew(NEW)
     tls_from(made.folder, owner_of)
     assert [each.disk for each in host.asked] == [made.disk] * 2
@@ -137,30 +138,30 @@ def test_a_member_that_does_not_lead_asks_the_leader_for_whom_it_has_invited(hos
     who, _ = host.enters(host.invites())
     assert who.node == C
     host.cluster.nodes[B].network.admission._join = lambda _: Refusal(reason="0009 is no member")
-    assert host.refuses(host.invites()) == f"{leader} refuses: 0009 is no member."
+    assert host.refuses(host.invites()) == f"{leader} refused the connection: 0009 is no member."
 
 
 def test_who_asks_again_after_a_crash_gets_all_again_and_nobody_else_does(host: Host) -> None:
     invitation, made = host.invites(), host.newcomer()
     host.enters(invitation, made)
     host.enters(invitation, made)
-    assert host.refuses(invitation) == "the invitation was used already, by another node; each is good once."
+    assert host.refuses(invitation) == "the invitation was already used by another node; each is valid once."
 
 
 def test_an_invitation_that_has_expired_is_refused(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(invitation, "VALID_S", -1.0)
-    assert host.refuses(host.invites()).startswith("the invitation has expired; each is good for")
+    assert host.refuses(host.invites()).startswith("the invitation has expired; each is valid for")
 
 
 def test_who_asks_another_member_hears_which_one_it_has_to_be(host: Host) -> None:
     elsewhere = replace(host.invites(B), address=host.cluster.members[A])
-    expected = f"the invitation was made by node 0002: only {host.cluster.members[B]} takes it."
+    expected = f"the invitation was issued by node 0002: only {host.cluster.members[B]} accepts it."
     assert host.refuses(elsewhere) == expected
 
 
 def test_an_invitation_of_another_cluster_is_refused_and_its_secret_is_not_said(host: Host) -> None:
     foreign = replace(host.invites(), host="0" * 32)
-    assert host.refuses(foreign).startswith("the invitation was made by no member of the cluster of ")
+    assert host.refuses(foreign).startswith("the invitation was not issued by a member of the cluster of ")
     assert [each.secret for each in host.heard] == [""]
 
 
@@ -172,7 +173,7 @@ def test_a_machine_whose_clock_is_wrong_is_refused(
 ) -> None:
     monkeypatch.setattr(invite_server, "time", SimpleNamespace(time=lambda: time.time() - ahead_s))
     there = host.cluster.members[A]
-    assert host.refuses(host.invites()) == f"the clock of {NEW} is {differs} that of {there}; set both right."
+    assert host.refuses(host.invites()) == f"the clock of {NEW} is {differs} that of {there}; synchronize both clocks."
 
 
 def test_what_strangers_say_steers_no_terminal(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -192,7 +193,7 @@ def test_what_strangers_say_steers_no_terminal(host: Host, monkeypatch: pytest.M
 def test_what_no_newcomer_would_say_is_refused(host: Host, change: dict[str, object]) -> None:
     right = InvitedJoinRequest(host="", secret="", proof="", unix_s=0, address=str(NEW))
     wrong = json.dumps({"type": "newcomer", **msgspec.to_builtins(right), **change}).encode()
-    with pytest.raises(ClusterError, match="its first frame cannot be read"):
+    with pytest.raises(ClusterError, match="malformed handshake"):
         decode_hello(wrong)
 
 
@@ -206,13 +207,13 @@ def test_who_was_removed_ends_also_where_the_disk_is_full(host: Host, monkeypatc
 
 
 def test_an_authority_that_is_not_the_one_of_the_invitation_is_not_taken(host: Host) -> None:
-    with pytest.raises(ClusterError, match="gives the certificate of another authority than it has said"):
+    with pytest.raises(ClusterError, match="sent a CA certificate that does not match the invitation"):
         host.enters(replace(host.invites(), authority="0" * 64))
 
 
 def test_a_cluster_with_files_of_another_authority_invites_nobody(host: Host) -> None:
     node = host.cluster.nodes[A]
     node.network.set_request_handlers(lambda *_: None, invite_handler(NoInviteService(), node.network.refused))
-    assert host.refuses(host.invites()) == f"{NEW} was invited by another cluster; this one invites nobody."
-    with pytest.raises(ClusterError, match="only a cluster that was begun with --secure makes certificates"):
+    assert host.refuses(host.invites()) == f"{NEW} has an invitation from another cluster; this one issues none."
+    with pytest.raises(ClusterError, match="only a cluster that was created with --secure issues certificates"):
         NoInviteService().invite()

@@ -47,7 +47,7 @@ class Stranger:
         """The answer; whoever answers at first that he asks others is asked again."""
         while True:
             reply = self._asked(greeting)
-            if "asks the others whether" not in str(reply):
+            if "is asking the other members whether" not in str(reply):
                 return reply
 
     def _asked(self, greeting: LinkRequest | BootstrapRequest | JoinRequest) -> object:
@@ -76,8 +76,8 @@ def test_who_has_the_authoritys_key_is_no_member_by_that(stage: Stage, tmp_path:
     stranger = Stranger(stage, cluster, tmp_path)
     disks = {stranger.disk, cluster.credentials[B].disk}
     said = [stranger.says(LinkRequest(sender=sender(node, disk), to=A, lane="urgent")) for disk in disks]
-    assert all(isinstance(each, str) and " refuses: " in each for each in said)
-    assert any("shows the key of another directory than that of node" in str(each) for each in said)
+    assert all(isinstance(each, str) and " refused the connection: " in each for each in said)
+    assert any("presented a key that does not belong to node" in str(each) for each in said)
     assert len(cluster.nodes[A].said) == 2
 
 
@@ -88,7 +88,8 @@ def test_he_learns_nothing_and_cannot_join(
     stage: Stage, tmp_path: Path, greeting: BootstrapRequest | JoinRequest
 ) -> None:
     cluster = Secured(stage, tmp_path, 2)
-    wrong = f"db9:7001 shows the key of no member; `typed-raft invite {cluster.members[A]}` says how to join"
+    invite = f"typed-raft invite {cluster.members[A]}"
+    wrong = f"db9:7001 presented a key that belongs to no member; `{invite}` prints the command to join"
     assert str(Stranger(stage, cluster, tmp_path).says(greeting)).endswith(wrong)
     (said,) = cluster.nodes[A].said
     assert wrong in said
@@ -97,7 +98,7 @@ def test_he_learns_nothing_and_cannot_join(
 def test_a_node_that_is_alone_knows_that_nobody_else_is_a_member(stage: Stage, tmp_path: Path) -> None:
     cluster = Secured(stage, tmp_path, 1)
     joiner = JoinRequest(disk="d", address="db9:7001")
-    assert "shows the key of no member" in str(Stranger(stage, cluster, tmp_path).says(joiner))
+    assert "presented a key that belongs to no member" in str(Stranger(stage, cluster, tmp_path).says(joiner))
 
 
 def test_a_node_speaks_with_nobody_who_only_has_the_address_of_a_member(stage: Stage, tmp_path: Path) -> None:
@@ -105,13 +106,11 @@ def test_a_node_speaks_with_nobody_who_only_has_the_address_of_a_member(stage: S
     Stranger(stage, cluster, tmp_path)
     for name in ("node.key", "node.pem"):
         (cluster.credentials[B].folder / name).write_bytes((tmp_path / "stranger" / name).read_bytes())
-    cluster.tls[B].read_again()
+    cluster.tls[B].reload()
     one = cluster.nodes[A]
     one.network.start()
     stage.until(lambda: one.said)
-    assert one.said[0].endswith(
-        f"{cluster.members[B]}: who answers there shows the key of no member that is known here."
-    )
+    assert one.said[0].endswith(f"{cluster.members[B]}: the server's key does not belong to any known member.")
 
 
 def test_who_was_removed_is_refused_at_once(stage: Stage, tmp_path: Path) -> None:
@@ -125,7 +124,10 @@ def test_who_was_removed_is_refused_at_once(stage: Stage, tmp_path: Path) -> Non
     stage.until(
         lambda: (
             two.said[-1:]
-            == [f"Cannot reach node 0001: {cluster.members[A]} refuses: node 0002 was removed from this cluster."]
+            == [
+                f"Cannot reach node 0001: {cluster.members[A]} refused the connection: "
+                "node 0002 was removed from this cluster."
+            ]
         )
     )
 

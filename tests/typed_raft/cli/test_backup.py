@@ -124,7 +124,7 @@ def test_nodes_that_begin_with_different_things_found_no_cluster() -> None:
     """Else those that begin with nothing could elect one of them, and what was restored would be gone."""
     me = BootstrapRequest(disk="1", address="a:1", cluster=("a:1", "b:1"), restored="5.1")
     other = BootstrapRequest(disk="2", address="b:1", cluster=("a:1", "b:1"))
-    assert "do not begin with the same; restore one and the same backup" in str(_objection(me, "b:1", other, {}))
+    assert "have different initial data; restore the same backup" in str(_objection(me, "b:1", other, {}))
 
 
 def test_users_have_passwords_and_rights_of_their_own(node: Node, tmp_path) -> None:

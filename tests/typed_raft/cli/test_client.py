@@ -95,7 +95,7 @@ def test_a_certificate_of_another_machine_is_told_in_a_sentence(dialled, tmp_pat
 
     with pytest.raises(ssl.SSLCertVerificationError) as refused:
         shake_hands()
-    assert describe_tls_error(refused.value) == "its certificate is not for the name or address that was dialled"
+    assert describe_tls_error(refused.value) == "its certificate does not match the host name or address"
 
 
 @pytest.mark.parametrize(("name", "sentence"), [("no", "no cannot be read: no such file"), ("x", "x holds no certif")])

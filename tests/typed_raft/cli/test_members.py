@@ -111,4 +111,4 @@ def test_when_a_majority_is_lost_one_directory_begins_a_new_cluster(nodes, capfd
         assert client.get("kept") == "here"
     assert list(nodes.standing(left)) == [left.name]
     lost.start()
-    until(lambda: "start one of them with a directory of the other's cluster" in lost.output, "they mix")
+    until(lambda: "restart one of them with a data directory of the other's cluster" in lost.output, "they mix")

@@ -50,7 +50,7 @@ def test_an_amount_of_memory_is_a_whole_number_above_none(amount, tmp_path, caps
         (["--secure", "--cluster", "a:1,b:2"], "let the others join by what `typed-raft invite` prints."),
         (
             ["--invitation", "db1:7001"],
-            "This is no invitation: give all of the line that `typed-raft invite` has printed.",
+            "Invalid invitation: pass the whole line that `typed-raft invite` has printed.",
         ),
         (
             ["--invitation", INVITATION, "--join", "a:1"],
