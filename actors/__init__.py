@@ -1,1 +1,1 @@
-"""Who says it: one module, or one package, per actor; the ports through which they act; the runtime that runs them."""
+"""The Raft actors, one module or package each, with their I/O ports and the runtime that runs them."""

@@ -1,4 +1,4 @@
-"""The base of every actor: pykka's, with a fast mailbox, and fail-stop instead of silence."""
+"""The base class of all actors: a pykka actor with a fast mailbox, which stops the node on any exception."""
 
 import queue
 from collections.abc import Callable
@@ -10,22 +10,22 @@ from pykka.messages import _ActorStop
 
 
 class Actor(pykka.ThreadingActor):
-    """A class whose `on_receive` takes what its mailbox holds, one message at a time.
+    """An actor whose `on_receive` handles the messages in its mailbox one at a time.
 
-    An actor is a function of its constructor arguments and the messages that it received, in order: no clock,
-    no randomness of its own, no environment. What it does is to tell, or to act through a port.
+    An actor is a deterministic function of its constructor arguments and its messages, in order: it reads no clock,
+    unseeded randomness or environment. Its only effects are messages to other actors and calls to ports.
     """
 
     use_daemon_thread: ClassVar[bool] = True
     fail_stop: Callable[[BaseException], None] | None = None
-    """Set by the runtime; called in the actor's thread, before anything else can be handled."""
+    """Callback for a fatal exception, set by the runtime. It runs on the actor's thread before any further message."""
 
     has_failed = False
-    """Whether this actor's thread has ended, or is about to, by an exception."""
+    """True if an exception has ended this actor's thread, or is about to."""
 
     @staticmethod
     def _create_actor_inbox() -> ActorInbox:
-        """A SimpleQueue: a seventh of the cost of the Queue that pykka would take."""
+        """Use a SimpleQueue as the mailbox, which costs a seventh of pykka's default Queue."""
         return queue.SimpleQueue()
 
     def _handle_receive(self, message: Never) -> object:
@@ -37,7 +37,7 @@ class Actor(pykka.ThreadingActor):
             raise
 
     def _actor_loop(self) -> None:
-        """Stop the node also when the mailbox itself fails: a deaf actor is as bad as a dead one."""
+        """Stop the node if the mailbox itself fails, too: the actor would receive no more messages."""
         try:
             super()._actor_loop()
         except BaseException as error:

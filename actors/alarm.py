@@ -1,4 +1,4 @@
-"""An alarm over a timer that is moved rarely: an actor that is due later than it rings just sets it again."""
+"""A timer wrapper that avoids frequent resets: it may fire early, and its owner then sets it again."""
 
 from typing import Final
 
@@ -8,7 +8,7 @@ from messages.timer import Rang
 
 
 class Alarm:
-    """Rings at the earliest instant that was asked for; each setting has an epoch, so that a stale ring shows."""
+    """Fires at the earliest time requested. Each setting has an epoch, so that a stale expiry can be recognized."""
 
     def __init__(self, timer: Timer) -> None:
         self._timer: Final = timer
@@ -16,14 +16,16 @@ class Alarm:
         self._epoch = 0
 
     def ring_by(self, due: Instant) -> None:
-        """Ring at `due`, or earlier if that was asked for; the timer is touched only when `due` is the earliest."""
+        """Make the alarm fire no later than `due`. The timer is reset only if `due` is earlier than its current
+        setting.
+        """
         if self._due is None or due < self._due:
             self._due = due
             self._epoch += 1
             self._timer.set(due, self._epoch)
 
     def has_rung(self, message: Rang) -> bool:
-        """Whether `message` is this alarm's ring, after which none is set; a ring that was replaced is stale."""
+        """Return True and clear the alarm if `message` is its current expiry. Return False for a stale expiry."""
         if message.epoch != self._epoch:
             return False
         self._due = None

@@ -1,4 +1,4 @@
-"""How many entries go into one message."""
+"""The size limits of the batch of entries in one AppendEntries."""
 
 from actors.settings import Settings
 from messages.codec import entry_bytes, entry_bytes_bound
@@ -6,7 +6,7 @@ from messages.entry import Entry
 
 
 def fitting(entries: tuple[Entry, ...], bytes_max: int) -> tuple[Entry, ...]:
-    """The longest run from the front that takes at most `bytes_max`; never nothing, for one alone always fits."""
+    """Return the longest prefix of `entries` that fits in `bytes_max`, but always at least the first entry."""
     if len(entries) == 1 or sum(entry_bytes_bound(entry) for entry in entries) <= bytes_max:
         return entries
     total = 0
@@ -18,5 +18,5 @@ def fitting(entries: tuple[Entry, ...], bytes_max: int) -> tuple[Entry, ...]:
 
 
 def is_one_batch(entries: tuple[Entry, ...], settings: Settings) -> bool:
-    """Whether one AppendEntries holds all of them."""
+    """Return True if all `entries` fit in one AppendEntries."""
     return len(entries) <= settings.batch_entries and fitting(entries, settings.batch_bytes) is entries

@@ -1,4 +1,4 @@
-"""The one clock of a node."""
+"""The monotonic clock that all timeouts and leases of a node use."""
 
 import sys
 import time
@@ -7,13 +7,13 @@ from typing import Final
 from messages.ids import Instant
 
 _CLOCK: Final = time.CLOCK_BOOTTIME if sys.platform == "linux" else time.CLOCK_MONOTONIC
-"""Monotonic, and it goes on while the machine sleeps: `time.monotonic` does not, on Linux and on macOS.
+"""A monotonic clock that keeps running during system suspend, unlike `time.monotonic` on Linux and macOS.
 
-A leader that was suspended would otherwise believe in a lease that all others saw end (thesis §6.4.1). The clock may
-still stop while a hypervisor pauses the machine, as kvm-clock does: only lease reads and `READONLY` rely on it running.
+A suspended leader would otherwise trust a lease that has expired (thesis §6.4.1). The clock may still stop while a
+hypervisor pauses the machine, as kvm-clock does: only lease reads and `READONLY` rely on it running.
 """
 
 
 def now() -> Instant:
-    """This node's monotonic clock."""
+    """Return the node's monotonic time in seconds."""
     return Instant(time.clock_gettime(_CLOCK))

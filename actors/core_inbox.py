@@ -1,4 +1,4 @@
-"""The mailbox of the core: told messages, and what comes from outside when there are none."""
+"""The event loop of the core thread: runs queued actor messages, and reads the network when there are none."""
 
 import socket
 from collections import deque
@@ -16,26 +16,26 @@ from messages.socket_reader import Datagrams
 __all__ = ["DATAGRAMS_AT_ONCE", "CoreInbox"]
 
 _POLL_EVERY: Final = 4
-"""After so many told messages room is made for what comes: a system's buffer may hold only a few hundred datagrams.
+"""Number of actor messages between two polls of the socket, whose buffer may hold only a few hundred datagrams.
 
-Not sooner: each look lets another thread have the interpreter, and this one may have to wait for it.
+Polling more often is slower: each poll releases the GIL, and this thread may have to wait to get it back.
 """
 
 
 class _Deferred(Envelope[object]):
-    """An election timeout that has let others speak first."""
+    """An election timeout that was requeued after pending network input."""
 
     __slots__ = ()
 
 
 class CoreInbox(ActorInbox):
-    """The mailbox of the core, which the actors beside it share, and which a transport fills, too.
+    """The mailbox of the core thread, shared by Consensus and the other actors on that thread.
 
-    Told messages come in the order in which they were told. When there are none, what has come from outside is given
-    to its readers, here, on the core's thread. Without an `intake`, that is what the UDP socket `bound` holds.
+    Actor messages are handled in FIFO order. When there are none, network input goes to its readers, on this thread. It
+    comes from `intake`, or by default from the UDP socket `bound`.
 
-    Only an election timeout comes behind what has come by then: if this thread was busy for long, the others may have
-    been heard in time, and nobody has listened.
+    An election timeout is deferred until pending network input is handled: after a long busy period, the leader's
+    heartbeat may have arrived in time and still be unread.
     """
 
     def __init__(self, bound: socket.socket, clock: LogicalClock, intake: Intake | None = None) -> None:
@@ -44,11 +44,11 @@ class CoreInbox(ActorInbox):
         self._is_waiting = False
         self._handled_since_poll = 0
         self._drops_on_overflow: Final = intake is None
-        """Whether what is not taken in time is lost, as by a UDP socket; other transports keep it, or let it wait."""
+        """True if unread input can be lost, as with UDP. Other transports buffer it or apply backpressure."""
 
     @property
     def read(self) -> Callable[[Datagrams], object] | None:
-        """What is given the datagrams of the socket."""
+        """The callback that receives incoming datagrams."""
         return self._intake.read
 
     @read.setter
@@ -56,18 +56,20 @@ class CoreInbox(ActorInbox):
         self._intake.read = read
 
     def put(self, envelope: Envelope[object], /) -> None:
-        """Queue a message for the core."""
+        """Queue a message for the core actor (Consensus)."""
         self.queue(envelope)
 
     def queue(self, told: Envelope[object] | Callable[[], object]) -> None:
-        """Queue a message for the core, or one for an actor beside it; wake the thread if it waits for the network."""
+        """Queue a message or callback for the core thread, and wake the thread if it is blocked on the network."""
         self._told.append(told)
         if self._is_waiting:
             self._is_waiting = False
             self._intake.wake()
 
     def get(self) -> Envelope[object]:
-        """Wait for a message to the core; meanwhile the readers and the actors beside it do their part."""
+        """Return the next message for the core actor. Until there is one, run the network readers and the other
+        actors.
+        """
         while True:
             if not self._told:
                 self._read()
@@ -90,22 +92,22 @@ class CoreInbox(ActorInbox):
             self._intake.look()
 
     def empty(self) -> bool:
-        """Whether no told message waits; datagrams may be lost."""
+        """Return True if no actor message is queued. Unread network input does not count."""
         return not self._told
 
     def _read(self) -> None:
-        """Hand on what has come meanwhile, in one batch; or wait for the next, and lose no time with it.
+        """Deliver pending network input as one batch, or block for the next input and deliver it at once.
 
-        A UDP socket that is waited for gives one datagram, so it is looked at first; other transports give all.
+        A blocking UDP read returns one datagram, so that socket is polled first. Other transports return everything.
         """
         self._handled_since_poll = 0
         if (self._drops_on_overflow and self._intake.look()) or self._wait():
             self._intake.deliver()
 
     def _wait(self) -> bool:
-        """Whether anything has come, and not only somebody who woke this thread for a told message.
+        """Block until network input or a wake-up arrives. Return True if there is input.
 
-        Who tells looks at `_is_waiting` after queueing, and this looks at the queue after setting it: one of them sees.
+        A sender checks `_is_waiting` after queueing, and this checks the queue after setting it, so no wake-up is lost.
         """
         self._is_waiting = True
         has_come = not self._told and self._intake.wait()

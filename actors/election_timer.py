@@ -1,4 +1,4 @@
-"""The election timer: says when nobody has been heard of for too long, and nothing else."""
+"""The election timer actor, which notifies Consensus when the election timeout has elapsed."""
 
 from random import Random
 from typing import Final, assert_never
@@ -15,10 +15,10 @@ from messages.timer import Rang
 
 
 class ElectionTimer(Actor):
-    """Owns the deadline, its jitter and the epoch in which it was asked for; never starts an election by itself.
+    """Keeps the randomized election deadline and its epoch. It only reports the timeout; Consensus starts elections.
 
-    `random` is seeded by whoever builds the actor. The alarm behind it is moved rarely: a leader that is heard
-    moves the deadline only, and the alarm, when it rings early, is set again for the rest.
+    The caller seeds `random`. A reset usually moves only the deadline, not the underlying timer; if that fires early,
+    it is set again for the remaining time.
     """
 
     def __init__(
@@ -33,7 +33,7 @@ class ElectionTimer(Actor):
         self._deadline: Instant | None = None
 
     def on_receive(self, message: ElectionTimerMessage) -> None:
-        """Move the deadline, or look whether it is over."""
+        """Reset the deadline, or check it when the timer fires."""
         match message:
             case Reset():
                 self._reset(message)
@@ -45,7 +45,7 @@ class ElectionTimer(Actor):
                 assert_never(message)
 
     def _reset(self, message: Reset) -> None:
-        """A new random timeout each time (Raft §5.2): those that were equal once must not be equal again."""
+        """Pick a new random timeout on every reset, so that a split vote does not repeat (Raft §5.2)."""
         timeout_ms = self._random.uniform(
             self._settings.election_timeout_min_ms, self._settings.election_timeout_max_ms
         )
@@ -60,7 +60,7 @@ class ElectionTimer(Actor):
         self._alarm.ring_by(deadline)
 
     def _timer_fired(self, message: Rang) -> None:
-        """Pass a deadline on, once; or wait for the rest of it."""
+        """Send ElectionTimeout once if the deadline has passed; otherwise set the timer for the remaining time."""
         if not self._alarm.has_rung(message) or self._deadline is None:
             return
         if message.at < self._deadline:

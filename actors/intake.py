@@ -1,4 +1,4 @@
-"""What comes to a node from outside, for the thread of its core; here, from a UDP socket."""
+"""The inbound side of a transport, as the core thread uses it, and its UDP implementation."""
 
 import contextlib
 import socket
@@ -11,37 +11,37 @@ from messages.codec import DATAGRAM_BYTES_MAX, stamp_of
 from messages.socket_reader import Datagrams
 
 DATAGRAMS_AT_ONCE: Final = 4096
-"""The socket reader takes at most so many datagrams in one message: under a flood, replicas' among them come first."""
+"""Maximum number of datagrams in one batch. Within a batch, peer messages are handled before client requests."""
 
 _TAKEN_BYTES_MAX: Final = 4 * 1024 * 1024
 
 
 class Intake(Protocol):
-    """A transport's way in. It owns framing, checksums and buffers; what it has taken, its readers are told by it.
+    """The inbound side of a transport: handles framing, checksums and buffering, and passes input to its readers.
 
-    `read` is the one that is told what other replicas say.
+    `read` is the callback that receives messages from other replicas.
     """
 
     read: Callable[[Datagrams], object] | None
 
     def look(self) -> bool:
-        """Take what has come, up to a bound, and do not wait; whether there was anything."""
+        """Read pending input, up to a limit, without blocking. Return True if there is input to deliver."""
 
     def wait(self) -> bool:
-        """Wait until something is there, or somebody calls `wake`; whether anything was taken."""
+        """Block until input arrives or `wake` is called. Return True if there is input to deliver."""
 
     def deliver(self) -> None:
-        """Tell the readers what was taken."""
+        """Pass the input read so far to the readers."""
 
     def wake(self) -> None:
-        """End a `wait`, from another thread."""
+        """Interrupt a blocked `wait` from another thread."""
 
 
 class UdpIntake:
-    """All that a UDP socket holds, in one batch; or the next datagram, without losing time with it.
+    """Reads datagrams from a UDP socket: all pending ones as a batch, or the next one as soon as it arrives.
 
-    What is taken at once and the socket's buffer bound what comes: what does not fit, the kernel drops, as networks do.
-    Each checksum is verified here, once: it says whether the sender's logical clock in front of it can be believed.
+    The batch limit and the socket buffer bound the input; the kernel drops the excess. Each checksum is verified here,
+    once, to decide whether the sender's logical timestamp can be trusted.
     """
 
     def __init__(self, bound: socket.socket, clock: LogicalClock) -> None:
@@ -55,19 +55,21 @@ class UdpIntake:
         self._taken_bytes = 0
 
     def look(self) -> bool:
-        """All that the socket holds, beside what was taken before, up to a bound; empty datagrams are only wake-ups."""
+        """Add the socket's pending datagrams to the batch, up to its limit. Empty datagrams are wake-ups and are
+        skipped.
+        """
         with contextlib.suppress(BlockingIOError):
             while len(self._taken) < DATAGRAMS_AT_ONCE and self._taken_bytes < _TAKEN_BYTES_MAX:
                 self._take(socket.MSG_DONTWAIT)
         return bool(self._taken)
 
     def wait(self) -> bool:
-        """The next datagram, or a wake-up."""
+        """Block for the next datagram or wake-up. Return True if there is input to deliver."""
         self._take(0)
         return bool(self._taken)
 
     def deliver(self) -> None:
-        """Hand the reader what was taken, behind a clock that has heard it."""
+        """Advance the logical clock past the batch's timestamps, then pass the batch to the reader."""
         assert self.read is not None, "the core has a reader"
         payloads = tuple(self._taken)
         self._taken.clear()
@@ -77,7 +79,7 @@ class UdpIntake:
         self.read(Datagrams(payloads=payloads, at=now(), stamps=stamps))
 
     def wake(self) -> None:
-        """Send oneself an empty datagram."""
+        """Interrupt `wait` by sending an empty datagram to this socket."""
         self._socket.sendto(b"", self._address)
 
     def _take(self, flags: int) -> None:

@@ -1,4 +1,4 @@
-"""What the log says so far: the map, the terms of its entries, the writes of late; and what a snapshot lacks of it."""
+"""The state of the simple key-value state machine: the map, recent writes for deduplication, and unsaved changes."""
 
 from collections import deque
 from collections.abc import Mapping
@@ -21,27 +21,26 @@ from messages.snapshot import Change, Record
 NOTHING: Final = LogIndex(0)
 
 WRITES_TOGETHER: Final = 100
-"""So many remembered writes at most are one record of a snapshot, so that it fits into a datagram."""
+"""Maximum number of deduplication entries in one snapshot record, so that the record fits in a datagram."""
 
 
 class KeyValues:
-    """Owns the map and the index last applied, and knows which records have changed since the last snapshot (Raft §7).
+    """The key-value map, the last applied index, and the records changed since the last snapshot (Raft §7).
 
-    A write that is repeated while it is remembered changes nothing: clients may ask again when they do not know what
-    became of a request (Raft §8).
+    Recent writes are deduplicated, so a client may retry a request whose outcome it does not know (Raft §8).
     """
 
     def __init__(self, last_included: LogIndex = NOTHING, image: Image | None = None) -> None:
-        """Begin with what a snapshot says, which nobody else changes from now on, or with nothing."""
+        """Start from the snapshot `image`, taking ownership of it, or start empty."""
         image = image or Image()
         self.last_applied = last_included
         self._last_term = image.last_term
         self._values: Final = image.values
         self._remembered: set[tuple[ClientId, str]] = set()
         self._in_order: deque[AppliedWrite] = deque()
-        """The same, as they were applied."""
+        """The writes in `_remembered`, in the order in which they were applied."""
         self._saved: deque[tuple[str, LogIndex]] = deque()
-        """The records of writes in the snapshot: their names, and the last index in each."""
+        """The deduplication records in the snapshot: the name and last log index of each."""
         for name, writes in sorted(image.writes):
             self._restore_writes(name, writes)
         self._begin_changes()
@@ -62,16 +61,16 @@ class KeyValues:
 
     @property
     def values(self) -> Mapping[str, str]:
-        """The map as it is now."""
+        """The current key-value map."""
         return self._values
 
     @property
     def changed_entries(self) -> int:
-        """So many entries were applied since the last snapshot."""
+        """Number of entries applied since the last snapshot."""
         return self.last_applied - self._saved_index
 
     def apply(self, entry: Entry) -> bool:
-        """Apply the entry behind the last one; whether it had an effect, or would have had, if it is no write."""
+        """Apply the next log entry. Return False if it is a duplicate write, which has no effect."""
         index = self.last_applied = LogIndex(self.last_applied + 1)
         if entry.term > self._last_term:
             self._last_term = entry.term
@@ -80,7 +79,7 @@ class KeyValues:
         return entry.write is None or self._write(entry.write, index)
 
     def _forget(self, before: int) -> None:
-        """Writes before that index cannot be repeated any more."""
+        """Drop the writes before index `before` from the deduplication table; they can no longer be retried."""
         in_order = self._in_order
         while in_order and in_order[0][0] < before:
             _, client, mid = in_order.popleft()
@@ -100,14 +99,14 @@ class KeyValues:
     # --- snapshots ---------------------------------------------------------------------------------------------
 
     def take_changes(self) -> tuple[Change, ...]:
-        """What makes the last snapshot one of all that was applied by now (Raft §7)."""
+        """Return the record changes that bring the last snapshot up to date, and start a new change set (Raft §7)."""
         values = tuple((value_name(key), self._values[key]) for key in self._changed_keys)
         changes = (*self._changed_terms, *values, *self._new_writes(), *self._forgotten_writes())
         self._begin_changes()
         return changes
 
     def _new_writes(self) -> tuple[Record, ...]:
-        """Those that were applied since the last snapshot, a record for some of them each."""
+        """Return the deduplication records for the writes applied since the last snapshot."""
         new = list(takewhile(lambda write: write[0] > self._saved_index, reversed(self._in_order)))[::-1]
         together = [new[start : start + WRITES_TOGETHER] for start in range(0, len(new), WRITES_TOGETHER)]
         records = tuple(writes_record(writes) for writes in together)
@@ -115,7 +114,7 @@ class KeyValues:
         return records
 
     def _forgotten_writes(self) -> tuple[Change, ...]:
-        """Records of which no write can be repeated any more."""
+        """Return deletions for the deduplication records whose writes have all left the retry window."""
         forgotten: list[Change] = []
         while self._saved and self._saved[0][1] + REMEMBERED <= self.last_applied:
             forgotten.append((self._saved.popleft()[0], None))

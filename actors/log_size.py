@@ -1,4 +1,4 @@
-"""How much the last entries of the log hold: what is kept of it is bounded by bytes, too, not only by their number."""
+"""Size accounting for the log, so that log compaction can limit the retained entries by bytes as well as by count."""
 
 from collections import deque
 from typing import Final
@@ -10,24 +10,24 @@ FIRST: Final = LogIndex(1)
 
 
 class LogSize:
-    """Knows what the entries hold that this process has written.
+    """Tracks the size of the log entries that this process has appended.
 
-    Those that it has found are taken to hold as much together as may be kept, each alike: for each part of that which
-    is written anew, as large a part of them goes. So a log does not grow with every start.
+    Entries found at startup are assumed to be of equal size and to fill the byte limit. They are discarded in
+    proportion as new entries are written, so the log does not grow with every restart.
     """
 
     def __init__(self, bytes_max: int) -> None:
         self._bytes_max: Final = bytes_max
         self._ends: Final[deque[tuple[LogIndex, int]]] = deque()
-        """With each append, the index of its last entry, and what all entries up to there have held."""
+        """For each append, its last index and the cumulative size of all entries up to there."""
         self._dropped = 0
-        """What entries before `_first` have held."""
+        """Cumulative size of the entries before `_first`."""
         self._first = LogIndex(0)
         self._found: range | None = None
-        """The indexes of entries that were there when the first one was written."""
+        """The indexes of the entries that already existed at this process's first append."""
 
     def appended(self, after: LogIndex, entries: tuple[Entry, ...], first: LogIndex = FIRST) -> None:
-        """Entries were written behind `after`; what had been there is gone. The log begins with `first`."""
+        """Record `entries` appended after index `after`, replacing any later ones. The log starts at index `first`."""
         if self._found is None:
             self._found = range(first, after + 1)
         while self._ends and self._ends[0][0] < first:
@@ -38,7 +38,7 @@ class LogSize:
         self._ends.append((LogIndex(after + len(entries)), before + characters_in(entries)))
 
     def first_within(self, last: LogIndex) -> LogIndex:
-        """From which index on the entries up to `last` hold no more than is to be kept."""
+        """Return the first index from which the entries up to `last` fit in the byte limit."""
         ends, held = self._ends, 0
         for index, total in reversed(ends):
             if index <= last:
@@ -51,6 +51,6 @@ class LogSize:
         return LogIndex(self._found.start + len(self._found) * held // self._bytes_max)
 
     def _forget_oldest(self) -> None:
-        """What was written with the oldest append is not kept."""
+        """Drop the oldest append from the retained range."""
         index, self._dropped = self._ends.popleft()
         self._first = LogIndex(index + 1)

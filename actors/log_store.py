@@ -1,4 +1,4 @@
-"""The log store: makes what it is told durable, in the order in which it is told."""
+"""The log store actor, which persists the term, vote, log and snapshot in the order of its messages."""
 
 from collections.abc import Mapping
 from typing import Final, assert_never
@@ -32,21 +32,22 @@ from messages.replicator import ChunkRead, EntriesRead
 from messages.snapshot import Chunk
 
 UNREPORTED_MAX: Final = 1000
-"""While the disk is full, so many reports and acknowledgements wait; of the latter, what comes beyond them is lost."""
+"""Maximum number of reports and acknowledgements queued while the disk is full. Further acknowledgements are
+dropped.
+"""
 
 
 class LogStore(Actor):
-    """Owns the hard state and the entries, behind a storage port, in one FIFO; decides nothing.
+    """Persists the hard state (term and vote) and log entries through the Storage port, in FIFO order.
 
-    Votes, entries and what acknowledges them share the queue because their order matters: a vote that overtook an
-    append, or the other way round, would lose committed data. What waits is made durable together: the first write
-    leaves a `Flush` behind everything that is in the mailbox by then; acknowledgements and reports follow it, in
-    order (group commit). When the disk is full, nothing is reported until there is room: it is tried again with
-    whatever comes next. Any other failure of the disk ends the node. What the snapshot is about is in `Snapshots`.
+    Votes, entries and their acknowledgements share one queue, because reordering a vote and an append could lose
+    committed data. Writes use group commit: the first one queues a `Flush` at the end of the mailbox, and
+    acknowledgements and reports are sent, in order, after the sync. While the disk is full nothing is reported, and
+    each new message retries the sync. Any other disk failure stops the node. `Snapshots` handles the snapshot.
 
-    An acknowledgement of term T may leave after this replica has entered T+1 in memory. That is as if the network had
-    delayed it: the vote in T+1 was decided on a log that holds the acknowledged entry, and leaves behind it. An append
-    of term T cannot become durable after a vote of T+1 was given away, for both are in this queue.
+    An acknowledgement of term T may leave after this replica has entered T+1 in memory. That is equivalent to a network
+    delay: the vote in T+1 was decided on a log with the acknowledged entry, and is sent later. An append of term T
+    cannot become durable after a vote of T+1 was sent, because both pass through this queue.
     """
 
     def __init__(
@@ -71,10 +72,10 @@ class LogStore(Actor):
         self._unreported: list[SaveHardState | SaveDisk | SaveMembers | Append | StoreChunk | Acknowledge] = []
         self._is_full = False
         self._is_moving = False
-        """Whether a `Flush` that `moves_on` is under way."""
+        """True if a `Flush` that continues the snapshot update is in the mailbox."""
 
     def on_receive(self, message: LogStoreMessage) -> None:
-        """Write, read, or make durable what was written."""
+        """Handle a write, a read or a flush."""
         match message:
             case Append():
                 self._append(message)
@@ -124,7 +125,7 @@ class LogStore(Actor):
         self._audit.info("log.truncated", after=message.after, last=last)
 
     def _snapshot(self, message: SaveSnapshot | StoreChunk | DropChunks | ReadChunk) -> None:
-        """What acknowledges one that a leader sent comes behind its last part."""
+        """Handle a snapshot message. The acknowledgement of a leader's snapshot follows its last chunk in the queue."""
         match message:
             case SaveSnapshot():
                 self._snapshots.save(message)
@@ -140,7 +141,9 @@ class LogStore(Actor):
         self._move_on()
 
     def _store(self, message: StoreChunk) -> None:
-        """What is written aside is durable soon, so that it does not all have to be when the last part is there."""
+        """Stage a chunk of the leader's snapshot and sync early, so that the last chunk does not have to sync
+        it all.
+        """
         if self._snapshots.store(message.chunk):
             if message.chunk.done:
                 self._report_later(message)
@@ -148,11 +151,10 @@ class LogStore(Actor):
                 self._myself.tell(Flush(moves_on=False))
 
     def _move_on(self) -> None:
-        """The snapshot takes in what waits step by step, each a transaction of its own, and all else has its turn.
+        """Write one step of the pending snapshot changes in a transaction of its own, and schedule the next step.
 
-        So what is written before a step does not wait for it, and what comes meanwhile for no more than the rest of it.
-        Steps go on while the disk is full, and are durable when there is room: otherwise the log would stay long until
-        the next write.
+        Earlier writes do not wait for a step, and later ones wait for one step at most. Steps continue while the disk
+        is full and become durable once there is space; otherwise the log would stay long until the next write.
         """
         if self._is_moving or not self._snapshots.can_move_on:
             return
@@ -164,7 +166,7 @@ class LogStore(Actor):
             self._myself.tell(Flush(moves_on=True))
 
     def _acknowledge(self, message: Acknowledge) -> None:
-        """At once, when nothing waits to become durable."""
+        """Send a reply once all earlier writes are durable, or at once if none is pending."""
         if self._is_full:
             self._myself.tell(Flush(moves_on=False))
         if self._is_full and len(self._unreported) >= UNREPORTED_MAX:
@@ -174,7 +176,7 @@ class LogStore(Actor):
             self._report_all()
 
     def _report_later(self, message: SaveHardState | SaveDisk | SaveMembers | Append | StoreChunk) -> None:
-        """With all that is in the mailbox by now; or at once, where writing alone makes durable."""
+        """Report a write after the next group commit, or at once if the storage needs no sync."""
         self._unreported.append(message)
         if not self._storage.needs_sync():
             self._report_all()
@@ -187,7 +189,7 @@ class LogStore(Actor):
         self._move_on()
 
     def _sync(self) -> None:
-        """All that waits is durable, and is reported in the order in which it was told; unless there is no room."""
+        """Sync pending writes and send their reports in order. If the disk is full, they stay pending."""
         if self._storage.needs_sync():
             try:
                 self._storage.sync()
@@ -200,7 +202,7 @@ class LogStore(Actor):
             self._report_all()
 
     def _note_disk_full(self, error: str) -> None:
-        """Nothing is promised that is not durable; the leader, if it is this node, will step down for it."""
+        """Audit a full disk once. No write is acknowledged meanwhile, so a leader will step down."""
         if not self._is_full:
             self._is_full = True
             self._audit.error("storage.full", error=error)
@@ -238,7 +240,10 @@ class LogStore(Actor):
         self._consensus.tell(Appended(term=message.term, last_log_index=last, last_log_term=last_term))
 
     def _read(self, message: ReadEntries) -> None:
-        """What was truncated since it was asked for was asked in a term that is over: nobody waits for it."""
+        """Read entries for a replicator, or the first snapshot chunk if log compaction has discarded them.
+
+        A request beyond the end of the log is from an earlier term and is dropped.
+        """
         if message.first > self._storage.last_index() + 1:
             return
         if message.first < self._storage.first_index():

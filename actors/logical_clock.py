@@ -1,12 +1,12 @@
-"""Lamport's clock of one node: what carries cause and effect from trail to trail (Lamport 1978).
+"""A node's Lamport clock, which orders events causally across the nodes' audit trails (Lamport 1978).
 
-It belongs to the transport, not to the actors: what is sent is stamped on its way out, and what comes moves the clock
-before any actor sees it. So whatever a replica does after it received something has a later time than its sending had,
-whatever the machines' clocks say.
+It belongs to the transport, not to the actors: outgoing messages are stamped, and incoming ones advance the clock
+before any actor sees them. So everything that follows a receipt has a later timestamp than the send, whatever the
+physical clocks show.
 
-A replica whose storage outlives its process begins at the microseconds that have passed since some fixed time, for
-nobody sends so fast; or farther, where its disk says that an earlier process may have come farther: by then the time of
-day may have gone back. So in the order of causes, what it is given back stands behind the writing of it.
+A durable replica starts its clock at the wall time in microseconds, which no send rate can overtake, or at the bound
+stored on its disk if that is higher, since wall time can go back. So restored state is ordered after the events that
+wrote it.
 """
 
 from collections.abc import Callable, Iterable
@@ -15,30 +15,31 @@ from typing import Final
 
 CREDIBLE: Final = 2**52
 JUMP_MAX: Final = 2**20
-"""Beyond `CREDIBLE`, nothing can have moved a clock by more at once: such a time is forged, and not believed."""
+"""Maximum jump of the clock above `CREDIBLE`. A timestamp that is further ahead is forged, and is ignored."""
 
 _UNBOUNDED: Final = 2**63
 
 
 class LogicalClock:
-    """A number that grows with each sending, and beyond each number received; any thread may use it.
+    """A thread-safe Lamport clock: it increases with each send, and past each timestamp received.
 
-    `reserve` is told how far it comes, before anybody sees that, and says up to where it need not be told again.
+    `reserve` is called with a new value before it becomes visible, and returns the bound up to which it need not be
+    called again.
     """
 
     def __init__(self, begin: int = 0, reserve: Callable[[int], int] | None = None) -> None:
         self.lock: Final = Lock()
-        """Whoever writes down a sending holds it from `tick` on: in a trail, times do not go back for sendings."""
+        """Held from `tick` until the send is recorded, so that send timestamps in a trail never decrease."""
         self._reserve: Final = reserve or _no_bound
         self._bound = self._reserve(begin)
         self.value = begin
 
     def tick(self) -> int:
-        """The time of one more sending; the lock is held."""
+        """Advance the clock and return the timestamp for one send. The caller holds `lock`."""
         return self._advance_to(self.value + 1)
 
     def heard(self, stamps: Iterable[int]) -> None:
-        """Something was received that had left at these times; one that is not believed does not hide the others."""
+        """Advance the clock past the received `stamps`. Implausible ones are skipped; the others still count."""
         with self.lock:
             value = self.value
             credible = max(value, CREDIBLE) + JUMP_MAX
@@ -55,5 +56,5 @@ class LogicalClock:
 
 
 def _no_bound(_: int) -> int:
-    """Nothing needs to be kept of a clock that ends with its process."""
+    """Reserve nothing, for a clock that is not persisted."""
     return _UNBOUNDED

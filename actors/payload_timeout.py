@@ -1,4 +1,4 @@
-"""How much longer it may take to send, or to store, what is larger than any datagram."""
+"""Timeout extensions for sending or storing payloads that are larger than a datagram."""
 
 from typing import Final
 
@@ -6,14 +6,14 @@ from messages.framing import UDP
 
 DATAGRAM_CHARACTERS: Final = UDP.frame_bytes_max
 CHARACTERS_PER_S_MIN: Final = 10_000_000
-"""A network, or a disk, may be so slow, in characters a second."""
+"""Lowest throughput assumed for a network or disk, in characters per second."""
 
 
 def excess_characters(characters: int) -> int:
-    """How many of them no datagram would take: so the contract's replica is as patient as its settings say."""
+    """Return the part of a payload's size that exceeds one datagram. Over UDP it is 0, so timeouts stay as set."""
     return max(characters - DATAGRAM_CHARACTERS, 0)
 
 
 def extra_timeout_s(beyond: int) -> float:
-    """How much longer so many characters beyond a datagram's may take."""
+    """Return the extra time in seconds allowed for `beyond` characters in excess of one datagram."""
     return beyond / CHARACTERS_PER_S_MIN

@@ -1,4 +1,4 @@
-"""What actors act through, besides telling each other: the network, the disk, the clock's alarms."""
+"""The I/O interfaces (ports) that actors use: network, timers and storage."""
 
 from typing import Protocol
 
@@ -9,98 +9,101 @@ from messages.wire import ClientAnswer, Outbound
 
 
 class Datagrams(Protocol):
-    """The way out to everybody else; like the network, it promises nothing."""
+    """The outbound transport to peers and clients. Messages may be lost, duplicated or reordered."""
 
     def send(self, message: Outbound, /) -> None:
-        """Send one datagram, or lose it; never waits, never raises."""
+        """Send one message, best effort. Never blocks and never raises."""
 
 
 class Clients(Protocol):
-    """The way out to clients; where they are reached as replicas are, the same as `Datagrams`."""
+    """The outbound transport to clients. It is the `Datagrams` port if clients use the same network as replicas."""
 
     def send(self, message: ClientAnswer, /) -> None:
-        """Answer a client, or lose the answer; never waits, never raises."""
+        """Send a reply to a client, best effort. Never blocks and never raises."""
 
 
 class Timer(Protocol):
-    """An alarm that tells its owner `Rang`; one at a time."""
+    """A one-shot timer that sends `Rang` to its owner when it fires."""
 
     def set(self, due: Instant, epoch: int) -> None:
-        """Ring at `due`, or soon after, naming `epoch`; what was set before is forgotten, unless it is under way."""
+        """Fire at or soon after `due`, with `epoch`. This cancels the previous setting, unless that has already
+        fired.
+        """
 
 
 class DiskFullError(OSError):
-    """There was no room to make durable what was written; nothing was changed, and `sync` may be called again."""
+    """A sync failed because the disk is full. Nothing was changed, and `sync` may be retried."""
 
 
 class Storage(Protocol):
-    """Where the log, the hard state and the snapshot live. What is written counts as durable when `sync` has returned.
+    """Storage for the log, the hard state (term and vote) and the snapshot. Writes are durable once `sync` returns.
 
-    What is written can be read at once, durable or not. The log begins with what is still kept of it: the snapshot
-    includes what came before, and possibly more (Raft §7).
+    Writes can be read back at once, durable or not. The snapshot covers all entries before the first retained one, and
+    may overlap the log (Raft §7).
     """
 
     def save_hard_state(self, term: Term, voted_for: NodeId | None) -> None:
-        """Write the current term and the vote in it."""
+        """Write the current term and vote."""
 
     def save_disk(self, replica: NodeId, disk: DiskId) -> None:
-        """Write which disk a replica has."""
+        """Write the disk id of `replica`."""
 
     def save_members(self, members: tuple[NodeId, ...]) -> None:
-        """Write who belongs to the cluster, this replica included."""
+        """Write the ids of the cluster members, including this replica."""
 
     def append(self, entries: tuple[Entry, ...]) -> None:
-        """Write entries behind the last one."""
+        """Append entries at the end of the log."""
 
     def truncate(self, after: LogIndex) -> None:
-        """Drop every entry behind `after`."""
+        """Delete all entries after index `after`."""
 
     def save_snapshot(self, last_included: LogIndex, changes: tuple[Change, ...], first: LogIndex) -> None:
-        """Change the snapshot to what it is behind the entry `last_included`; drop the entries before `first`.
+        """Apply `changes` to the snapshot, which then ends at `last_included`, and discard the entries before `first`.
 
-        `last_included` is an entry of the log, behind the snapshot so far; `first` is at most the one behind it. A
-        change to None of a record that is not there changes nothing.
+        `last_included` is in the log, after the previous snapshot, and `first` is at most `last_included + 1`. A change
+        to None deletes the record, if it exists.
         """
 
     def stage_records(self, offset: int, records: tuple[Record, ...]) -> None:
-        """Write aside what a snapshot that is still coming has behind its first `offset` records, so that it is there.
+        """Stage records of an incoming snapshot, starting at record number `offset`. Offset 0 discards earlier ones.
 
-        With `offset` 0, what was written aside before is forgotten. Nothing can be read of it, and nothing depends on
-        it: `install_snapshot` says all of it once more, and a storage has less to do then. Nor does it take the room
-        that other things need: a `sync` never fails for want of room for it.
+        Staging is only an optimization: staged records cannot be read, and `install_snapshot` passes all records again.
+        It never uses space that other writes need, so it cannot make a `sync` fail with a full disk.
         """
 
     def install_snapshot(self, last_included: LogIndex, term: Term, records: tuple[Record, ...]) -> None:
-        """Begin anew with a snapshot whose last entry is of `term`, and an empty log."""
+        """Replace the snapshot with `records`, which end at `last_included` in `term`, and empty the log."""
 
     def needs_sync(self) -> bool:
-        """Whether anything that was written is not durable yet."""
+        """Return True if any write is not durable yet."""
 
     def sync(self) -> None:
-        """Return when all that was written is durable, as a whole; `save_snapshot` may have to wait for room, alone.
+        """Make all writes durable, atomically. Only `save_snapshot` changes may be deferred if the disk is full.
 
-        Raises DiskFullError when nothing of it is, for want of room; any other OSError when that cannot be known: what
-        was written may be durable or not, and the replica must stop.
+        Raises DiskFullError if the disk is full and nothing was written. After any other OSError it is unknown what is
+        durable, and the replica must stop.
         """
 
     def first_index(self) -> LogIndex:
-        """The index of the first entry that is kept; when there is none, one more than the last index."""
+        """Return the index of the first retained entry, or the last index plus one if the log is empty."""
 
     def last_index(self) -> LogIndex:
-        """The index of the last entry, kept or included in the snapshot; 0 when there was none."""
+        """Return the index of the last entry, in the log or covered by the snapshot; 0 if there is none."""
 
     def snapshot_index(self) -> LogIndex:
-        """The index of the last entry that the snapshot includes, 0 when there is no snapshot."""
+        """Return the snapshot's last included index, or 0 if there is no snapshot."""
 
     def term_at(self, index: LogIndex) -> Term:
-        """The term of an entry that is kept, or that is the last which the snapshot includes; 0 at 0 without one."""
+        """Return the term of a retained entry or of the snapshot's last included entry. Index 0 has term 0."""
 
     def read(self, first: LogIndex, count_max: int) -> tuple[Entry, ...]:
-        """At most `count_max` entries from `first` on, one at least if there is any; `first` must be kept."""
+        """Return up to `count_max` entries from index `first` on, at least one if any exist. `first` must be
+        retained.
+        """
 
     def read_snapshot(self, offset: int, after: str, count_max: int) -> tuple[Record, ...]:
-        """At most `count_max` records of the snapshot behind its first `offset` ones, of which `after` is the last.
+        """Return up to `count_max` snapshot records in name order, after the first `offset`, whose last is named
+        `after`.
 
-        Only behind the last one there are none. Records are in the order of their names. May raise OSError, as may
-        `read`: then the replica must stop.
+        The result is empty only at the end. After an OSError from this or from `read`, the replica must stop.
         """

@@ -1,4 +1,4 @@
-"""How far one peer's log agrees with the leader's, what is under way to it, and when an answer to that is overdue."""
+"""Replication progress of one follower: match and next index, in-flight requests, and the retransmission timeout."""
 
 from collections import deque
 from typing import Final
@@ -15,23 +15,23 @@ from messages.message import with_dataclass_fields
 
 @with_dataclass_fields
 class Position(Struct, frozen=True, order=True):
-    """An entry of the log, by its index and its term: if two logs share one, they agree up to it (Raft §5.3)."""
+    """The index and term of a log entry. Two logs that share a position are identical up to it (Raft §5.3)."""
 
     index: LogIndex
     term: Term
 
 
 ORIGIN: Final = Position(LogIndex(0), Term(0))
-"""Before the first entry, where all logs agree."""
+"""The position before the first entry, at which all logs match."""
 
 _URGENT_MIN_S: Final = 0.005
 
 
 @with_dataclass_fields
 class _Sent(Struct, frozen=True, kw_only=True):
-    """An AppendEntries under way: the position behind which it appends, the last index that it carries, its time.
+    """An in-flight AppendEntries: its previous position, its last index and its send time.
 
-    It has so many characters `more` than what is in a datagram: its answer may take longer than others.
+    `more` is its size in excess of one datagram, in characters, which extends its timeout.
     """
 
     prev: Position
@@ -41,11 +41,11 @@ class _Sent(Struct, frozen=True, kw_only=True):
 
 
 class Progress:
-    """Owns `match` and `prev` (the match index and the next index minus one), the window under way, and patience.
+    """Tracks one follower's `match` (matchIndex) and `prev` (nextIndex - 1), the in-flight window and its timeout.
 
-    Two ways of going on, as in etcd's `Progress`: while it *probes*, one AppendEntries is under way, because where
-    the logs agree is not known, or the last answer is overdue; while it *streams*, it sends on without waiting, up to
-    the window. Everything is sent again from the match index when its answer is overdue, so a lost window recovers.
+    There are two modes, as in etcd's `Progress`. *Probing* allows one AppendEntries in flight, while the match point is
+    unknown or a reply is overdue. *Streaming* pipelines requests up to the window size. After a timeout everything is
+    resent from the match index, so a lost window recovers.
     """
 
     def __init__(self, settings: Settings) -> None:
@@ -54,7 +54,7 @@ class Progress:
         self.begin(ORIGIN, Instant(0.0))
 
     def begin(self, last: Position, at: Instant) -> None:
-        """A term begins: suppose that the peer's log is like the leader's, which ends at `last` (Raft §5.3)."""
+        """Reset for a new term: assume that the follower's log ends at the leader's `last` entry (Raft §5.3)."""
         self.match = ORIGIN
         self.prev = last
         self.last_log_index = last.index
@@ -62,7 +62,7 @@ class Progress:
         self._heard_at = at
         self._losses = 0
         self.is_urgent = False
-        """Whether messages are lost so often that nobody waits longer than answers usually take."""
+        """True on a lossy network: the retransmission timeout is then cut to the expected round-trip time."""
         self._probe(at)
 
     def _probe(self, now: Instant) -> None:
@@ -74,25 +74,27 @@ class Progress:
 
     @property
     def is_behind(self) -> bool:
-        """Whether there are entries that have not been sent."""
+        """True if the leader has entries that were not yet sent to this follower."""
         return self.prev.index < self.last_log_index
 
     @property
     def is_window_open(self) -> bool:
-        """Whether one more AppendEntries may be under way."""
+        """True if another AppendEntries may be sent without exceeding the in-flight limit."""
         return len(self._in_flight) < (1 if self.is_probing else self._settings.window)
 
     @property
     def is_under_way(self) -> bool:
-        """Whether an answer is expected."""
+        """True if any request is in flight and awaits a reply."""
         return bool(self._in_flight)
 
     def is_the_rest(self, entries: tuple[Entry, ...]) -> bool:
-        """Whether `entries`, behind `prev`, are all that has not been sent; what follows them needs a window."""
+        """Return True if `entries`, which follow `prev`, reach the end of the leader's log."""
         return self.prev.index + len(entries) >= self.last_log_index
 
     def sent(self, entries: tuple[Entry, ...], at: Instant, *, is_answered: bool = True) -> None:
-        """`entries` left behind `prev`: go on as if they had arrived (pipelining, thesis §10.2.1)."""
+        """Record that `entries` were sent, and advance `prev` without waiting for the reply (pipelining, thesis
+        §10.2.1).
+        """
         prev = self.prev
         if entries:
             self.prev = Position(LogIndex(prev.index + len(entries)), entries[-1].term)
@@ -101,7 +103,7 @@ class Progress:
             self._expect_answer(_Sent(prev=prev, last=self.prev.index, at=at, more=more))
 
     def sent_part(self, last_included: LogIndex, at: Instant, characters: int = 0) -> None:
-        """A part of a snapshot left, which says so much; nothing else is under way meanwhile (Raft §7)."""
+        """Record that a snapshot chunk of size `characters` was sent. It is the only request in flight (Raft §7)."""
         self.last_sent_at = at
         self._probe(at)
         self._expect_answer(_Sent(prev=self.match, last=last_included, at=at, more=excess_characters(characters)))
@@ -111,21 +113,23 @@ class Progress:
         self._more += sent.more
 
     def part_answered(self, now: Instant) -> None:
-        """It is answered, or no answer is expected any more."""
+        """Clear the in-flight snapshot chunk, because its reply arrived or is no longer expected."""
         self._probe(now)
 
     def answered(self, now: Instant, sent_at: Instant) -> None:
-        """The peer lives, and took so long; what took longer than any probe may says nothing about the network."""
+        """Record a reply and sample the round-trip time, capped at `probe_max_ms`: longer delays are not the
+        network's.
+        """
         self.heard(now)
         self._round_trip.sample(min(now - sent_at, self._settings.probe_max_ms / 1000))
 
     def heard(self, now: Instant) -> None:
-        """The peer lives."""
+        """Record that the follower is alive, and reset the retransmission backoff."""
         self._heard_at = now
         self._losses = 0
 
     def accepted(self, match: Position) -> None:
-        """The logs agree up to `match`; once that is all that was asked, stream from there (Raft §5.3)."""
+        """Record that the logs match up to `match`. Once nothing is in flight, switch to streaming (Raft §5.3)."""
         if match > self.match:
             self.match, self._waits_since = match, None
         while self._in_flight and self._in_flight[0].last <= self.match.index:
@@ -135,18 +139,20 @@ class Progress:
             self.is_probing = False
 
     def is_stale(self, prev_index: LogIndex, sent_at: Instant) -> bool:
-        """Whether a rejection behind `prev_index` answers what was sent before going back, or what is known better."""
+        """Return True if a rejection at `prev_index` is outdated: at or below the match index, or of an earlier
+        probe.
+        """
         return prev_index <= self.match.index or sent_at < self._probing_since
 
     def go_back(self, to: Position, now: Instant) -> None:
-        """Ask anew behind `to`, one AppendEntries at a time; never behind what is known to agree."""
+        """Move `prev` back to `to`, but not below the match index, and switch to probing."""
         self.prev = max(to, self.match)
         self._probe(now)
 
     def is_probably_lost(self, now: Instant) -> bool:
-        """Whether the entries under way, in one AppendEntries, should have been acknowledged by now.
+        """Return True if the only in-flight AppendEntries is later than the expected round trip, but not yet timed out.
 
-        It is not overdue yet, and will not be before what is sent now may be answered.
+        There must also be time left for a resend to be acknowledged before the timeout.
         """
         if len(self._in_flight) != 1 or self._losses or self._in_flight[0].last <= self.match.index:
             return False
@@ -154,9 +160,10 @@ class Progress:
         return self._in_flight[0].at + self._more_s + expected_s < now < self._overdue_at(now) - expected_s
 
     def go_along(self, now: Instant) -> None:
-        """Send what is under way anew, together with what follows it; patience counts from when it was sent first.
+        """Rewind so that the in-flight entries are resent with the next ones. The timeout still runs from the first
+        send.
 
-        Rejections of what was sent before tell nothing any more, unless it is the same question that is asked again.
+        Rejections of earlier requests become stale, unless the same probe is repeated.
         """
         self._waits_since = self._waiting_since()
         self.prev = self.resumption()
@@ -166,15 +173,15 @@ class Progress:
             self._probing_since = now
 
     def lose(self) -> None:
-        """The oldest answer is overdue: be more patient with the next one."""
+        """Record a retransmission timeout, which doubles the next one."""
         self._losses += 1
 
     def resumption(self) -> Position:
-        """Where to send again from: where the logs agree, or, before that is known, the same question."""
+        """Return the position to resend from: the match position or, while that is unknown, that of the last probe."""
         return self.match if self.match.index > 0 or not self._in_flight else self._in_flight[0].prev
 
     def due(self, now: Instant) -> Instant:
-        """When the oldest answer is overdue, or else when the peer should hear of this leader again."""
+        """Return the time of the next retransmission timeout or heartbeat."""
         if self._in_flight and not self._more:
             return self._overdue_at(now)
         longest_ms = self._settings.probe_max_ms if self._is_given_up(now) else self._settings.heartbeat_ms
@@ -182,7 +189,7 @@ class Progress:
         return min(again_at, self._overdue_at(now)) if self._in_flight else again_at
 
     def is_overdue(self, now: Instant) -> bool:
-        """Whether an answer should have come by now."""
+        """Return True if the oldest in-flight request has timed out."""
         return bool(self._in_flight) and now >= self._overdue_at(now)
 
     def _overdue_at(self, now: Instant) -> Instant:
@@ -190,15 +197,19 @@ class Progress:
 
     @property
     def _more_s(self) -> float:
-        """What is under way is written by the peer one after the other, so the oldest may wait for the others."""
+        """Extra timeout in seconds for all large in-flight payloads, since the follower writes them one after
+        another.
+        """
         return extra_timeout_s(self._more)
 
     def _waiting_since(self) -> Instant:
-        """Since when the oldest entry under way is: what goes along with later ones was sent before."""
+        """Return the time at which the oldest in-flight entry was first sent."""
         return self._in_flight[0].at if self._waits_since is None else self._waits_since
 
     def _timeout_s(self, now: Instant) -> float:
-        """How long to wait for the oldest answer: doubled at each loss, up to a bound that the silence decides."""
+        """Return the retransmission timeout in seconds. It doubles with each loss, up to the heartbeat or probe
+        interval.
+        """
         longest_ms = self._settings.probe_max_ms if self._is_given_up(now) else self._settings.heartbeat_ms
         timeout_s = self._round_trip.timeout_s
         if self.is_urgent:
@@ -206,5 +217,5 @@ class Progress:
         return min(timeout_s * 2.0 ** min(self._losses, 20), longest_ms / 1000)
 
     def _is_given_up(self, now: Instant) -> bool:
-        """Whether the peer has not answered what it was asked for as long as anybody waits for a leader."""
+        """Return True if the follower has missed a reply and has been silent for the minimum election timeout."""
         return self._losses > 0 and now >= self._heard_at + self._settings.election_timeout_min_ms / 1000

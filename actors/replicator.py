@@ -1,4 +1,4 @@
-"""The replicator of one peer: brings that peer's log up to the leader's, and keeps it there."""
+"""The replicator actor: one per follower, it brings that follower's log up to date with the leader's (Raft §5.3)."""
 
 from typing import Final, assert_never
 
@@ -33,15 +33,17 @@ from messages.timer import Rang
 from messages.wire import AppendEntries
 
 QUIET_MAX: Final = 3
-"""So many heartbeats need no answer, then one does: a leader should know how far its lazy followers are."""
+"""Maximum number of consecutive heartbeats that request no reply, so that the leader learns each follower's
+progress.
+"""
 
 
 class Replicator(Actor):
-    """Sends what the peer lacks, and again what got lost; paces the heartbeats; counts no votes and no commits.
+    """Sends entries to one follower, retransmits lost ones and paces heartbeats. It decides no commits.
 
-    What is known of the peer is in `Progress`; entries that Consensus does not bring along are read from the log store.
-    Where it has them no more, it gives the snapshot instead, and `SnapshotSender` sends that (Raft §7); meanwhile, no
-    entries are sent, but heartbeats are.
+    `Progress` holds the follower's state. Entries that Consensus does not pass along are read from the log store. If
+    log compaction has discarded them, `SnapshotSender` sends the snapshot instead (Raft §7); meanwhile only heartbeats
+    are sent.
     """
 
     def __init__(
@@ -79,13 +81,13 @@ class Replicator(Actor):
             progress=self._progress,
         )
         self._quiet = False
-        """Whether what is sent next need not be answered."""
+        """True if the next AppendEntries requests no reply."""
         self._quiet_so_far = 0
         self._term: Term | None = None
-        """The term that this node leads; None while it does not lead, and nothing is sent."""
+        """The term in which this node is leader. None while it is not, and then nothing is sent."""
 
     def on_receive(self, message: ReplicatorMessage) -> None:
-        """Wake, sleep, send, or note what came back."""
+        """Handle a leadership change, new entries, a follower's reply or a timer expiry."""
         match message:
             case Replicate():
                 self._replicate(message)
@@ -109,7 +111,9 @@ class Replicator(Actor):
     # --- a term begins -----------------------------------------------------------------------------------------
 
     def _lead(self, message: Lead) -> None:
-        """Suppose that the peer's log is like the leader's, and let the first answer tell (Raft §5.3)."""
+        """Start a term: assume that the follower's log matches the leader's until a reply shows otherwise (Raft
+        §5.3).
+        """
         self._note_time(message.at)
         self._term = message.term
         self._commit_index = message.commit_index
@@ -120,9 +124,9 @@ class Replicator(Actor):
     # --- sending -----------------------------------------------------------------------------------------------
 
     def _replicate(self, message: Replicate) -> None:
-        """Send new entries at once when the peer has been sent all before them; else they are read in their turn.
+        """Send new entries at once if all earlier ones were sent. Otherwise they are read from the log store later.
 
-        Where what was sent before is probably lost, both go together, so that it need not be sent again by itself.
+        If the previous request was probably lost, its entries are resent with the new ones, which saves a message.
         """
         if self._term is None:
             return
@@ -150,7 +154,7 @@ class Replicator(Actor):
         return not self._reading and not self._snapshot.is_active and self._progress.is_window_open
 
     def _continue(self) -> None:
-        """Ask for the next entries while there are any and the window is open; an alarm watches over the rest."""
+        """Request the next entries from the log store if any are unsent and the window is open, and set the timer."""
         if self._progress.is_behind and self._may_send():
             self._read_next()
         self._set_alarm()
@@ -169,7 +173,7 @@ class Replicator(Actor):
         self._log_store.tell(wanted)
 
     def _entries_read(self, message: EntriesRead) -> None:
-        """Send what was read, unless it was asked for in another term, or has been sent meanwhile."""
+        """Send the entries that the log store has read, unless the request is from another term or was overtaken."""
         if message.term != self._term or not self._reading:
             return
         self._reading = False
@@ -179,7 +183,9 @@ class Replicator(Actor):
         self._continue()
 
     def _chunk_read(self, message: ChunkRead) -> None:
-        """What the peer lacks is there no more: send it the snapshot, part by part (Raft §7)."""
+        """Send a snapshot chunk from the log store, since the entries that the follower needs are discarded
+        (Raft §7).
+        """
         if message.term != self._term:
             return
         if self._snapshot.is_active:
@@ -194,10 +200,10 @@ class Replicator(Actor):
         self._progress.sent(entries, self._now, is_answered=not self._quiet)
 
     def _heartbeat(self, message: Heartbeat) -> None:
-        """What the peer lacks; else an empty AppendEntries, behind all that it was sent.
+        """Send the entries that the follower lacks, or else an empty AppendEntries.
 
-        While anything is under way, or is being read, it is behind the match index, where it is never rejected, and
-        takes no room. What was to be answered when it was asked for is to be answered when it was read.
+        While a request is in flight or entries are being read, the empty one uses the match index as prevLogIndex, so
+        it is never rejected and takes no window slot. A pending read that was to request a reply still does.
         """
         if self._term is None:
             return
@@ -216,7 +222,9 @@ class Replicator(Actor):
         self._continue()
 
     def _may_skip_reply(self) -> bool:
-        """Now and then an answer is asked for all the same, and always while it is not known where the logs agree."""
+        """Return True if this heartbeat may go without a reply: never while probing, and `QUIET_MAX` in a row
+        at most.
+        """
         self._quiet_so_far += 1
         if self._progress.is_probing or self._quiet_so_far > QUIET_MAX:
             self._quiet_so_far = 0
@@ -240,10 +248,10 @@ class Replicator(Actor):
         )
         self._datagrams.send(append)
 
-    # --- answers -----------------------------------------------------------------------------------------------
+    # --- replies -----------------------------------------------------------------------------------------------
 
     def _peer_event(self, message: Acknowledged | Rejected | ChunkTaken | Heard) -> None:
-        """Take note that the peer lives, and of what it says."""
+        """Handle a reply or other sign of life from the follower, which Consensus has forwarded."""
         if self._term is None:
             return
         self._note_time(message.at)
@@ -263,14 +271,14 @@ class Replicator(Actor):
         self._set_alarm()
 
     def _acknowledged(self, message: Acknowledged) -> None:
-        """Take what the peer has as agreed, and go on from there (Raft §5.3)."""
+        """Advance the follower's match index and continue sending (Raft §5.3)."""
         self._commit_index = message.commit_index
         self._progress.accepted(Position(message.match_index, message.match_term))
         self._snapshot.accepted(message.match_index, self._now)
         self._continue()
 
     def _rejected(self, message: Rejected) -> None:
-        """Go back to where the logs may agree (Raft §5.3), unless this answers what was sent before going back."""
+        """Move the next index back after a failed consistency check (Raft §5.3), unless the rejection is stale."""
         if self._snapshot.is_active:
             self._snapshot.resume(self._now)
         elif self._progress.is_stale(message.prev_log_index, message.sent_at):
@@ -279,7 +287,7 @@ class Replicator(Actor):
             self._go_back(Position(message.next_prev_index, message.next_prev_term))
 
     def _go_back(self, to: Position) -> None:
-        """Ask anew from `to`; where nothing follows, with an empty AppendEntries."""
+        """Probe again from position `to`, with an empty AppendEntries if no entries follow it."""
         self._progress.go_back(to, self._now)
         self._reading = self._quiet = False
         if not self._progress.is_behind:
@@ -287,7 +295,7 @@ class Replicator(Actor):
         self._continue()
 
     def _heard(self) -> None:
-        """A peer that was given up is back: do not wait for the next probe."""
+        """Resume at once when an unreachable follower is heard from, without waiting for the next probe."""
         self._progress.heard(self._now)
         if self._snapshot.is_active:
             self._snapshot.resume(self._now)
@@ -297,7 +305,7 @@ class Replicator(Actor):
     # --- time --------------------------------------------------------------------------------------------------
 
     def _note_time(self, at: Instant) -> None:
-        """Messages from several threads may overtake one another; time does not go back for that."""
+        """Advance the time to `at`. It never goes back, although messages from different threads may be reordered."""
         self._now = max(self._now, at)
 
     def _set_alarm(self) -> None:
@@ -305,7 +313,7 @@ class Replicator(Actor):
         self._alarm.ring_by(due if goes_on_at is None else min(due, goes_on_at))
 
     def _timer_fired(self, message: Rang) -> None:
-        """Send again what is overdue; let Consensus say a heartbeat when there was nothing to send for long."""
+        """Retransmit if a reply is overdue, or notify Consensus if a heartbeat is due."""
         if not self._alarm.has_rung(message) or self._term is None:
             return
         self._note_time(message.at)
@@ -318,7 +326,7 @@ class Replicator(Actor):
             self._set_alarm()
 
     def _lose(self, term: Term) -> None:
-        """What was sent, or its answer, is lost; send it again, or let Consensus say whom to send it to instead."""
+        """Handle a retransmission timeout: resend, or in thrifty mode let Consensus choose the follower to send to."""
         self._progress.lose()
         self._consensus.tell(AnswerOverdue(peer=self._peer, term=term, at=self._now))
         if self._snapshot.is_active:

@@ -1,4 +1,4 @@
-"""The replicators of a replica: one for each member that there is, or ever was; hired when it is first asked for."""
+"""The registry of a replica's replicator actors, which spawns each one on first use."""
 
 from collections.abc import Callable, Iterator, Mapping
 from typing import Final
@@ -9,10 +9,10 @@ from messages.replicator import ReplicatorMessage
 
 
 class ReplicatorRegistry(Mapping[NodeId, Address[ReplicatorMessage]]):
-    """Where to reach the replicator of a peer; `build` makes the one of a peer that is new.
+    """Maps each peer to the address of its replicator. `build` spawns the replicator for a new peer.
 
-    Whoever was a member keeps its replicator, which sleeps, and wakes up if it comes back. Only Consensus asks for new
-    ones; others ask for those that have told them something, and so are there.
+    A removed member keeps its idle replicator, in case it returns. Only Consensus looks up new peers; other actors look
+    up only replicators that have sent them a message.
     """
 
     def __init__(self, build: Callable[[NodeId], Address[ReplicatorMessage]]) -> None:
@@ -23,7 +23,7 @@ class ReplicatorRegistry(Mapping[NodeId, Address[ReplicatorMessage]]):
         return self._spawned.get(peer) or self.spawn(peer)
 
     def spawn(self, peer: NodeId) -> Address[ReplicatorMessage]:
-        """Build the replicator of a peer that has none."""
+        """Spawn and register the replicator for a peer that has none."""
         replicator = self._spawned[peer] = self._build(peer)
         return replicator
 

@@ -1,4 +1,4 @@
-"""How long an answer may take before it counts as lost."""
+"""Round-trip time estimation for the retransmission timeout."""
 
 from typing import Final
 
@@ -7,9 +7,9 @@ _VARIATION_GAIN: Final = 1 / 4
 
 
 class RoundTrip:
-    """A smoothed round-trip time and the retransmission timeout that follows from it (RFC 6298, section 2).
+    """A smoothed round-trip time and the retransmission timeout derived from it (RFC 6298, section 2).
 
-    Every append carries the instant of its sending and every answer echoes it, so no sample is ambiguous.
+    Every AppendEntries carries its send time and every reply echoes it, so no sample is ambiguous.
     """
 
     def __init__(self, *, timeout_min_s: float) -> None:
@@ -18,7 +18,7 @@ class RoundTrip:
         self._variation_s = 0.0
 
     def sample(self, seconds: float) -> None:
-        """Take one more measurement into account."""
+        """Update the estimate with one measured round-trip time."""
         if self._smoothed_s is None:
             self._smoothed_s = seconds
             self._variation_s = seconds / 2
@@ -28,12 +28,14 @@ class RoundTrip:
 
     @property
     def expected_s(self) -> float:
-        """A mean and four variations: who takes longer lost it, probably. Without a measure, twice the bound."""
+        """The smoothed round-trip time plus four deviations, in seconds. Twice the minimum timeout before any
+        sample.
+        """
         if self._smoothed_s is None:
             return 2 * self._timeout_min_s
         return self._smoothed_s + 4 * self._variation_s
 
     @property
     def timeout_s(self) -> float:
-        """As long as is expected, and no less than the bound."""
+        """The retransmission timeout in seconds: `expected_s`, but at least the configured minimum."""
         return max(self._timeout_min_s, self.expected_s)

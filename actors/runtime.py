@@ -1,6 +1,6 @@
-"""The runtime on threads: an actor is a pykka thread with a mailbox, and one more thread rings the timers.
+"""The threaded actor runtime: pykka threads with mailboxes, plus one thread for all timers.
 
-What another runtime must provide is the protocol `Runtime`; actors do not know which one runs them.
+Other runtimes implement the `Runtime` protocol. Actors do not know which one runs them.
 """
 
 import socket
@@ -28,52 +28,54 @@ M_contra = TypeVar("M_contra", contravariant=True)
 
 
 class Receives(Protocol[M_contra]):
-    """Any actor class's instance, seen from what its `on_receive` takes."""
+    """Any actor, typed by the messages that its `on_receive` accepts."""
 
     def on_receive(self, message: M_contra, /) -> object:
         """Handle one message."""
 
 
 class Runtime(Protocol):
-    """Makes actors run, and time pass for them.
+    """Runs actors and their timers.
 
-    One is the core. Others may share its thread, where there are threads: an actor cannot tell the difference, for
-    each still has its mailbox and handles one message at a time. Each has a name, unique within its replica,
-    which the trail uses: pykka's own URNs are random.
+    One actor is the *core* (Consensus). Others may share its thread, which they cannot detect: each still handles one
+    message at a time, in order. Each actor has a name, unique within its replica, for the audit trail, because pykka's
+    own URNs are random.
     """
 
     def spawn(self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs) -> Address[M]:
-        """Build an actor of the class `actor`, to be run by itself; what it handles is what its address takes."""
+        """Create an actor of the class `actor` with a thread of its own, and return its typed address."""
 
     def spawn_beside(
         self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
-        """The same for an actor that never waits, and on whose work the core's next step depends."""
+        """Create an actor on the core thread. For actors that never block, and whose results the core waits for."""
 
     def spawn_core(
         self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
-        """The same for the core."""
+        """Create the core actor, whose thread also reads the network."""
 
     def spawn_reader(
         self, name: str, reader: Callable[P, Receives[Datagrams | M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
-        """The same for the actor that is told what comes from the network, beside the core, and little else."""
+        """Create the actor that receives network input, on the core thread."""
 
     def timer(self, owner: Address[Rang], /) -> Timer:
-        """A timer that tells `owner`."""
+        """Create a timer that sends its expiries to `owner`."""
 
 
 class ThreadRuntime:
-    """A thread for each actor, but one for the core and those beside it, and one for all timers.
+    """The production runtime: a core thread shared by several actors, a thread for each other actor, and a timer
+    thread.
 
-    `bound` is the socket of the node, a UDP socket unless another transport's `intake` is given; `clock` is its logical
-    clock; `fail_stop` is called with whatever any actor raises. Why not a thread for every single actor: a hop between
-    idle threads takes 45 microseconds with a bare queue and 80 with pykka, longer than most of them work. The
-    election timer, and the contract's replicators, have their own all the same: nobody waits for them, and sharing
-    gains nothing there.
+    `bound` is the node's socket, which is UDP unless another transport's `intake` is given. `clock` is its logical
+    clock. `fail_stop` is called with any exception that an actor raises.
 
-    All actors start together, in `run`: pykka's own `start` would run the first before everybody knows everybody.
+    Actors share the core thread because a hop between idle threads takes 45 microseconds with a bare queue and 80 with
+    pykka, longer than most handlers run. The election timer, and the replicators of `node.py`, keep their own threads:
+    nothing waits for them, so sharing gains nothing.
+
+    All actors start together in `run`, because pykka's `start` would run the first before all addresses are bound.
     """
 
     def __init__(
@@ -91,7 +93,9 @@ class ThreadRuntime:
         self._is_running = False
 
     def spawn(self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs) -> Address[M]:
-        """Build an actor; its mailbox takes messages, and its thread starts with `run`, or at once after that."""
+        """Create an actor. Its mailbox accepts messages at once; its thread starts in `run`, or now if already
+        running.
+        """
         del name
         built = actor(*args, **kwargs)
         assert isinstance(built, Actor), "what has a thread is pykka's"
@@ -103,14 +107,14 @@ class ThreadRuntime:
     def spawn_beside(
         self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
-        """Build an actor that runs on the core's thread, between the core's messages."""
+        """Create an actor that runs on the core thread, between the core's messages."""
         del name
         return MailboxBeside(self._core_inbox, actor(*args, **kwargs))
 
     def spawn_core(
         self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
-        """Build the core: its thread serves the actors beside it, and the socket when there is nothing else to do."""
+        """Create the core actor. Its thread also runs the co-located actors, and reads the socket when idle."""
         del name
         built = actor(*args, **kwargs)
         assert isinstance(built, Actor), "what has a thread is pykka's"
@@ -121,22 +125,22 @@ class ThreadRuntime:
     def spawn_reader(
         self, name: str, reader: Callable[P, Receives[Datagrams | M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
-        """Build the actor that the core's inbox hands what the socket holds."""
+        """Create the actor that receives the socket's datagrams, on the core thread."""
         del name
         built = reader(*args, **kwargs)
         self._core_inbox.read = built.on_receive
         return MailboxBeside(self._core_inbox, built)
 
     def timer(self, owner: Address[Rang], /) -> Timer:
-        """A timer on the common timer thread."""
+        """Create a timer on the shared timer thread."""
         return ThreadTimer(self._timers, owner)
 
     def on_core(self, do: Callable[[], object]) -> None:
-        """Have the core's thread do something between two messages; for who watches, and it must not raise."""
+        """Run `do` on the core thread between two messages, for monitoring. It must not raise."""
         self._core_inbox.queue(do)
 
     def run(self) -> None:
-        """Start all threads: what `pykka.Actor.start` does, once everybody knows everybody."""
+        """Start all actor threads, as `pykka.Actor.start` would. Call it after all addresses are bound."""
         self._is_running = True
         for actor in tuple(self._actors):
             self._start(actor)
@@ -147,7 +151,7 @@ class ThreadRuntime:
         actor._start_actor_loop()
 
     def stop(self) -> None:
-        """End all threads; for tests, a node just exits. One that has failed is not waited for."""
+        """Stop all threads, without waiting for failed actors. For tests; a real node just exits."""
         self._timers.stop()
         for actor in reversed(self._actors):
             if not actor.has_failed:
@@ -155,9 +159,9 @@ class ThreadRuntime:
 
 
 class Mailbox(Generic[M]):
-    """The address of a running actor: what `ActorRef.tell` does, without looking whether the actor is alive.
+    """The address of an actor with its own thread.
 
-    An actor that has died has ended the node.
+    Unlike `ActorRef.tell`, it does not check that the actor is alive, because a failed actor stops the node.
     """
 
     def __init__(self, inbox: ActorInbox) -> None:
@@ -169,12 +173,12 @@ class Mailbox(Generic[M]):
 
 
 class MailboxBeside(Generic[M]):
-    """The address of an actor on the core's thread."""
+    """The address of an actor that runs on the core thread."""
 
     def __init__(self, inbox: CoreInbox, actor: Receives[M]) -> None:
         self._queue: Final = inbox.queue
         self._handle: Final = actor.on_receive
 
     def tell(self, message: M, /) -> None:
-        """Queue `message`, in order with all that is told on that thread."""
+        """Queue `message` in the core thread's shared FIFO."""
         self._queue(partial(self._handle, message))

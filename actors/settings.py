@@ -1,4 +1,4 @@
-"""All that can be tuned, with its units and its reasons, read from `RAFT_*` variables and checked as a whole."""
+"""The tunable Raft settings, and their parsing and validation from `RAFT_*` environment variables."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, fields, replace
@@ -9,107 +9,111 @@ PROFILE: Final = "RAFT_PROFILE"
 SEED: Final = "RAFT_SEED"
 SEED_CHARACTERS_MAX: Final = 100
 OTHERS: Final = ("RAFT_DATA", "RAFT_TRAIL", "RAFT_TRAIL_LEVEL", "RAFT_TRAIL_PART_MB", "RAFT_TRAIL_PARTS_MAX")
-"""Read elsewhere."""
+"""The `RAFT_*` variables that other modules read."""
 
 
 class SettingsError(Exception):
-    """A setting that cannot be: one sentence that names the variable and what is allowed."""
+    """A setting is invalid. The message is one sentence that names the variable and the allowed values."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Settings:
-    """The policy of one replica; all replicas of a cluster should have the same.
+    """The Raft settings of one replica. All replicas of a cluster should use the same values.
 
-    Durations are in milliseconds, in these names and in the variables: `heartbeat_ms` is `RAFT_HEARTBEAT_MS`.
+    Durations are in milliseconds. Each field has an environment variable: `heartbeat_ms` is `RAFT_HEARTBEAT_MS`.
     """
 
     election_timeout_min_ms: int = 1200
-    """Without a leader for so long, at least, a follower asks for an election (Raft §5.2)."""
+    """Minimum election timeout: the time without leader contact before a follower campaigns (Raft §5.2)."""
 
     election_timeout_max_ms: int = 2400
-    """... and for so long at most; the spread keeps votes from being split (Raft §5.2, §9.3)."""
+    """Maximum election timeout. The random spread above the minimum prevents split votes (Raft §5.2, §9.3)."""
 
     heartbeat_ms: int = 400
-    """An idle leader shows itself so often: at most a third of the least election timeout, so that two may be lost."""
+    """Heartbeat interval. At most a third of the minimum election timeout, so that two heartbeats may be lost."""
 
     campaign_retry_ms: int = 120
-    """A campaign asks those who have not answered again so often; datagrams get lost."""
+    """Interval at which a candidate resends vote requests to peers that have not replied."""
 
     campaign_tries: int = 3
-    """... and so many times in all, before it waits for another election timeout."""
+    """Maximum number of times a vote request is sent before the candidate waits for the next election timeout."""
 
     start_wait_ms: int = 1800
-    """No election before this: siblings that start late must not be talked to before they have said hello."""
+    """Delay before the first election, so that slow-starting peers get no messages before they have sent Hello."""
 
     start_wait_per_peer_ms: int = 50
-    """... and so much longer for each of them: many processes that start together start slowly."""
+    """Additional start delay per peer, because many processes that start together start slowly."""
 
     clock_error_percent: int = 2
-    """No clock runs faster or slower by more; a leader's lease is shorter for it (Raft §8, thesis §6.4)."""
+    """Maximum clock drift assumed, in percent. The leader's lease is shortened by it (Raft §8, thesis §6.4)."""
 
     lease_reads: int = 1
     """1: the leader serves reads locally while its lease holds, which assumes that its clock runs during every pause
     (thesis §6.4.1). 0: a majority confirms every read, which holds even if the clock stops (ReadIndex, thesis §6.4)."""
 
     retransmit_min_ms: int = 65
-    """An unanswered AppendEntries is sent again after a few smoothed round trips, but never sooner than this. Entries
-    that follow before take it along, so this is a little longer than the 60 ms between 500 requests in 30 s."""
+    """Minimum retransmission timeout of AppendEntries; otherwise it follows the smoothed round-trip time.
+
+    New entries carry unacknowledged ones along, so the default is just above the 60 ms between requests at 500 requests
+    in 30 s.
+    """
 
     probe_max_ms: int = 1000
-    """A peer that has been silent for an election timeout is tried ever less often, down to once in this time."""
+    """Maximum interval between probes of a follower that has been silent for an election timeout."""
 
     thrifty: int = 1
-    """1: entries go to as many followers as a majority needs, to the others with heartbeats, and few answers are
-    asked for. 0: entries go to all at once, and all answer."""
+    """1: entries go at once only to as many followers as a majority needs, to the others with heartbeats, and few
+    replies are requested. 0: entries go to all followers at once, and all reply.
+    """
 
     batch_entries: int = 128
-    """An AppendEntries holds at most so many entries."""
+    """Maximum number of entries in one AppendEntries."""
 
     batch_bytes: int = 48_000
-    """... and so many bytes of entries, but for a single larger one; a datagram holds 65,507."""
+    """Maximum bytes of entries in one AppendEntries, except for a single larger entry. A datagram holds 65,507."""
 
     window: int = 16
-    """At most so many AppendEntries are under way to one peer."""
+    """Maximum number of AppendEntries in flight to one follower."""
 
     snapshot_entries: int = 250
-    """A snapshot is taken after so many entries (Raft §7)."""
+    """Number of applied entries after which a snapshot is taken (Raft §7)."""
 
     snapshot_bytes: int = 4_000_000
-    """... or after so many bytes of keys and values."""
+    """Bytes of applied keys and values after which a snapshot is taken, if that comes before `snapshot_entries`."""
 
     snapshot_margin: int = 10_000
-    """So many of the entries that the snapshot includes are kept, for followers that lag a little."""
+    """Maximum number of entries covered by the snapshot that log compaction keeps, for slightly lagging followers."""
 
     snapshot_margin_bytes: int = 1_000_000_000
-    """... but only while they hold no more than so many bytes of keys and values."""
+    """Maximum bytes of keys and values in the entries kept for `snapshot_margin`."""
 
     snapshot_part_bytes: int = 8_000
-    """A part of a snapshot that is sent to a follower holds at most so many bytes, and at most `batch_bytes`."""
+    """Maximum bytes in one snapshot chunk sent to a follower. `batch_bytes` also limits it."""
 
     snapshot_pause_ms: int = 2
-    """The next part waits for so long after the last one was answered: clients are served meanwhile."""
+    """Pause between the reply to a snapshot chunk and the next chunk, which leaves time to serve clients."""
 
     requests_open_max: int = 20_000
-    """A replica keeps at most so many requests whose answer is not known yet; it refuses what comes beyond them."""
+    """Maximum number of pending client requests on a replica. Further requests are refused."""
 
     @property
     def part_bytes(self) -> int:
-        """How many bytes of records a part of a snapshot may hold, but for a single larger one."""
+        """Maximum bytes of records in one snapshot chunk, except for a single larger record."""
         return min(self.snapshot_part_bytes, self.batch_bytes)
 
     @property
     def lease_ms(self) -> float:
-        """For how long after a confirmation nobody else can have been elected, by this node's clock.
+        """Lease duration in milliseconds: the time after a confirmation in which no other leader can be elected.
 
-        A follower refuses votes for the least election timeout by its clock, which may be fast, while the leader's
-        may be slow: the lease lapses before that time can be over anywhere (thesis §6.4.1).
+        A follower refuses votes for the minimum election timeout by its own clock, which may run fast while the
+        leader's runs slow. The lease is shortened by both errors (thesis §6.4.1).
         """
         error = self.clock_error_percent / 100
         return self.election_timeout_min_ms * (1 - error) / (1 + error)
 
 
 SIMULATOR: Final = Settings()
-"""Economy: as few messages as may be, and no election that is not needed, under the contract's simulators."""
+"""The profile for simulators: as few messages as possible, and no unnecessary elections."""
 
 CLUSTER: Final = Settings(
     election_timeout_min_ms=300,
@@ -120,10 +124,10 @@ CLUSTER: Final = Settings(
     probe_max_ms=500,
     thrifty=0,
 )
-"""Fast failover: all followers have everything at once, and a dead leader has a successor within a second."""
+"""The profile for fast failover: entries go to all followers at once, and a dead leader is replaced within a second."""
 
 PROFILES: Final[Mapping[str, Settings]] = {"simulator": SIMULATOR, "cluster": CLUSTER}
-"""What `RAFT_PROFILE` may be. Other variables change single values of it."""
+"""The values of `RAFT_PROFILE`. Other variables override single settings of the chosen profile."""
 
 _RANGES: Final[dict[str, tuple[int, int]]] = {
     "election_timeout_min_ms": (10, 600_000),
@@ -152,12 +156,12 @@ _RANGES: Final[dict[str, tuple[int, int]]] = {
 
 
 def variable(name: str) -> str:
-    """The environment variable of the setting `name`."""
+    """Return the name of the environment variable for the setting `name`."""
     return PREFIX + name.upper()
 
 
 def settings_from(environment: Mapping[str, str]) -> Settings:
-    """The settings that `environment` asks for, defaults for the rest; raises SettingsError."""
+    """Build the settings from `environment`, with profile defaults for unset variables. Raises SettingsError."""
     unknown = sorted(name for name in environment if name.startswith(PREFIX) and name not in known_variables())
     if unknown:
         raise SettingsError(f"{unknown[0]!a} is no setting; 'typed-raft node --help' lists them.")
@@ -177,12 +181,12 @@ def _profile(name: str) -> Settings:
 
 
 def known_variables() -> frozenset[str]:
-    """Every variable that a node reads."""
+    """Return the names of all `RAFT_*` variables that a node reads."""
     return frozenset({SEED, PROFILE, *OTHERS, *(variable(name) for name in _RANGES)})
 
 
 def seed_from(environment: Mapping[str, str], *, otherwise: str) -> str:
-    """What seeds this node's random numbers: `RAFT_SEED`, or `otherwise`; raises SettingsError."""
+    """Return the node's random seed: `RAFT_SEED` if set, else `otherwise`. Raises SettingsError."""
     given = environment.get(SEED, "") or otherwise
     if not (given.isascii() and given.isprintable() and len(given) <= SEED_CHARACTERS_MAX):
         raise SettingsError(f"{SEED} must be at most {SEED_CHARACTERS_MAX} printable ASCII characters.")
@@ -190,7 +194,7 @@ def seed_from(environment: Mapping[str, str], *, otherwise: str) -> str:
 
 
 def described() -> str:
-    """For people: a line for each setting, with its variable, its value in each profile, and its range."""
+    """Return the help table of settings: each variable with its value in each profile and its range."""
     names = "".join(f"{name:>12}" for name in PROFILES)
     head = f"  {PROFILE:<32}{names}   (which of them to begin with; {next(iter(PROFILES))} by default)"
     return "\n".join((head, *(_line(name) for name in _RANGES)))

@@ -1,4 +1,4 @@
-"""Who reads the snapshot, or the entries behind it, and how long that is waited for (Raft §7)."""
+"""Tracking of the followers that receive the snapshot, which delay log compaction for a bounded time (Raft §7)."""
 
 from dataclasses import dataclass
 from typing import Final
@@ -7,29 +7,36 @@ from messages.ids import LogIndex, NodeId
 
 HELD_BACK_MAX: Final = 1000
 HELD_BACK_ENTRIES_MAX: Final = 100_000
-"""While anybody reads the snapshot, so many later ones are held back, with so many entries at least; then it changes,
-and who reads has to begin again. Behind who has read it, so many entries at most may come until it has read on."""
+"""Maximum number of entries by which snapshot readers may delay log compaction.
+
+Once more than `HELD_BACK_MAX` snapshots and this many entries are deferred, the snapshot is updated and its readers
+start over. A follower that has the snapshot loses its retained entries if it falls this far behind.
+"""
 
 PATIENCE: Final = 200
 PATIENCE_ENTRIES: Final = 2000
-"""Likewise, when nobody has read for so long."""
+"""Idle limit in entries: a reader that is idle for more than this and `PATIENCE` snapshots is no longer waited for."""
 
 
 @dataclass(slots=True)
 class _IdleTime:
-    """How long somebody has not read: snapshots that the state machine told of meanwhile, and since which entry."""
+    """Elapsed time, measured as the number of snapshots taken since log index `since`."""
 
     since: LogIndex
     count: int = 0
 
     def exceeds(self, index: LogIndex, count: int, entries: int) -> bool:
-        """Whether there were more snapshots, and more entries, by now."""
+        """Return True if more than `count` snapshots and more than `entries` entries have passed by log index
+        `index`.
+        """
         return self.count > count and index - self.since > entries
 
 
 @dataclass(slots=True)
 class _CatchingUp:
-    """Who has read the snapshot when the state machine had come to `read_at`, and needs entries from `first` on."""
+    """A follower that finished reading the snapshot at applied index `read_at` and needs the entries from
+    `first` on.
+    """
 
     first: LogIndex
     read_at: LogIndex
@@ -37,48 +44,48 @@ class _CatchingUp:
 
 
 class SnapshotReaders:
-    """Owns the peers that read the snapshot, and those that have read it and will need the entries behind it.
+    """Tracks the followers that are reading the snapshot, and those that have read it and need the entries after it.
 
-    Without the latter, a peer that takes long would find them gone when it has installed the snapshot, and would get
-    the next one, for as long as clients write.
+    Without the second group, a slow follower would find those entries discarded and need another snapshot, for as long
+    as clients keep writing.
     """
 
     def __init__(self, index: LogIndex) -> None:
-        """Nobody reads the snapshot, which includes the log up to `index`."""
+        """Start with no readers of the snapshot, whose last included index is `index`."""
         self._reading: dict[NodeId, _IdleTime] = {}
         self._reading_on: dict[NodeId, _CatchingUp] = {}
         self._total = _IdleTime(index)
-        """Since the snapshot was up to date."""
+        """Elapsed time since the stored snapshot was last up to date."""
 
     @property
     def are_waited_for(self) -> bool:
-        """Whether the snapshot must stay as it is."""
+        """True if any follower is reading the snapshot, so that it must not change."""
         return bool(self._reading)
 
     def reads(self, peer: NodeId, now: LogIndex) -> None:
-        """`peer` was given a part of the snapshot, and will ask for the next; the state machine has come to `now`."""
+        """Record that `peer` read a chunk other than the last. `now` is the state machine's latest snapshot index."""
         self._reading_on.pop(peer, None)
         self._reading[peer] = _IdleTime(now)
 
     def has_read(self, peer: NodeId, last_included: LogIndex, now: LogIndex) -> None:
-        """`peer` was given the last part, and will go on behind it."""
+        """Record that `peer` read the last chunk and needs the entries after `last_included`."""
         self._reading.pop(peer, None)
         self._reading_on[peer] = _CatchingUp(LogIndex(last_included + 1), now, _IdleTime(now))
 
     def reads_on(self, peer: NodeId, needed: LogIndex, now: LogIndex) -> None:
-        """`peer` asks for entries; those from `needed` on may be asked for again: what is under way can get lost."""
+        """Record that `peer` is reading entries. Those from `needed` on are retained, in case they must be resent."""
         if peer in self._reading_on:
             one = self._reading_on[peer]
             one.first, one.reading = max(one.first, needed), _IdleTime(now)
 
     def kept_from(self, first: LogIndex) -> LogIndex:
-        """`first`, or what anybody needs before it."""
+        """Return the first log index to retain: `first`, or an earlier index that a snapshot reader still needs."""
         return min([first, *(one.first for one in self._reading_on.values())])
 
     def told_of(self, index: LogIndex) -> bool:
-        """The state machine tells of another snapshot: who has not read for long, or too slowly, is let go.
+        """Count a new snapshot at `index`, and drop the readers that are idle or too slow.
 
-        Whether nobody is waited for any more, and somebody was.
+        Return True if that dropped the last reader, so that the stored snapshot may change again.
         """
         were_waited_for = self.are_waited_for
         self._total.count += 1
@@ -94,11 +101,11 @@ class SnapshotReaders:
         return were_waited_for and not self.are_waited_for
 
     def is_up_to_date(self, index: LogIndex) -> None:
-        """The snapshot includes all that the state machine has told of, which is the log up to `index`."""
+        """Record that the stored snapshot has caught up with the state machine, at `index`."""
         self._total = _IdleTime(index)
 
     def begin_anew(self, index: LogIndex) -> None:
-        """It is another leader's, and nobody reads it."""
+        """Forget all readers, because a leader's snapshot that ends at `index` has replaced the stored one."""
         self._reading.clear()
         self._reading_on.clear()
         self.is_up_to_date(index)

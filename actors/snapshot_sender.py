@@ -1,4 +1,4 @@
-"""How a replicator sends the snapshot to a peer that lacks entries which are there no more (Raft §7)."""
+"""The sender side of InstallSnapshot, for a follower that needs entries discarded by log compaction (Raft §7)."""
 
 from typing import Final
 
@@ -16,9 +16,9 @@ from messages.wire import InstallSnapshot
 
 
 class SnapshotSender:
-    """Owns the transfer that is going on, if one is: one part is under way, and the next is read when it is answered.
+    """Sends the snapshot to one follower, with one chunk in flight. The next chunk is read after the reply.
 
-    `Progress` watches over the part as over an AppendEntries.
+    `Progress` times the chunk out like an AppendEntries.
     """
 
     def __init__(
@@ -43,10 +43,10 @@ class SnapshotSender:
         self._transfer: SnapshotTransfer | None = None
         self._is_reading = False
         self.goes_on_at: Instant | None = None
-        """When the pause after a part is over; None where there is none."""
+        """The time at which the pause after a chunk ends, or None if not pausing."""
 
     def lead(self, term: Term) -> None:
-        """A term begins, in which nothing was sent yet."""
+        """Reset for a new term, abandoning any transfer."""
         self._term = term
         self._end()
 
@@ -57,17 +57,17 @@ class SnapshotSender:
 
     @property
     def is_active(self) -> bool:
-        """Whether a transfer is going on: no entries are sent meanwhile."""
+        """True while a snapshot transfer is in progress. No entries are sent meanwhile."""
         return self._transfer is not None
 
     def begin(self, message: ChunkRead, now: Instant) -> None:
-        """The log store has the peer's next entry no more, and gives the first part of the snapshot instead."""
+        """Start a transfer with the first chunk, which the log store returned instead of discarded entries."""
         self._transfer = SnapshotTransfer()
         self._audit.info("snapshot.sent", peer=self._peer, last_included=message.chunk.last_included_index)
         self._send_next(self._transfer, message, now)
 
     def read(self, message: ChunkRead, now: Instant) -> None:
-        """The next part was read; one that does not follow was asked for in a transfer that is over."""
+        """Send the chunk that the log store has read. Ignore one that belongs to an earlier transfer."""
         transfer = self._transfer
         if transfer is not None and self._is_reading and transfer.fits(message.chunk):
             self._send_next(transfer, message, now)
@@ -96,10 +96,12 @@ class SnapshotSender:
         transfer.sent(now)
         self._progress.sent_part(transfer.last_included, now, sum(len(content) for _, content in chunk.records))
 
-    # --- answers -----------------------------------------------------------------------------------------------
+    # --- replies -----------------------------------------------------------------------------------------------
 
     def taken(self, message: ChunkTaken, now: Instant) -> None:
-        """Go on with the next part after a pause, or begin anew where the peer cannot take this one."""
+        """Handle the reply to a chunk: continue after a pause, or restart from offset 0 if the follower asks
+        for that.
+        """
         transfer = self._transfer
         if transfer is None or self._is_reading or self.goes_on_at is not None:
             return
@@ -113,7 +115,7 @@ class SnapshotSender:
             self.resume(now)
 
     def go_on(self, now: Instant) -> None:
-        """Ask for the next part when the pause is over."""
+        """Request the next chunk from the log store if the pause has ended."""
         transfer = self._transfer
         if transfer is not None and self.goes_on_at is not None and now >= self.goes_on_at:
             self.goes_on_at = None
@@ -133,20 +135,20 @@ class SnapshotSender:
         self._log_store.tell(wanted)
 
     def accepted(self, match_index: LogIndex, now: Instant) -> None:
-        """The peer's log agrees up to there: that is all of the snapshot, or else it shows that the peer lives."""
+        """End the transfer if `match_index` covers the snapshot. Otherwise treat the reply as a sign of life."""
         if self._transfer is not None and match_index >= self._transfer.last_included:
             self._end()
         else:
             self.resume(now)
 
     def resume(self, now: Instant) -> None:
-        """The peer lives: send again the part that it has not answered for long."""
+        """Resend the current chunk if retransmission was suspended, now that the follower is reachable again."""
         transfer = self._transfer
         if transfer is not None and transfer.is_waiting and not self._is_reading:
             self._send_again(transfer, now)
 
     def lose(self, now: Instant) -> None:
-        """An answer is overdue: send the part again, but to a peer that is silent for long only when it is heard."""
+        """Resend the chunk after a timeout. After repeated timeouts, wait until the follower is heard from."""
         transfer = self._transfer
         assert transfer is not None, "an answer is expected"
         transfer.lost()

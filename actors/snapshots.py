@@ -1,4 +1,4 @@
-"""The log store's snapshot: kept up to date, given in parts to peers that lag, and replaced by a leader's (Raft §7)."""
+"""Snapshot handling in the log store: updating it, compacting the log, serving chunks and installing one (Raft §7)."""
 
 from collections import deque
 from typing import Final, NamedTuple
@@ -16,20 +16,20 @@ from messages.log_store import ReadChunk, SaveSnapshot
 from messages.snapshot import Chunk, Record
 
 _PAGE: Final = 32
-"""So many records are read at once."""
+"""Number of records per read from storage."""
 
 
 class _HeldBack(NamedTuple):
-    """What changes up to the entry at `last_included`."""
+    """Pending snapshot changes that advance it to index `last_included`."""
 
     last_included: LogIndex
     changes: dict[str, str | None]
 
 
 class Snapshots:
-    """Owns what waits to become part of the snapshot: later changes while a peer reads it, and a leader's parts.
+    """Manages the stored snapshot, with the changes deferred while a follower reads it and the chunks from a leader.
 
-    A peer gets the parts of one and the same snapshot, so it stays as it is while they are read; then it moves on.
+    All chunks sent to a follower must come from the same snapshot, so updates wait until the read has finished.
     """
 
     def __init__(self, *, audit: FilteringBoundLogger, storage: Storage, settings: Settings) -> None:
@@ -39,28 +39,25 @@ class Snapshots:
         self.log_size: Final = LogSize(settings.snapshot_margin_bytes)
         self._part_bytes: Final = settings.part_bytes
         self._step: Final = settings.snapshot_entries
-        """About so many changes are taken in at once: however many were held back, no transaction takes long."""
+        """Approximate maximum number of changes in one transaction, so that none takes long even after a backlog."""
         self._step_bytes: Final = settings.snapshot_bytes
-        """... nor however large they are."""
+        """Approximate maximum bytes of changes in one transaction."""
         self._readers: Final = SnapshotReaders(storage.snapshot_index())
         self._held_back: Final[deque[_HeldBack]] = deque()
-        """In steps of the state machine, as it told of them; small ones are taken together."""
+        """The state machine's changes that are not yet saved, in order. Small ones are merged."""
         self._due = LogIndex(0)
-        """Up to there the snapshot moves on, whoever reads it: who read before was waited for long enough."""
+        """The index up to which the snapshot is updated despite readers, because earlier readers used up the wait."""
         self._staged: dict[str, str] = {}
         self._come = 0
-        """So many records of a leader's snapshot are staged."""
+        """Number of records received so far of a leader's snapshot."""
         self._unwritten: list[Record] = []
-        """The last ones of them, which were not written aside yet."""
+        """The received records that are not yet staged in storage."""
         self._unwritten_bytes = 0
 
-    # --- keeping it up to date ---------------------------------------------------------------------------------
+    # --- updating the snapshot ---------------------------------------------------------------------------------
 
     def save(self, message: SaveSnapshot) -> None:
-        """Take the state machine's changes into the snapshot, or hold them back while it is read.
-
-        One that a leader's snapshot has overtaken is nothing.
-        """
+        """Queue the state machine's changes for `move_on`. Ignore them if a leader's snapshot has overtaken them."""
         index = message.last_included_index
         if index <= self._storage.snapshot_index():
             return
@@ -80,11 +77,11 @@ class Snapshots:
 
     @property
     def can_move_on(self) -> bool:
-        """Whether there is a step to take in, and the snapshot need not stay what it is."""
+        """True if snapshot changes are pending and no reader blocks the update."""
         return bool(self._held_back) and not self._must_stay
 
     def move_on(self) -> None:
-        """The snapshot takes in the next step."""
+        """Save the next step of pending changes to the snapshot."""
         self._save(self._held_back.popleft())
 
     @property
@@ -92,7 +89,7 @@ class Snapshots:
         return self._readers.are_waited_for and self._storage.snapshot_index() >= self._due
 
     def _save(self, step: _HeldBack) -> None:
-        """What is far enough behind it is dropped."""
+        """Write one step of changes and compact the log, keeping the entries that snapshot readers still need."""
         storage, index = self._storage, step.last_included
         keep_from = first_index_to_keep(index, self._margin, self.log_size)
         first = max(storage.first_index(), self._readers.kept_from(keep_from))
@@ -104,17 +101,17 @@ class Snapshots:
 
     @property
     def _told_of(self) -> LogIndex:
-        """How far the state machine was when it told of a snapshot."""
+        """The last included index of the state machine's latest snapshot, saved or pending."""
         return self._held_back[-1].last_included if self._held_back else self._storage.snapshot_index()
 
-    # --- giving it ---------------------------------------------------------------------------------------------
+    # --- sending it to followers -------------------------------------------------------------------------------
 
     def first_part(self, peer: NodeId, bytes_max: int) -> Chunk:
-        """Its first part, of at most so many bytes, for `peer`, who is going to read the others."""
+        """Return the snapshot's first chunk, of at most `bytes_max` bytes, and register `peer` as a reader."""
         return self._part(peer, 0, "", min(bytes_max, self._part_bytes))
 
     def part(self, wanted: ReadChunk) -> Chunk:
-        """The part that is wanted; the first one, if the snapshot is another by now."""
+        """Return the requested snapshot chunk, or the first one if the snapshot has changed meanwhile."""
         if wanted.last_included_index != self._storage.snapshot_index():
             return self.first_part(wanted.peer, wanted.bytes_max)
         return self._part(wanted.peer, wanted.offset, wanted.after, wanted.bytes_max)
@@ -130,11 +127,14 @@ class Snapshots:
         return Chunk(last_included_index=index, last_included_term=term, offset=offset, records=records, done=done)
 
     def reads_on(self, peer: NodeId, needed: LogIndex) -> None:
-        """`peer` reads entries, and lacks them from `needed` on: behind a snapshot that it has read, they are kept."""
+        """Record that `peer` needs the entries from `needed` on. They are retained if it has just read the snapshot."""
         self._readers.reads_on(peer, needed, self._told_of)
 
     def _records(self, offset: int, after: str, bytes_max: int) -> tuple[tuple[Record, ...], bool]:
-        """Records that fit, one at least; and whether they are the last ones. None is larger than its entry was."""
+        """Return the records that fit in `bytes_max`, and True if they are the last ones.
+
+        At least one is returned. It fits in a message, since no record is larger than the entry that wrote it.
+        """
         records: list[Record] = []
         size = 0
         while True:
@@ -147,12 +147,13 @@ class Snapshots:
             if not page:
                 return tuple(records), True
 
-    # --- replacing it ------------------------------------------------------------------------------------------
+    # --- installing a leader's snapshot ------------------------------------------------------------------------
 
     def store(self, chunk: Chunk) -> bool:
-        """Stage a part of a leader's snapshot, which is in the place of all with the last one; whether any was written.
+        """Stage a chunk of a leader's snapshot, and install it after the last chunk. Return True if storage was
+        written.
 
-        What is staged is written aside step by step, and does not all have to be when the last one is there.
+        Records are staged in steps, so that little is left to write when the last chunk arrives.
         """
         if chunk.offset == 0:
             self._begin()
@@ -172,19 +173,19 @@ class Snapshots:
         return True
 
     def drop_parts(self) -> None:
-        """What was staged will not be completed."""
+        """Discard the staged chunks of an abandoned snapshot transfer."""
         self._begin()
         self._storage.stage_records(0, ())
 
     def _begin(self) -> None:
-        """What was staged is of another one, or comes again."""
+        """Clear the in-memory state of the incoming snapshot."""
         self._staged = {}
         self._unwritten.clear()
         self._unwritten_bytes = 0
         self._come = 0
 
     def _install(self, index: LogIndex, term: Term) -> None:
-        """What was staged is the snapshot."""
+        """Replace the stored snapshot and the log with the staged snapshot."""
         self._storage.install_snapshot(index, term, tuple(self._staged.items()))
         self._audit.info("snapshot.installed", last_included=index, records=self._come)
         self._begin()

@@ -1,4 +1,4 @@
-"""The socket reader: bytes to typed messages, and what malformed ones become."""
+"""The socket reader actor, which decodes datagrams into typed messages."""
 
 from typing import Final, assert_never
 
@@ -18,7 +18,7 @@ from messages.wire import Inbound as Decoded
 
 
 class SocketReader(Actor):
-    """Owns decoding; interprets nothing. What it cannot understand is audited with the reason, and dropped."""
+    """Decodes and routes incoming datagrams. An invalid one is dropped, with an audit event that gives the reason."""
 
     def __init__(
         self,
@@ -31,11 +31,11 @@ class SocketReader(Actor):
         store: Address[Forwarded] | None = None,
         gateway: Address[Answers] | None = None,
     ) -> None:
-        """`store` and `gateway` are those of a node that serves clients of the Redis protocol."""
+        """`store` and `gateway` are given only on a node that serves Redis clients."""
         super().__init__()
         self._me: Final = me
         self._own_names: Final = frozenset({me, NOBODY})
-        """Whom a message for this node may be for; nobody else is called so."""
+        """The valid destinations of a message for this node. Neither is valid as a source."""
         self._peers = frozenset(peers)
         self._audit: Final = audit
         self._consensus: Final = consensus
@@ -44,7 +44,7 @@ class SocketReader(Actor):
         self._gateway: Final = gateway
 
     def on_receive(self, message: SocketReaderMessage) -> None:
-        """Decode a batch, and hand on what it says: one message, with replicas' words ahead of clients'."""
+        """Decode a batch and send it to Consensus as one message, peer messages before client requests."""
         match message:
             case Datagrams():
                 self._decode_all(message)
@@ -77,7 +77,7 @@ class SocketReader(Actor):
             self._store.tell(Forwarded(forwards=tuple(forwards), at=message.at))
 
     def _decode(self, payload: bytes, stamp: int) -> Decoded | None:
-        """A message from whom it can come, for this node; None, and a record of why, for anything else."""
+        """Decode one datagram. Audit the reason and return None if it is malformed, damaged or wrongly addressed."""
         decoded = decode(payload, self._framing)
         if isinstance(decoded, Rejection):
             self._reject(payload, decoded.reason, decoded.where, decoded.detail)
@@ -92,10 +92,10 @@ class SocketReader(Actor):
         return None
 
     def _is_foreign(self, decoded: Decoded) -> bool:
-        """Whether nobody of that name sends such a thing.
+        """Return True if the source may not send this type of message.
 
-        Nodes for clients of the Redis protocol speak over connections that know who is at the other end; it may be a
-        member of whom the log here says nothing yet.
+        Redis nodes use connections that identify the peer, so they also accept members that the local log does not list
+        yet.
         """
         if self._store is not None:
             return isinstance(decoded, FromClient)

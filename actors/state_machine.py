@@ -1,4 +1,6 @@
-"""The state machine: the key-value map that every replica computes from the same log (Raft §2)."""
+"""The replicated state machine of `node.py`: a key-value map that every replica computes from the same log
+(Raft §2).
+"""
 
 from collections.abc import Mapping
 from typing import Final, assert_never
@@ -21,11 +23,11 @@ from messages.wire import Get, GetOk
 
 
 class StateMachine(Actor):
-    """Owns the map and the index last applied; answers reads; never sees an uncommitted entry.
+    """Applies committed entries to the key-value map and replies to reads. It never sees an uncommitted entry.
 
-    Reads are told behind all that was committed when they were confirmed, so what is applied is what they may see.
-    Now and then it tells the log store what has changed since it did so last: that is the snapshot (Raft §7). It costs
-    as much as what has changed, however large the map is.
+    A read arrives after all entries that were committed when it was confirmed, so it sees them. Snapshots are
+    incremental: only the changes since the last one go to the log store, so the cost does not depend on the size of the
+    map (Raft §7).
     """
 
     def __init__(
@@ -45,20 +47,20 @@ class StateMachine(Actor):
         self._log_store: Final = log_store
         self._state = KeyValues()
         self._staged = Image()
-        """What came so far of a snapshot that is to take the place of all this."""
+        """The chunks received so far of a snapshot that will replace the state."""
 
     @property
     def last_applied(self) -> LogIndex:
-        """The index of the last entry that is in the map (Raft Figure 2); for who watches, on the actor's thread."""
+        """The index of the last applied entry (lastApplied, Raft Figure 2). Read it only on the actor's thread."""
         return self._state.last_applied
 
     @property
     def values(self) -> Mapping[str, str]:
-        """The map as it is now; likewise."""
+        """The current key-value map. Read it only on the actor's thread."""
         return self._state.values
 
     def on_receive(self, message: StateMachineMessage) -> None:
-        """Apply, or answer."""
+        """Apply committed entries, serve reads, or load a snapshot chunk."""
         match message:
             case Apply():
                 self._apply(message)
@@ -72,7 +74,7 @@ class StateMachine(Actor):
                 assert_never(message)
 
     def _apply(self, message: Apply) -> None:
-        """Each entry once, in log order (Raft §5.3): a gap would be another history than the other replicas'."""
+        """Apply each entry once, in log order (Raft §5.3). A gap would make this replica diverge from the others."""
         if message.first != self._state.last_applied + 1:
             raise AssertionError("applied in log order, without gaps")
         for entry in message.entries:
@@ -88,7 +90,7 @@ class StateMachine(Actor):
             self._log_store.tell(SaveSnapshot(last_included_index=state.last_applied, changes=changes))
 
     def _take(self, message: TakeChunk) -> None:
-        """All that was applied is in the snapshot that a leader sent, or that was here before, with more (Raft §7)."""
+        """Load a chunk of a snapshot from the leader or from disk. The last chunk replaces the state (Raft §7)."""
         chunk = message.chunk
         if chunk.offset == 0:
             self._staged = Image()

@@ -1,4 +1,4 @@
-"""One thread that rings the timers of all actors of a node: an inbox of pykka has no timeout."""
+"""Timers for all actors of a node, on one thread, because pykka mailboxes have no receive timeout."""
 
 import heapq
 import threading
@@ -12,14 +12,14 @@ from messages.ids import Instant
 from messages.timer import Rang
 
 LONGEST_S: Final = 3600.0
-"""A thread waits no longer at once: who may wait for ever is due at infinity, and no lock takes that for a time."""
+"""Maximum single wait in seconds. A timer may be due at infinity, which locks do not accept as a timeout."""
 
 _REPLACED_MAX: Final = 64
-"""About so many alarms are kept that count no more; those that are due late would else stay for as long."""
+"""Approximate maximum number of cancelled timers in the heap. Without a purge they would stay until they are due."""
 
 
 class ThreadTimer:
-    """One owner's timer; `serial` tells an alarm that was replaced from the one that counts."""
+    """One actor's timer. `serial` distinguishes its current setting from cancelled ones."""
 
     def __init__(self, thread: "TimerThread", owner: Address[Rang]) -> None:
         self._thread = thread
@@ -27,12 +27,12 @@ class ThreadTimer:
         self.serial = 0
 
     def set(self, due: Instant, epoch: int) -> None:
-        """Replace the alarm."""
+        """Fire at `due` with `epoch`, cancelling the previous setting."""
         self._thread.set(self, due, epoch)
 
 
 class TimerThread:
-    """Rings all timers, from a heap of what is due: pykka's mailboxes know no timeout."""
+    """A thread that fires all timers of a node, from a heap ordered by due time."""
 
     def __init__(self, fail_stop: Callable[[BaseException], None]) -> None:
         self._fail_stop = fail_stop
@@ -44,7 +44,7 @@ class TimerThread:
         threading.Thread(target=self._run, name="timers", daemon=True).start()
 
     def set(self, timer: ThreadTimer, due: Instant, epoch: int) -> None:
-        """Wake the thread only for an alarm that is the next one."""
+        """Schedule `timer` for `due`. The thread is woken only if this is now the earliest timer."""
         with self._changed:
             timer.serial += 1
             is_next = not self._alarms or due < self._alarms[0][0]
@@ -55,13 +55,13 @@ class TimerThread:
                 self._changed.notify()
 
     def _purge(self) -> None:
-        """Keep only the alarms that count."""
+        """Remove cancelled timers from the heap."""
         self._alarms = [alarm for alarm in self._alarms if alarm[3] == alarm[2].serial]
         heapq.heapify(self._alarms)
         self._purge_at = 2 * len(self._alarms) + _REPLACED_MAX
 
     def stop(self) -> None:
-        """Ring no more."""
+        """Stop the thread. Pending timers do not fire."""
         with self._changed:
             self._stopped = True
             self._changed.notify()
@@ -76,7 +76,7 @@ class TimerThread:
             raise
 
     def _next(self) -> tuple[ThreadTimer, int] | None:
-        """Wait for the next alarm that still counts; None when stopped."""
+        """Block until a timer is due and return it with its epoch. Return None after `stop`."""
         with self._changed:
             while not self._stopped:
                 while self._alarms and self._alarms[0][3] != self._alarms[0][2].serial:

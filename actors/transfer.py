@@ -1,4 +1,7 @@
-"""The transfer of a snapshot to one peer, part by part (Raft §7)."""
+"""The state of one snapshot transfer to a follower (Raft §7).
+
+For the transfer of leadership, see `actors.consensus.leadership_transfer`.
+"""
 
 from typing import Final
 
@@ -8,13 +11,13 @@ from messages.replicator import ChunkTaken
 from messages.snapshot import Chunk
 
 RESENT_AT_ONCE_MAX: Final = 5
-"""A part whose answer is overdue is sent again so often; then only when the peer shows that it lives."""
+"""Maximum number of retransmissions of a chunk. After that it is resent only when the follower is heard from."""
 
 
 class SnapshotTransfer:
-    """Owns the part that is under way, and how far the peer has come; one part is sent at a time.
+    """Tracks the one snapshot chunk that is in flight to a follower.
 
-    `checksum` is over all records up to the last one of the part, so that parts of different snapshots never mix.
+    `checksum` covers all records up to the end of that chunk, so that chunks of different snapshots never mix.
     """
 
     def __init__(self) -> None:
@@ -23,32 +26,32 @@ class SnapshotTransfer:
         self._losses = 0
         self.checksum = 0
         self.is_waiting = False
-        """Whether the part is sent again only when the peer shows that it lives."""
+        """True if retransmission is suspended until the follower is heard from."""
 
     @property
     def chunk(self) -> Chunk:
-        """The part that is under way."""
+        """The snapshot chunk in flight."""
         assert self._chunk is not None, "a transfer begins with its first part"
         return self._chunk
 
     @property
     def last_included(self) -> LogIndex:
-        """What the peer's log agrees with when it has taken the whole, at least."""
+        """The snapshot's last included index, which the follower's match index reaches when the transfer completes."""
         return self.chunk.last_included_index
 
     @property
     def end(self) -> int:
-        """So many records the peer has when it has taken the part."""
+        """The offset after the current chunk, in records."""
         return self.chunk.offset + len(self.chunk.records)
 
     def fits(self, chunk: Chunk) -> bool:
-        """Whether `chunk` follows the one before, or is the first one of a snapshot."""
+        """Return True if `chunk` follows the current chunk, or is the first of a snapshot."""
         if chunk.offset == 0 or self._chunk is None:
             return chunk.offset == 0
         return (chunk.last_included_index, chunk.offset) == (self.last_included, self.end)
 
     def go_on(self, chunk: Chunk) -> None:
-        """`chunk`, which fits, is next."""
+        """Make `chunk` the current chunk and extend the checksum. The caller has checked it with `fits`."""
         before = self.checksum if chunk.offset > 0 else 0
         self._chunk = chunk
         self.checksum = records_checksum(chunk.records, before)
@@ -56,21 +59,21 @@ class SnapshotTransfer:
         self.is_waiting = False
 
     def sent(self, at: Instant) -> None:
-        """It has left, perhaps again."""
+        """Record that the current chunk was sent or resent at time `at`."""
         self._sent_at = at
         self.is_waiting = False
 
     def lost(self) -> None:
-        """Its answer is overdue."""
+        """Record a timeout of the current chunk."""
         self._losses += 1
         self.is_waiting = self._losses > RESENT_AT_ONCE_MAX
 
     def has_taken(self, message: ChunkTaken) -> bool:
-        """Whether the peer wants what follows the part."""
+        """Return True if the reply acknowledges the current chunk."""
         return self._is_same_snapshot(message) and message.offset == self.end
 
     def must_begin_anew(self, message: ChunkTaken) -> bool:
-        """Whether the peer cannot take the part, which does not follow what it has."""
+        """Return True if the reply to the current chunk asks to restart from offset 0."""
         return self._is_same_snapshot(message) and message.offset == 0 and message.sent_at >= self._sent_at
 
     def _is_same_snapshot(self, message: ChunkTaken) -> bool:

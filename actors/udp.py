@@ -1,4 +1,4 @@
-"""The Datagrams port over UDP: everything goes to one port of the local host, the network's."""
+"""The Datagrams port over UDP. All messages go to one port on localhost, where the simulated network listens."""
 
 import socket
 from typing import Final
@@ -11,13 +11,13 @@ from messages.wire import Outbound
 
 RECEIVE_BUFFER_BYTES: Final = 4 * 1024 * 1024
 SEND_BUFFER_BYTES: Final = 1024 * 1024
-"""Some systems send no datagram that is larger than this, and have 9,216 bytes unless a program asks for more."""
+"""Requested send buffer size. Some systems limit a datagram to this size, with a default of only 9,216 bytes."""
 
 _LOOPBACK: Final = "127.0.0.1"
 
 
 def bound_socket() -> socket.socket:
-    """A UDP socket on any free local port, with as large buffers as the system allows."""
+    """Return a UDP socket bound to a free local port, with enlarged buffers."""
     bound = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     _enlarge(bound, socket.SO_RCVBUF, RECEIVE_BUFFER_BYTES)
     _enlarge(bound, socket.SO_SNDBUF, SEND_BUFFER_BYTES)
@@ -26,7 +26,7 @@ def bound_socket() -> socket.socket:
 
 
 def local_address() -> str:
-    """What `localhost` stands for; the address that every machine has, where the name is not known."""
+    """Return the IP address of `localhost`, or 127.0.0.1 if the name does not resolve."""
     try:
         return socket.gethostbyname("localhost")
     except OSError:
@@ -34,9 +34,9 @@ def local_address() -> str:
 
 
 def _enlarge(bound: socket.socket, buffer: int, wanted: int) -> None:
-    """Ask for so many bytes, and for half of that where it is refused, as long as it is more than there are.
+    """Request a socket buffer of `wanted` bytes, halving the request while the system refuses it. Never shrink it.
 
-    Linux refuses nothing, but gives less.
+    Linux does not refuse, but silently grants less.
     """
     while wanted > bound.getsockopt(socket.SOL_SOCKET, buffer):
         try:
@@ -48,7 +48,7 @@ def _enlarge(bound: socket.socket, buffer: int, wanted: int) -> None:
 
 
 def note_small_buffers(bound: socket.socket, audit: FilteringBoundLogger) -> None:
-    """Audit that the system has given less than was asked for: what finds no room in a buffer is lost."""
+    """Audit a warning if the socket buffers are smaller than needed, since datagrams that overflow them are lost."""
     receive = bound.getsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF)
     send = bound.getsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF)
     if receive < RECEIVE_BUFFER_BYTES or send < DATAGRAM_BYTES_MAX:
@@ -56,10 +56,10 @@ def note_small_buffers(bound: socket.socket, audit: FilteringBoundLogger) -> Non
 
 
 class UdpDatagrams:
-    """Sends from the calling actor's thread; what the system refuses is lost, like anything on a network.
+    """Sends UDP datagrams on the calling actor's thread. A send error counts as packet loss.
 
-    The socket is not connected, though that would save 10 microseconds a datagram: a connected one refuses what a
-    simulator sends from another port.
+    The socket is not connected, although that would save 10 microseconds per datagram, because a connected socket
+    refuses datagrams that a simulator sends from another port.
     """
 
     def __init__(self, bound: socket.socket, port: int, clock: LogicalClock, audit: FilteringBoundLogger) -> None:
@@ -75,7 +75,7 @@ class UdpDatagrams:
         self.transmit(message, stamp)
 
     def transmit(self, message: Outbound, stamp: int) -> None:
-        """Send one datagram that was stamped already."""
+        """Send one datagram with the given logical timestamp."""
         try:
             self._socket.sendto(stamped(encode(message), stamp), self._destination)
         except OSError as error:

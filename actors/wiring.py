@@ -1,4 +1,4 @@
-"""The wiring of one replica: which actors there are, and which addresses each is given."""
+"""The wiring of one replica: creates its actors and gives each the addresses that it needs."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -34,12 +34,13 @@ from messages.store import StoreMessage
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Replica:
-    """What one replica is made from: its name, the others' at first, its policy, its ports, and what seeds its dice.
+    """The inputs for building one replica: its id, initial peers, settings, ports and random seed.
 
-    `restored` is what the storage holds from before; `storage_waits` says that its `sync` waits for a disk. `clients`
-    is the way to them, where it is not that to the other replicas; `framing` says what that one carries. `superior` is
-    told what came of a `HandOver`, and who belongs to the cluster, where the log says it: then `restored` begins with
-    `Founded`.
+    - `restored`: the state loaded from storage. It begins with `Founded` if membership is stored in the log.
+    - `storage_waits`: True if `sync` blocks on a disk.
+    - `clients`: the transport to clients, if it differs from that to peers.
+    - `framing`: the size limits of the peer transport.
+    - `superior`: receives the results of leadership transfers, and configuration changes.
     """
 
     me: NodeId
@@ -57,7 +58,7 @@ class Replica:
 
 
 class Addresses:
-    """Addresses given out before their actors exist."""
+    """Forwarding addresses that can be handed out before their actors exist."""
 
     def __init__(self) -> None:
         self.consensus: Forward[ConsensusMessage] = Forward()
@@ -68,15 +69,15 @@ class Addresses:
 
 
 Application: TypeAlias = Callable[[Runtime, Replica, Addresses], None]
-"""Builds what stands on the log in the place of the contract's state machine, and binds `store` and `gateway`."""
+"""A function that spawns an application's actors in place of `StateMachine`, and binds `store` and `gateway`."""
 
 
 def wire(
     runtime: Runtime, replica: Replica, *, started_at: Instant, application: Application | None = None
 ) -> Address[ConsensusMessage]:
-    """Build all actors of `replica` on `runtime`, introduce them to one another, and have Consensus told to start.
+    """Spawn and connect all actors of `replica` on `runtime`, and return the address of Consensus.
 
-    Nothing happens before the runtime runs them, so `Start` is what Consensus sees first, but for what was restored.
+    No actor runs before the runtime starts, so Consensus first receives the restored state and then `Start`.
     """
     to = Addresses()
     is_beside = application is not None
@@ -124,7 +125,7 @@ def _spawn_log_store_and_timer(
 def _spawn_replicator(
     runtime: Runtime, replica: Replica, to: Addresses, peer: NodeId, *, is_beside: bool
 ) -> Address[ReplicatorMessage]:
-    """Where many clients ask, waking two threads with each entry costs a tenth of all the work for it."""
+    """Spawn a replicator, on the core thread if `is_beside`: under load, waking two threads per entry costs 10 %."""
     name = f"replicator/{peer}"
     myself: Forward[ReplicatorMessage] = Forward()
     spawn = runtime.spawn_beside if is_beside else runtime.spawn
@@ -145,7 +146,7 @@ def _spawn_replicator(
 
 
 def _spawn_reader(runtime: Runtime, replica: Replica, to: Addresses, *, serves: bool) -> Address[ReplaceMembers]:
-    """`serves`: there are a store and a gateway, for what nodes say to one another for their clients."""
+    """Spawn the socket reader. With `serves`, it routes forwarded requests to the store and replies to the gateway."""
     return runtime.spawn_reader(
         "socket_reader",
         SocketReader,

@@ -1,4 +1,4 @@
-"""Durable storage: the hard state and the log in a SQLite database, behind the actors' port `Storage`."""
+"""Durable storage: term, vote, log and snapshot in a SQLite database, implementing the actors' `Storage` port."""
 
 from storage.clock import ClockBound
 from storage.errors import DamageError, StorageError

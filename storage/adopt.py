@@ -1,4 +1,4 @@
-"""A data directory that was made for nobody yet, and becomes that of a replica."""
+"""Assigning a prepared data directory, such as a restored backup, to a replica."""
 
 import sqlite3
 from contextlib import closing
@@ -14,9 +14,9 @@ from storage.schema import DATABASE, sync
 
 
 def adopt(place: Path, to: Path, me: NodeId, members: tuple[NodeId, ...]) -> None:
-    """Give it to replica `me` of a cluster, under another name; raises StorageError, OSError.
+    """Set the owner of the directory `place` to replica `me` and rename it to `to`. Raises StorageError or OSError.
 
-    After a crash in between, it can be done again. All else in it is looked at when it is opened.
+    It is safe to repeat after a crash. The rest of the directory is verified when it is opened.
     """
     lock = Lock(place, me)
     try:

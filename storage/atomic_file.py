@@ -1,4 +1,4 @@
-"""Small files that are always replaced as a whole: after a crash there is the one before, or the one behind."""
+"""Atomic replacement of small files: after a crash, the file has either its old or its new content."""
 
 import os
 from pathlib import Path
@@ -11,9 +11,9 @@ MODE_PRIVATE: Final = 0o600
 
 
 def write_atomically(path: Path, content: bytes, mode: int = MODE_PRIVATE) -> None:
-    """Return when `content` is durable under `path`; raises OSError."""
+    """Replace the file at `path` with `content`, atomically and durably. Raises OSError."""
     new = path.with_suffix(".new")
-    new.unlink(missing_ok=True)  # one that was given up may be readable for more people
+    new.unlink(missing_ok=True)  # a leftover temporary file may have wider permissions
     with os.fdopen(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode), "wb") as file:
         file.write(content)
         file.flush()

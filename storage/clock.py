@@ -1,4 +1,4 @@
-"""How far a replica's logical clock may have come: kept on disk, for the time of day may go back across a restart."""
+"""A durable upper bound on a replica's logical clock, needed because wall time can go back across a restart."""
 
 import os
 import re
@@ -10,33 +10,33 @@ from storage.permissions import PRIVATE_FILE
 from storage.schema import sync
 
 CLOCK: Final = "CLOCK"
-"""The file, beside the database."""
+"""Name of the file that holds the bound, next to the database."""
 
 BLOCK: Final = 2**24
-"""So far ahead is noted at once; a restart may cost that much of the clock, which is 17 seconds of a day's time."""
+"""Number of clock ticks reserved per write. A restart may skip that many, which equals 17 seconds of wall time."""
 
 _RETRY: Final = 2**10
 _LINE: Final = re.compile(rb"(?P<value>[0-9]{20}) (?P<checksum>[0-9a-f]{8})\n")
 _PLACES: Final = (0, 4096)
-"""The lower number is overwritten: when the power fails meanwhile, the higher one is there still."""
+"""File offsets of the two copies. The lower value is overwritten, so the higher one survives a power failure."""
 
 
 class ClockBound:
-    """Keeps a number that no time of the replica's logical clock has passed; its directory is there, and locked.
+    """Persists a value that the replica's logical clock has never exceeded. The directory must exist and be locked.
 
-    What the disk refuses costs the order of trails, when the time of day goes back, and nothing else: so the replica
-    goes on, and soon tries again.
+    A failed write can only misorder audit trails, and only if wall time goes back. So the replica continues and retries
+    soon.
     """
 
     def __init__(self, directory: Path) -> None:
         self._directory: Final = directory
         kept = _kept(directory / CLOCK)
         self.value: Final = max(kept)
-        """What was noted when this process began; 0 where nothing was."""
+        """The bound stored when this process started, or 0 if there was none."""
         self._next = kept.index(min(kept))
 
     def reserve(self, time: int) -> int:
-        """Note, durably, that the clock comes to `time` and farther; up to where."""
+        """Durably reserve clock values from `time` on, and return the value up to which no further call is needed."""
         try:
             self._write(time + BLOCK)
         except OSError:
@@ -60,7 +60,7 @@ class ClockBound:
 
 
 def _kept(path: Path) -> tuple[int, ...]:
-    """The numbers at their places; 0 for what is not there, or not as it was written."""
+    """Return both stored copies of the bound, with 0 for a missing or corrupt one."""
     try:
         content = path.read_bytes()
     except OSError:

@@ -1,6 +1,6 @@
-"""Reading a replica's database: what audit and opening have in common.
+"""Connections to a replica's SQLite database, and the read queries that startup, backup and audit share.
 
-Reading the database of a replica that keeps all others out of it: in a copy of what it is at one moment.
+If a running replica has locked the database exclusively, readers get a consistent in-memory copy.
 """
 
 import os
@@ -21,46 +21,16 @@ from storage.rows import EntryRow, Identity, IdentityRow, RecordRow, State, Stat
 from storage.schema import APPLICATION_ID, DATABASE, SHARED, VERSION, VERSIONS_OF_CLUSTERS, WAL
 from storage.wal_index import can_share_index
 
-_ATTEMPTS_MAX: Final = 20
-_HEADER_BYTES: Final = 32
-"""Of the write-ahead log; it changes whenever that is begun anew."""
-
-
-def connect_to_copy(directory: Path) -> sqlite3.Connection:
-    """Connect to a copy in memory, with text as bytes; raises sqlite3.Error or OSError.
-
-    Pages that change while we copy the database come from the write-ahead log, and the copy of that, made later, has
-    them, too: unless it was begun anew meanwhile.
-    """
-    with tempfile.TemporaryDirectory() as temporary:
-        there = Path(temporary)
-        if not any(_is_copied(directory, there) for _ in range(_ATTEMPTS_MAX)):
-            raise sqlite3.OperationalError("it is written faster than it can be copied")
-        memory = sqlite3.connect(":memory:", isolation_level=None, check_same_thread=False)
-        with closing(sqlite3.connect(there / DATABASE)) as copy:
-            copy.backup(memory)
-    memory.text_factory = bytes
-    return memory
-
-
-def _is_copied(directory: Path, to: Path) -> bool:
-    """Whether the write-ahead log was not begun anew meanwhile."""
-    before = _header(directory)
-    for name in (DATABASE, WAL):
-        shutil.copyfile(directory / name, to / name)
-    return _header(directory) == before
-
-
-def _header(directory: Path) -> bytes:
-    with (directory / WAL).open("rb") as file:
-        return file.read(_HEADER_BYTES)
-
-
 SQLITE_MIN: Final = (3, 26, 0)
-"""The library is the system's, not Python's: RHEL 8 has this one."""
+"""Minimum SQLite version, that of RHEL 8. Python uses the system's library."""
 
 BUSY_S: Final = 5.0
-"""So long a write transaction of somebody else, say of a `sqlite3` shell, is waited for."""
+"""Maximum wait in seconds for another process's write transaction, such as that of a `sqlite3` shell."""
+
+_ATTEMPTS_MAX: Final = 20
+_HEADER_BYTES: Final = 32
+"""Size of the write-ahead log's header, which changes whenever SQLite restarts the log."""
+
 
 _ENTRIES: Final = (
     "SELECT log_index, term, write, checksum FROM entries WHERE log_index BETWEEN ? AND ? ORDER BY log_index"
@@ -81,11 +51,11 @@ def check_library() -> None:
 
 
 def connect_read_only(directory: Path) -> sqlite3.Connection:
-    """Connect so that nothing is changed, and neither is the write-ahead log emptied on closing; raises sqlite3.Error.
+    """Connect without changing any data or checkpointing the write-ahead log on close. Raises sqlite3.Error.
 
-    While a process has the database open, there is a write-ahead log. When there is none, nobody writes, and SQLite
-    need not make one for the sake of reading. One that lets nobody in (`storage/wal_index.py`) is read in a copy, and so
-    is one whose index is missing where none can be made; raises OSError when there is no room for a copy.
+    Without a write-ahead log no process is writing, so the database is opened as immutable. A copy is read if the
+    database is locked exclusively (`storage.wal_index`), or if its WAL index is missing and cannot be created. Raises
+    OSError if there is no space for the copy.
     """
     if not (directory / WAL).exists():
         return connect_with(directory / DATABASE, "mode=ro&immutable=1")
@@ -94,9 +64,9 @@ def connect_read_only(directory: Path) -> sqlite3.Connection:
     options = "mode=ro"
     if not can_share_index(directory):
         try:
-            (directory / SHARED).touch(PRIVATE_FILE)  # or SQLite would make it, and write to it
+            (directory / SHARED).touch(PRIVATE_FILE)  # otherwise SQLite would create and write it
         except OSError:
-            return connect_to_copy(directory)  # there is no room even for an empty file
+            return connect_to_copy(directory)  # no space even for an empty file
         options += "&readonly_shm=1"
     connection = connect_with(directory / DATABASE, options)
     try:
@@ -114,9 +84,9 @@ def connect_read_only(directory: Path) -> sqlite3.Connection:
 def connect_with(
     path: Path, options: str, factory: type[sqlite3.Connection] = sqlite3.Connection
 ) -> sqlite3.Connection:
-    """Connect with SQLite's own transactions, and text as bytes: a damaged one might be no text.
+    """Connect with the URI `options`, in autocommit mode and with text as bytes, since corrupt text may not decode.
 
-    Raises sqlite3.Error, or StorageError when this SQLite is too old.
+    Raises sqlite3.Error, or StorageError if this SQLite is too old.
     """
     check_library()
     connection = sqlite3.connect(
@@ -131,14 +101,44 @@ def connect_with(
     return connection
 
 
+def connect_to_copy(directory: Path) -> sqlite3.Connection:
+    """Connect to an in-memory copy of the database, with text as bytes. Raises sqlite3.Error or OSError.
+
+    Pages that change during the copy are also in the write-ahead log, which is copied afterwards. The copy is retried
+    if that log was restarted meanwhile.
+    """
+    with tempfile.TemporaryDirectory() as temporary:
+        there = Path(temporary)
+        if not any(_is_copied(directory, there) for _ in range(_ATTEMPTS_MAX)):
+            raise sqlite3.OperationalError("it is written faster than it can be copied")
+        memory = sqlite3.connect(":memory:", isolation_level=None, check_same_thread=False)
+        with closing(sqlite3.connect(there / DATABASE)) as copy:
+            copy.backup(memory)
+    memory.text_factory = bytes
+    return memory
+
+
+def _is_copied(directory: Path, to: Path) -> bool:
+    """Copy the database and its write-ahead log to `to`. Return False if the log was restarted during the copy."""
+    before = _header(directory)
+    for name in (DATABASE, WAL):
+        shutil.copyfile(directory / name, to / name)
+    return _header(directory) == before
+
+
+def _header(directory: Path) -> bytes:
+    with (directory / WAL).open("rb") as file:
+        return file.read(_HEADER_BYTES)
+
+
 def version_of(connection: sqlite3.Connection) -> int:
-    """Which version the tables are of."""
+    """Return the database's schema version."""
     version: int = connection.execute("PRAGMA user_version").fetchone()[0]
     return version
 
 
 def check_version(connection: sqlite3.Connection, directory: Path) -> None:
-    """Raise StorageError when this is another program's database, or one of a version that is not known."""
+    """Raise StorageError if the database belongs to another program or has an unknown schema version."""
     (application,) = connection.execute("PRAGMA application_id").fetchone()
     version = version_of(connection)
     if application != APPLICATION_ID:
@@ -151,13 +151,13 @@ def check_version(connection: sqlite3.Connection, directory: Path) -> None:
 
 
 def identity_of(connection: sqlite3.Connection) -> Identity | None:
-    """Whose database it is; None when that row is missing or damaged."""
+    """Return the database's identity row, or None if it is missing or corrupt."""
     row: IdentityRow | None = connection.execute("SELECT replica, members, disk, checksum FROM identity").fetchone()
     return identity_from(row)
 
 
 def state_of(connection: sqlite3.Connection) -> State | None:
-    """Term, vote, the log's ends and the snapshot; None when that row is missing or damaged."""
+    """Return the state row (term, vote, log range and snapshot metadata), or None if it is missing or corrupt."""
     if version_of(connection) == migrate_v1.VERSION_1:
         return migrate_v1.state_of(connection)
     row: StateRow | None = connection.execute(
@@ -170,12 +170,12 @@ def state_of(connection: sqlite3.Connection) -> State | None:
 def entry_rows(
     connection: sqlite3.Connection, first: int = -_LARGEST, last: int = _LARGEST
 ) -> Generator[EntryRow, None, None]:
-    """The rows of entries, as they are there, in order."""
+    """Yield the raw, unverified rows of the log entries from `first` to `last`, in index order."""
     yield from connection.execute(_ENTRIES, (first, last))
 
 
 def record_rows(connection: sqlite3.Connection, after: str | None = None) -> Generator[RecordRow, None, None]:
-    """The rows of the snapshot's records, as they are there, by name; all, or those behind the name `after`."""
+    """Yield the raw, unverified rows of the snapshot in name order: all of them, or those after the name `after`."""
     if version_of(connection) == migrate_v1.VERSION_1:
         return
     if after is None:
@@ -185,7 +185,7 @@ def record_rows(connection: sqlite3.Connection, after: str | None = None) -> Gen
 
 
 def records_of_other_types(connection: sqlite3.Connection) -> list[bytes]:
-    """Names of records that are not text, or whose content is not: one bit tells text from bytes, with no checksum."""
+    """Return the names of records with a column of the wrong SQLite type. No checksum covers the text/blob bit."""
     if version_of(connection) == migrate_v1.VERSION_1:
         return []
     rows: list[tuple[bytes]] = connection.execute(
@@ -196,7 +196,7 @@ def records_of_other_types(connection: sqlite3.Connection) -> list[bytes]:
 
 
 def term_runs(connection: sqlite3.Connection) -> list[tuple[int, int]]:
-    """With which index the entries of each term begin, in order; of a log that was checked."""
+    """Return the first index and term of each run of log entries, in order. The log must have been verified."""
     runs: list[tuple[int, int]] = connection.execute(
         "SELECT min(log_index), term FROM entries GROUP BY term ORDER BY 1"
     ).fetchall()

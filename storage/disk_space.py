@@ -1,4 +1,4 @@
-"""Room on the disk: what is not needed leaves enough of it for what is, and a quota that is used up is a full disk."""
+"""Free disk space checks: a reserve that optional writes must leave, and detection of a full disk or quota."""
 
 import errno
 import shutil
@@ -10,24 +10,24 @@ from typing import Final
 from storage.errors import is_failed_growth, is_full
 
 WAL_BYTES_MAX: Final = 16_000_000
-"""To so many the write-ahead log is cut when it is begun anew; it is larger only while somebody reads for long."""
+"""Size in bytes to which the write-ahead log is truncated on restart. It grows larger only during a long read."""
 
 RESERVE_BYTES: Final = 2 * WAL_BYTES_MAX
-"""Enough for the write-ahead log at its longest, and for its pages where they belong."""
+"""Free bytes that optional writes must leave: enough for a full write-ahead log and its checkpoint."""
 
 _TRIED_BYTES: Final = 1_000_000
-"""Less is as good as nothing: the file system gives room in larger pieces than it is asked for."""
+"""Size in bytes of the test write. Less would prove nothing, since file systems allocate in large extents."""
 
 _NO_SPACE: Final = frozenset({errno.ENOSPC, errno.EDQUOT})
 
 
 def has_free_space(directory: Path) -> bool:
-    """Whether the file system has so much left; raises OSError when it does not tell."""
+    """Return True if the file system has at least `RESERVE_BYTES` free. Raises OSError if that is unknown."""
     return shutil.disk_usage(directory).free >= RESERVE_BYTES
 
 
 def is_out_of_space(directory: Path) -> bool:
-    """Whether a file there cannot grow for want of room, by a quota or at all; trying it tells."""
+    """Return True if a test write in `directory` fails because the disk or the quota is full."""
     try:
         with tempfile.TemporaryFile(dir=directory, buffering=0) as file:
             file.write(bytes(_TRIED_BYTES))
@@ -37,17 +37,17 @@ def is_out_of_space(directory: Path) -> bool:
 
 
 class DiskFullDetector:
-    """Tells a disk that is full from one that fails, of which SQLite says the same when a quota is used up."""
+    """Distinguishes a full disk from a failing one. SQLite reports an exhausted quota as a plain I/O error."""
 
     def __init__(self, directory: Path) -> None:
         self._directory: Final = directory
         self._was_out_of_space = False
 
     def is_disk_full(self, error: sqlite3.Error) -> bool:
-        """Whether there was no room, and nothing else is wrong.
+        """Return True if `error` was caused only by a lack of disk space.
 
-        Somebody may make room between the failure and our look. So a write that fails just after there was none is
-        tried once more: it has changed nothing, and nobody was told of it.
+        Space may be freed between the failure and the test write, so an error right after a full disk also counts once.
+        Retrying is safe: the write changed nothing and was not acknowledged.
         """
         if is_full(error):
             return True

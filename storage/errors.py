@@ -1,4 +1,4 @@
-"""Why a data directory cannot be used, and which of SQLite's errors mean what."""
+"""Storage exceptions, and the classification of SQLite errors."""
 
 import sqlite3
 from pathlib import Path
@@ -10,48 +10,50 @@ _REMEDY: Final = (
 )
 _PRIMARY: Final = 0xFF
 _DAMAGE: Final = frozenset({sqlite3.SQLITE_ERROR, sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB})
-"""`SQLITE_ERROR` is what a table that is not there gives: our statements are right."""
+"""The error codes that mean corruption. `SQLITE_ERROR` is a missing table, since the statements are known to be
+valid.
+"""
 
 _GROWTH: Final = frozenset({sqlite3.SQLITE_IOERR_WRITE, sqlite3.SQLITE_IOERR_SHMSIZE})
 
 
 class StorageError(OSError):
-    """The data directory cannot be used, or cannot be used any more; one sentence says why."""
+    """The data directory is unusable. The message is one sentence with the reason."""
 
 
 class DamageError(StorageError):
-    """What was read is not what was written."""
+    """Stored data is corrupt: it differs from what was written."""
 
     @classmethod
     def of(cls, directory: Path, fault: str) -> "DamageError":
-        """Name the damaged record, and say what can be done."""
+        """Build the error for `fault` in `directory`, with advice on recovery."""
         return cls(f"{directory} is damaged: {fault}; {_REMEDY}.")
 
 
 def is_full(error: sqlite3.Error) -> bool:
-    """Whether there was no room, and nothing else is wrong."""
+    """Return True if SQLite reports a full disk."""
     return _code(error) == sqlite3.SQLITE_FULL
 
 
 def is_locked(error: sqlite3.Error | UnicodeDecodeError) -> bool:
-    """Whether another process lets nobody in."""
+    """Return True if another process has locked the database."""
     return _code(error) == sqlite3.SQLITE_BUSY
 
 
 def is_failed_growth(error: sqlite3.Error) -> bool:
-    """Whether a file could not be written, or made longer; what was synced before is not in doubt."""
+    """Return True if a file could not be written or extended. Data that was synced earlier is not affected."""
     return getattr(error, "sqlite_errorcode", None) in _GROWTH
 
 
 def is_damage(error: sqlite3.Error | UnicodeDecodeError) -> bool:
-    """Whether the content of the file is to blame, rather than the disk or another process.
+    """Return True if the error is caused by corrupt file content, not by the disk or another process.
 
-    SQLite quotes damaged names of tables in its errors, which Python then cannot decode.
+    UnicodeDecodeError counts, because SQLite quotes corrupt table names in its messages.
     """
     return isinstance(error, UnicodeDecodeError) or _code(error) in _DAMAGE
 
 
 def _code(error: Exception) -> int | None:
-    """An extended code tells in its last byte what it is a kind of; the module's own errors have none."""
+    """Return the primary SQLite result code, or None for an error raised by Python's `sqlite3` module itself."""
     code: int | None = getattr(error, "sqlite_errorcode", None)
     return None if code is None else code & _PRIMARY

@@ -1,4 +1,4 @@
-"""What is durable as a process that starts is told it: parts of the snapshot, then of the log, of bounded size."""
+"""Loading the stored state at startup, as messages of bounded size: first the snapshot, then the log."""
 
 from collections.abc import Iterator
 
@@ -12,14 +12,14 @@ from storage.rows import State
 def load_durable_state(
     stored: RowReader, state: State, disk: DiskId, count_max: int
 ) -> Iterator[RestoredChunk | Restored]:
-    """All of it, at most `count_max` records or entries a part; raises DamageError, or another StorageError."""
+    """Yield the snapshot and log in parts of at most `count_max` records or entries. Raises StorageError."""
     if state.snapshot_index > 0:
         yield from _snapshot(stored, state, count_max)
     yield from _log(stored, state, disk, count_max)
 
 
 def _snapshot(stored: RowReader, state: State, count_max: int) -> Iterator[RestoredChunk]:
-    """At least one part; the last is done."""
+    """Yield the snapshot as one or more chunks, the last of them marked `done`."""
     offset, after, done = 0, "", False
     while not done:
         records = stored.records(after, count_max, PART_BYTES_MAX)
@@ -39,7 +39,7 @@ def _snapshot(stored: RowReader, state: State, count_max: int) -> Iterator[Resto
 
 
 def _log(stored: RowReader, state: State, disk: DiskId, count_max: int) -> Iterator[Restored]:
-    """At least one part."""
+    """Yield the log in one or more parts, each with the term, vote and disk ids."""
     first, done = state.first_index, False
     while not done:
         last = min(LogIndex(first + count_max - 1), state.last_index)

@@ -1,4 +1,4 @@
-"""One process at a time in a replica's directory."""
+"""The lock file that keeps a second process out of a replica's data directory."""
 
 import contextlib
 import fcntl
@@ -15,7 +15,9 @@ _CONTENT_BYTES_MAX: Final = 100
 
 
 class Lock:
-    """Holds a replica's directory until it is released, or this process ends; raises StorageError when another does."""
+    """An exclusive lock on a data directory, held until `release` or process exit. Raises StorageError if it is
+    taken.
+    """
 
     def __init__(self, directory: Path, me: NodeId) -> None:
         self._descriptor: Final = os.open(directory / LOCK, os.O_RDWR | os.O_CREAT, PRIVATE_FILE)
@@ -30,11 +32,13 @@ class Lock:
         self._write_owner(me)
 
     def _write_owner(self, me: NodeId) -> None:
-        """For people; a full disk has no room for it, and holds the lock as well."""
+        """Write the process id and replica id into the lock file, for error messages. The lock holds even if this
+        fails.
+        """
         with contextlib.suppress(OSError):
             os.ftruncate(self._descriptor, 0)
             os.pwrite(self._descriptor, f"process {os.getpid()}, replica {me}\n".encode(), 0)
 
     def release(self) -> None:
-        """Let others in."""
+        """Release the lock, so that another process can open the directory."""
         os.close(self._descriptor)

@@ -1,4 +1,4 @@
-"""The log: the entries that are in the database, and what will be done to them with the next sync."""
+"""The Raft log in SQLite: the stored entries, and the changes buffered for the next sync."""
 
 import sqlite3
 from collections.abc import Iterable
@@ -13,72 +13,73 @@ from storage.term_index import TermIndex
 from storage.vacuum import pages_in_use
 
 DROPPED_BYTES: Final = 1_000_000
-"""About so much of what is not needed is removed in one transaction, or twice what that adds: it takes milliseconds.
+"""Approximate bytes of compacted entries deleted per transaction, or twice the bytes it adds if that is more.
 
-The rest is removed with what is written next. Until then, the first entry in the database is an older one.
+This keeps a transaction to milliseconds. Later transactions delete the rest; until then the database starts at an older
+entry.
 """
 _DROPPED_PAGES: Final = DROPPED_BYTES // PAGE_BYTES
 _DROPPED_AT_ONCE: Final = 8
 
 
 class Log:
-    """Entries from `first` on; those behind the ones that are durable wait in memory."""
+    """The log entries from index `first` on. Entries that are not yet durable are buffered in memory."""
 
     def __init__(self, stored: RowReader, state: State, runs: Iterable[tuple[int, int]]) -> None:
-        """What is durable; `runs` are those of the terms (`TermIndex`)."""
+        """Start from the durable `state`. `runs` are the (first index, term) pairs for the `TermIndex`."""
         self._stored: Final = stored
         self._terms = TermIndex(runs, state.last_index)
         self._first = state.first_index
         self._kept = state.last_index
-        """Up to here, entries from `first` on are in the database; behind it, what is there is not the log any more."""
+        """The last index that is valid in the database. Rows after it were truncated and await deletion."""
         self._tail: list[Entry] = []
-        """Those behind it; the first of them may be dropped already."""
+        """The buffered entries after `_kept`. The first of them may already be compacted."""
         self._is_replaced = False
-        """Whether nothing in the database is of this log."""
+        """True if an installed snapshot has made all entries in the database obsolete."""
 
     @property
     def first(self) -> LogIndex:
-        """The index of the first entry, or, when there is none, of the next."""
+        """The index of the first entry, or of the next one if the log is empty."""
         return self._first
 
     @property
     def last(self) -> LogIndex:
-        """The index of the last entry, dropped or not."""
+        """The index of the last entry, even if it was compacted."""
         return self._terms.last
 
     @property
     def waiting(self) -> int:
-        """How many entries are not durable."""
+        """Number of entries that are not yet durable."""
         return self.last - max(self._kept, self._first - 1)
 
     def is_truncated(self, durable: State) -> bool:
-        """Whether the last entries in the database are not of this log any more."""
+        """Return True if the database ends with entries that have since been truncated from the log."""
         return self._kept < durable.last_index
 
     def term_at(self, index: LogIndex) -> Term:
-        """The term of an entry."""
+        """Return the term of the retained entry at `index`."""
         if index < self._first:
             raise AssertionError("only entries that are there have terms")
         return self._terms.at(index)
 
     def append(self, entries: tuple[Entry, ...]) -> None:
-        """Entries follow the last one."""
+        """Buffer `entries` at the end of the log."""
         self._terms.append(entry.term for entry in entries)
         self._tail.extend(entries)
 
     def truncate(self, after: LogIndex) -> None:
-        """Nothing is behind `after` any more."""
+        """Delete the entries after index `after`. The database follows at the next sync."""
         self._terms.truncate(after)
         del self._tail[max(after - self._kept, 0) :]
         self._kept = min(self._kept, after)
 
     def drop(self, first: LogIndex) -> None:
-        """Nothing is before `first` any more."""
+        """Discard the entries before index `first` (log compaction). The database follows in later syncs."""
         self._first = first
         self._terms.drop(first)
 
     def reset(self, last_included: LogIndex) -> None:
-        """There are no entries; the next will follow `last_included`."""
+        """Empty the log after a snapshot was installed. The next entry will follow `last_included`."""
         self._tail = []
         self._kept = last_included
         self._first = LogIndex(last_included + 1)
@@ -86,7 +87,7 @@ class Log:
         self._is_replaced = True
 
     def read(self, first: LogIndex, count_max: int) -> tuple[Entry, ...]:
-        """At most `count_max` entries from `first` on, and not many more bytes of them than `PART_BYTES_MAX`."""
+        """Return up to `count_max` entries from index `first` on, limited to about `PART_BYTES_MAX` bytes."""
         if first < self._first:
             raise AssertionError("what was dropped cannot be read")
         last = min(LogIndex(first + count_max - 1), self._kept)
@@ -95,9 +96,10 @@ class Log:
         return stored if start < 0 else (*stored, *self._tail[start : start + count_max - len(stored)])
 
     def write(self, connection: sqlite3.Connection, durable: State, first: LogIndex) -> tuple[LogIndex, int]:
-        """Bring the database up to date, where `durable` is; its first entry then, and about how many bytes are new.
+        """Write the buffered changes to the database, whose state is `durable`, and delete the entries before `first`.
 
-        That entry is `first`, which is the log's or that of `durable`, or an older one if much is to be dropped.
+        Return the database's new first index, which is below `first` if there is too much to delete at once, and the
+        approximate bytes written.
         """
         if self.is_truncated(durable):
             connection.execute("DELETE FROM entries WHERE log_index > ?", (self._kept,))
@@ -113,14 +115,16 @@ class Log:
         return first, sum(len(write or "") for _, _, write, _ in rows)
 
     def committed(self) -> None:
-        """All of it is durable."""
+        """Clear the buffer after the transaction has committed."""
         self._kept = self.last
         self._tail = []
         self._is_replaced = False
 
 
 def _drop(connection: sqlite3.Connection, start: LogIndex, end: LogIndex, pages: int) -> LogIndex:
-    """Remove entries from `start` on until about so many pages are free, or `end` is reached; the first one then."""
+    """Delete entries from `start` until about `pages` pages are freed or `end` is reached. Return the new first
+    index.
+    """
     most = pages_in_use(connection) - pages
     while start < end and pages_in_use(connection) > most:
         start = min(LogIndex(start + _DROPPED_AT_ONCE), end)

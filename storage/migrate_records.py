@@ -1,4 +1,4 @@
-"""What earlier releases made differently, and is brought to what it would be today when a directory is opened."""
+"""Migration of the `records` table from the WITHOUT ROWID layout of earlier releases, when a directory is opened."""
 
 import shutil
 import sqlite3
@@ -19,11 +19,11 @@ _FORMER: Final = "SELECT 1 FROM sqlite_master WHERE name = 'records' AND sql LIK
 
 
 def migrate_records_table(place: OpenDirectory, transactions: Transactions) -> None:
-    """Copy the records into a table like today's, if theirs has names and contents in one tree.
+    """Rebuild the `records` table with a separate name index if it has the old layout. Raises StorageError.
 
-    There, whoever looks for a name reads all long contents on his way. The copy is made step by step in the table
-    `staged`, which any process drops if this one ends before it takes the place of the other; every release reads both.
-    Without room for a copy, all stays as it is until the next start. Raises StorageError.
+    In the old layout, a lookup by name reads all long values on its path. The copy is built in steps in the table
+    `staged`, which the next start drops after a crash; every release reads both layouts. Without space for a copy, the
+    migration waits for the next start.
     """
     if place.connection.execute(_FORMER).fetchone() is None or not _has_space_for_copy(place):
         return
@@ -43,7 +43,7 @@ def _has_space_for_copy(place: OpenDirectory) -> bool:
 
 
 class _TableCopy:
-    """The steps, each a transaction."""
+    """Copies `records` to `staged` and swaps the tables. Each method is the body of one transaction."""
 
     def __init__(self, connection: sqlite3.Connection, transactions: Transactions) -> None:
         self._connection: Final = connection
@@ -52,13 +52,13 @@ class _TableCopy:
         self.is_complete = False
 
     def begin(self) -> tuple[State, int]:
-        """An earlier process may have come no further than this."""
+        """Create an empty `staged` table, dropping one that an interrupted migration left."""
         self._connection.execute("DROP TABLE IF EXISTS staged")
         self._connection.execute(STAGED)
         return self._state, 0
 
     def copy_batch(self) -> tuple[State, int]:
-        """Copy some records, in the order of their names."""
+        """Copy the next records in name order, up to about `CHECKPOINT_BYTES`."""
         written = 0
 
         def is_wanted(row: RecordRow) -> bool:
@@ -77,7 +77,7 @@ class _TableCopy:
         return self._state, written
 
     def end(self) -> tuple[State, int]:
-        """The copy is in the place of the others."""
+        """Replace `records` with the finished copy."""
         self._connection.execute("DROP TABLE records")
         self._connection.execute("ALTER TABLE staged RENAME TO records")
         return self._state, 0

@@ -1,4 +1,4 @@
-"""Tables of version 1, of replicas that had no snapshots: how they are read, and how they become those of today."""
+"""Reading and migrating schema version 1, which had no snapshots."""
 
 import sqlite3
 from dataclasses import replace
@@ -14,7 +14,7 @@ _StateRow: TypeAlias = tuple[int, bytes | None, int, int, int, bytes, int]
 
 
 def state_of(connection: sqlite3.Connection) -> State | None:
-    """Term, vote and the log's ends, of a replica without a snapshot; None when that row is missing or damaged."""
+    """Return the state row of a version 1 database, or None if it is missing or corrupt."""
     row: _StateRow | None = connection.execute(
         "SELECT term, voted_for, first_index, last_index, transactions, disks, checksum FROM state"
     ).fetchone()
@@ -40,10 +40,9 @@ def _state_from(row: _StateRow) -> State | None:
 
 
 def migrate(connection: sqlite3.Connection) -> None:
-    """Make the tables of today out of those of a database that was checked, in one transaction; raises sqlite3.Error.
+    """Upgrade a verified version 1 database to the current schema, in one transaction. Raises sqlite3.Error.
 
-    What is freed in a file of version 1 is used again, and never given back to the file system: that would have to be
-    chosen before the first table is made.
+    The file reuses free pages but never shrinks, because auto-vacuum must be enabled before the first table exists.
     """
     connection.execute("BEGIN IMMEDIATE")
     state = state_of(connection)
@@ -57,5 +56,5 @@ def migrate(connection: sqlite3.Connection) -> None:
 
 
 def insert_state(connection: sqlite3.Connection, state: State) -> None:
-    """Write the first row of a state table of today."""
+    """Insert `state` as the only row of a new `state` table of the current schema."""
     connection.execute("INSERT INTO state VALUES (1, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", state.row())

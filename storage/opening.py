@@ -1,4 +1,4 @@
-"""Opening a replica's directory: locked, made when there is none, and looked at as a whole before it is used."""
+"""Opening a replica's data directory: lock it, create it if it is new, and verify all of it before use."""
 
 import secrets
 import sqlite3
@@ -38,7 +38,7 @@ _DISK_BYTES: Final = 8
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OpenDirectory:
-    """A replica's directory in use: what to close in the end, and what was found."""
+    """An open data directory: its lock, connection and watermark, and the state found in it."""
 
     directory: Path
     identity: Identity
@@ -49,36 +49,36 @@ class OpenDirectory:
     state: State
     term_runs: list[tuple[int, int]]
     is_checkpointed: bool
-    """Whether the write-ahead log can be begun anew, rather than grow with every process."""
+    """True if the checkpoint at startup succeeded, so that the write-ahead log does not grow with every restart."""
 
     def close(self) -> None:
-        """Let others use it."""
+        """Close the database and release the lock."""
         self.connection.close()
         self.watermark.close()
         self.lock.release()
 
 
 def connect_for_writing(path: Path, factory: type[sqlite3.Connection] = sqlite3.Connection) -> sqlite3.Connection:
-    """Connect so that a transaction that was committed is durable."""
-    # psow: nothing is written twice to fill up a sector of the disk, which storage/wal.py relies on.
+    """Open a read-write connection on which every committed transaction is durable."""
+    # psow: SQLite does not repeat a frame to pad a disk sector, which storage/wal.py relies on.
     connection = connect_with(path, "mode=rw&psow=1", factory)
     is_shared = can_share_index(path.parent)
     if not is_shared:
-        with suppress(OSError):  # there may be no room for an empty file when the next process looks for it
+        with suppress(OSError):  # a later reader may have no space to create this file
             (path.parent / schema.SHARED).touch(PRIVATE_FILE)
     try:
         for pragma in (
-            # Before the write-ahead log is looked at, or its index is shared all the same.
+            # This must come before any access to the write-ahead log, or its index is shared anyway.
             f"locking_mode = {'NORMAL' if is_shared else 'EXCLUSIVE'}",
             "journal_mode = WAL",
             "synchronous = FULL",
             "fullfsync = ON",
             "checkpoint_fullfsync = ON",
-            "wal_autocheckpoint = 0",  # SQLite would not say that it failed
+            "wal_autocheckpoint = 0",  # SQLite would not report a failed automatic checkpoint
             f"journal_size_limit = {WAL_BYTES_MAX}",
             "cache_spill = OFF",
             "cell_size_check = ON",
-            "secure_delete = OFF",  # or long values that are dropped would be written once more, as zeros
+            "secure_delete = OFF",  # otherwise deleted values would be overwritten with zeros
         ):
             connection.execute(f"PRAGMA {pragma}")
     except sqlite3.Error:
@@ -88,9 +88,9 @@ def connect_for_writing(path: Path, factory: type[sqlite3.Connection] = sqlite3.
 
 
 def checkpoint(connection: sqlite3.Connection, disk_full: DiskFullDetector) -> bool:
-    """Copy pages from the write-ahead log to where they belong; False when there is no room for them.
+    """Checkpoint the write-ahead log into the database. Return False if the disk is full; raises sqlite3.Error.
 
-    We do it ourselves, because SQLite does not tell of errors when it does. Raises sqlite3.Error.
+    Checkpoints are explicit because SQLite does not report errors of automatic ones.
     """
     try:
         connection.execute("PRAGMA wal_checkpoint(PASSIVE)").fetchall()
@@ -104,10 +104,10 @@ def checkpoint(connection: sqlite3.Connection, disk_full: DiskFullDetector) -> b
 def open_directory(
     directory: Path, me: NodeId, members: tuple[NodeId, ...] | None, connect: Connect, version: int = schema.VERSION
 ) -> OpenDirectory:
-    """Open the directory of one replica; raises StorageError, having changed nothing that was there.
+    """Open the data directory of replica `me`. On failure, raise StorageError and leave existing data unchanged.
 
-    `members` are those of its cluster; None where the directory is to say it, which then must have been used before.
-    A new one gets tables of `version`.
+    `members` are the cluster's members, or None to take them from the directory, which must then exist. A new database
+    gets the schema `version`.
     """
     try:
         return _open_directory(directory, me, members, connect, version)
@@ -145,15 +145,15 @@ def _open_directory(
                 raise StorageError(f"{directory} was never used, so it does not say who belongs to its cluster.")
             identity = Identity(replica=me, members=members, disk=DiskId(secrets.token_hex(_DISK_BYTES)))
             _create(directory, identity, version)
-        # Looked at by a connection that only reads: another would throw the write-ahead log away when it is closed.
+        # Verify on a read-only connection: a writable one would delete the write-ahead log when it is closed.
         with read_ahead(directory / schema.DATABASE):
             fault = next(faults(directory), None)
         if fault is not None:
             raise DamageError.of(directory, fault)
         if schema.WAL in schema.data_files(directory):
-            # A process that was killed may have written and not synced; what is found will be acted upon.
+            # A killed process may have written without syncing, and the replica will act on what it finds.
             schema.sync(directory / schema.WAL)
-        # A cluster's log says itself who belongs, and changes that.
+        # A cluster node's membership is stored in its log and can change, so it is not compared.
         identity = _identity(directory, me, None if version in schema.VERSIONS_OF_CLUSTERS else members)
         _check_kind(directory, version)
         make_private(directory)  # earlier releases left the modes to the umask
@@ -184,16 +184,16 @@ def _open_directory(
 
 
 def _is_unused(directory: Path) -> bool:
-    """Whether nothing was ever kept there: nothing is there, or a process came no further than noting that."""
+    """Return True if the directory has never held data: it is empty, or has only a watermark of zero."""
     names = schema.data_files(directory)
     return not names or (names == (schema.ACKNOWLEDGED,) and not acknowledged(directory))
 
 
 def _create(directory: Path, identity: Identity, version: int) -> None:
-    """Make a database of another name, and give it its own when it is complete and durable."""
+    """Create the database under a temporary name, and rename it once it is complete and durable."""
     unfinished = directory / (schema.DATABASE + _UNFINISHED)
     for path in directory.glob(f"{unfinished.name}*"):
-        path.unlink()  # of a process that came no further
+        path.unlink()  # left by an interrupted creation
     unfinished.touch(PRIVATE_FILE)  # SQLite gives its journal, WAL and index the mode of the database
     with closing(sqlite3.connect(unfinished, isolation_level=None)) as connection:
         connection.execute("PRAGMA synchronous = FULL")
@@ -214,7 +214,7 @@ def _create(directory: Path, identity: Identity, version: int) -> None:
 
 
 def _identity(directory: Path, me: NodeId, members: tuple[NodeId, ...] | None) -> Identity:
-    """Whose directory it is, and what tells it from any other; raises StorageError when it is somebody else's."""
+    """Return the directory's identity. Raises StorageError if it belongs to another replica or cluster."""
     with closing(connect_read_only(directory)) as connection:
         found = identity_of(connection)
     assert found is not None, "it was looked at a moment ago, under the lock"
@@ -229,7 +229,7 @@ def _identity(directory: Path, me: NodeId, members: tuple[NodeId, ...] | None) -
 
 
 def _check_kind(directory: Path, version: int) -> None:
-    """Raise StorageError where a replica of the contract finds a cluster's log, or the other way round."""
+    """Raise StorageError if `node.py` opens the directory of a Redis node, or the other way round."""
     with closing(connect_read_only(directory)) as connection:
         found = version_of(connection)
     if (found in schema.VERSIONS_OF_CLUSTERS) != (version in schema.VERSIONS_OF_CLUSTERS):

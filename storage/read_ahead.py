@@ -1,4 +1,4 @@
-"""Having a file read before it is needed: who looks for one page after another waits for each."""
+"""Prefetching a file into the page cache, so that a page-by-page scan does not wait for each disk read."""
 
 import os
 from collections.abc import Iterator
@@ -8,19 +8,18 @@ from threading import Event, Thread
 from typing import Final
 
 _AT_ONCE: Final = 128 * 1024
-"""Linux reads no more for one call than it would ahead of a reader, which is so much by default."""
+"""Bytes per prefetch request. Linux caps a request at its read-ahead size, and this is the default."""
 
 _PAUSE_S: Final = 0.0003
-"""Between two of them: 300 to 400 MB a second are faster than anybody looks at them, and leave others time on the disk.
-"""
+"""Pause in seconds between requests. It gives 300 to 400 MB/s: faster than the scan, but not saturating the disk."""
 
 
 @contextmanager
 def read_ahead(path: Path) -> Iterator[None]:
-    """Have a file brought into memory meanwhile; where the system cannot do that, reading takes longer, and no more.
+    """Prefetch `path` in the background while the block runs. Without system support, reading is only slower.
 
-    The file is closed when this ends, and only then may it be opened for writing: a process that closes any descriptor
-    of a file loses all its POSIX locks on it, SQLite's too.
+    Open the file for writing only after the block: closing any descriptor of a file releases all of the process's POSIX
+    locks on it, including SQLite's.
     """
     enough = Event()
     thread = Thread(target=prefetch, args=(path, enough), name="read ahead", daemon=True)
@@ -33,7 +32,7 @@ def read_ahead(path: Path) -> Iterator[None]:
 
 
 def prefetch(path: Path, enough: Event) -> None:
-    """Ask the system for one part after another."""
+    """Ask the kernel to prefetch `path` piece by piece, until the end of the file or until `enough` is set."""
     if not hasattr(os, "posix_fadvise"):
         return
     with suppress(OSError), path.open("rb") as file:

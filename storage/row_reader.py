@@ -1,4 +1,4 @@
-"""What is durable, verified whenever it is read."""
+"""Reading log entries and snapshot records from the database, with checksum verification on every read."""
 
 import sqlite3
 from collections.abc import Iterable, Iterator
@@ -16,15 +16,15 @@ from storage.rows import EntryRow, RecordRow, entry_from, first_damaged, quoted_
 from storage.schema import DATABASE
 
 PART_BYTES_MAX: Final = 1_000_000
-"""What is read at once ends behind the record or entry with which it has so many bytes."""
+"""Approximate maximum bytes per read. The record or entry that reaches this size is the last one returned."""
 
 _UNBOUNDED: Final = 2**63 - 1
 
 
 class RowReader:
-    """Reads entries and records from the database.
+    """Reads and verifies log entries and snapshot records.
 
-    Raises DamageError when one is not as it was written, and StorageError when they cannot be read.
+    Raises DamageError for a corrupt row, and StorageError if the database cannot be read.
     """
 
     def __init__(self, connection: sqlite3.Connection, directory: Path) -> None:
@@ -32,7 +32,7 @@ class RowReader:
         self._directory: Final = directory
 
     def entries(self, first: LogIndex, last: LogIndex, bytes_max: int = _UNBOUNDED) -> tuple[Entry, ...]:
-        """The entries from `first` to `last`, at most about so many bytes of them, but one at least."""
+        """Return the entries from `first` to `last`, limited to about `bytes_max` bytes, but at least one."""
         found: list[Entry] = []
         size = 0
         with self._reading(), closing(entry_rows(self._connection, first, last)) as rows:
@@ -48,7 +48,9 @@ class RowReader:
         return tuple(found)
 
     def records(self, after: str, count_max: int, bytes_max: int) -> tuple[Record, ...]:
-        """So many of the records whose names are behind `after`, and about so many bytes, but one at least if any."""
+        """Return up to `count_max` records after the name `after`, limited to about `bytes_max` bytes, but at least
+        one.
+        """
         found: list[Record] = []
         size = 0
         with self.all_records(after) as records:
@@ -61,19 +63,19 @@ class RowReader:
 
     @contextmanager
     def all_records(self, after: str) -> Iterator[Iterator[Record]]:
-        """Read the records whose names are behind `after`, by name, as far as they are asked for."""
+        """Provide a lazy iterator over the snapshot records after the name `after`, in name order."""
         with self._reading(), closing(record_rows(self._connection, after)) as rows:
             yield map(self.record, rows)
 
     def record(self, row: RecordRow) -> Record:
-        """What a record's row says."""
+        """Decode a snapshot row. Raises DamageError if it is corrupt."""
         record = record_from(row)
         if record is None:
             raise self._damaged_record(row)
         return record
 
     def check(self, rows: Iterable[RecordRow]) -> None:
-        """Raise DamageError when one of these records is not as it was written, whatever it says."""
+        """Verify the checksums of snapshot rows without decoding them. Raises DamageError."""
         if (damaged := first_damaged(rows)) is not None:
             raise self._damaged_record(damaged)
 
@@ -81,7 +83,7 @@ class RowReader:
         return self._damage(f"record {quoted_name(row[0])} of the snapshot cannot be read: its checksum does not fit")
 
     def records_are_missing(self, found: int, expected: int) -> DamageError:
-        """All have been read, and not so many are there."""
+        """Build the error for a snapshot that has `found` records instead of `expected`."""
         return self._damage(f"the snapshot cannot be read: it has {found} records, and had {expected}")
 
     def _entry(self, row: EntryRow) -> Entry:

@@ -1,4 +1,4 @@
-"""The rows of the database and what they mean; each has a checksum over all that it says, its place included."""
+"""Encoding and decoding of database rows. Each row has a checksum over its content and its key."""
 
 import codecs
 import zlib
@@ -22,11 +22,11 @@ IdentityRow: TypeAlias = tuple[bytes, bytes, bytes, int]
 StateRow: TypeAlias = tuple[int, bytes | None, int, int, int, int, int, int, int, bytes, int]
 EntryRow: TypeAlias = tuple[int, int, bytes | None, int]
 RecordRow: TypeAlias = tuple[bytes, bytes, int]
-"""As they are read, text as bytes. What a damaged page gives may be of other types: look at the checksum first."""
+"""A snapshot row as read, with text as bytes. A corrupt page can yield other types, so verify the checksum first."""
 
 _NAME_LENGTH_MAX: Final = 60
 AS_BYTES: Final = b"\xff"
-"""So a content begins that has a byte for each character; no UTF-8 does."""
+"""Prefix of record content that is stored as Latin-1, one byte per character. Valid UTF-8 never starts with it."""
 
 _SLICE_BYTES: Final = 256 * 1024
 
@@ -34,36 +34,35 @@ _encode: Final = msgspec.json.Encoder().encode
 _decode: Final = msgspec.json.Decoder(Write).decode
 _decode_batch: Final = msgspec.json.Decoder(Batch).decode
 _BATCH: Final = b'{"changes":'
-"""So the JSON of a batch begins, and that of a write does not."""
+"""Prefix that distinguishes the JSON of a batch from that of a single write."""
 
 _decode_configuration: Final = msgspec.json.Decoder(Configuration).decode
 _CONFIGURATION: Final = b'{"members":'
-"""Likewise."""
+"""Prefix that identifies the JSON of a configuration entry."""
 
 _decode_disks: Final = msgspec.json.Decoder(dict[NodeId, DiskId]).decode
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Identity:
-    """Whose directory it is; `members` are all replicas of the cluster, in order; `disk` tells it from any other."""
+    """The owner of a data directory: the replica, the sorted ids of all members, and the directory's unique disk id."""
 
     replica: NodeId
     members: tuple[NodeId, ...]
     disk: DiskId
 
     def row(self) -> tuple[str, str, str, int]:
-        """As it is written."""
+        """Return the column values of the `identity` row, with the checksum last."""
         values = (self.replica, " ".join(self.members), self.disk)
         return *values, checksum_of(*values)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class State(Message):
-    """Term and vote; where the log begins and ends; the snapshot; and which disks replicas are known to have.
+    """The `state` row: term, vote, log range, snapshot metadata and the known disk ids of replicas.
 
-    The snapshot includes the entries up to `snapshot_index`, of `snapshot_term`, and has so many `records`, which
-    `records_checksum` is over (`RecordsChecksum`); all four are 0 when there is none. `transactions` counts all that were ever
-    committed here.
+    `snapshot_index` and `snapshot_term` identify the last included entry. `records` and `records_checksum` are the
+    snapshot's `RecordsChecksum`. All four are 0 without a snapshot. `transactions` counts all commits to this database.
     """
 
     term: Term
@@ -78,7 +77,7 @@ class State(Message):
     disks: tuple[tuple[NodeId, DiskId], ...]
 
     def row(self) -> tuple[int, str | None, int, int, int, int, int, int, int, str, int]:
-        """As it is written."""
+        """Return the column values of the `state` row, with the checksum last."""
         values = (
             self.term,
             self.voted_for,
@@ -106,11 +105,11 @@ INITIAL_STATE: Final = State(
     transactions=0,
     disks=(),
 )
-"""With which a replica begins."""
+"""The state row of a new replica."""
 
 
 def identity_from(row: IdentityRow | None) -> Identity | None:
-    """What an identity row says; None when it is not there, or not as it was written."""
+    """Decode the `identity` row. Return None if it is missing or corrupt."""
     if row is None:
         return None
     replica, members, disk = (text_of(each) for each in row[:3])
@@ -121,7 +120,7 @@ def identity_from(row: IdentityRow | None) -> Identity | None:
 
 
 def state_from(row: StateRow | None) -> State | None:
-    """What a state row says; None when it is not there, or not as it was written."""
+    """Decode the `state` row. Return None if it is missing or corrupt."""
     if row is None:
         return None
     term, voted_for, *numbers, disks, checksum = row
@@ -145,7 +144,7 @@ def state_from(row: StateRow | None) -> State | None:
 
 
 def disks_from(column: bytes) -> tuple[tuple[NodeId, DiskId], ...] | None:
-    """Which disks replicas are known to have; None when it says no such thing."""
+    """Decode the `disks` column into (replica, disk id) pairs. Return None if it is malformed."""
     try:
         return tuple(_decode_disks(column).items())
     except (msgspec.MsgspecError, TypeError):
@@ -153,7 +152,7 @@ def disks_from(column: bytes) -> tuple[tuple[NodeId, DiskId], ...] | None:
 
 
 def entry_row(index: int, entry: Entry) -> tuple[int, int, str | bytes | None, int]:
-    """An entry as it is written: JSON as text, or as bytes with long texts behind it (`messages.attachments`)."""
+    """Encode a log entry as a row: JSON text, or a blob of JSON followed by long values (`messages.attachments`)."""
     if entry.batch is not UNSET and attachments.has_long(entry.batch):
         attached = attachments.Attached()
         data = b"".join(attached.behind(_encode(attachments.in_message(entry.batch, attached.take))))
@@ -164,7 +163,7 @@ def entry_row(index: int, entry: Entry) -> tuple[int, int, str | bytes | None, i
 
 
 def entry_from(row: EntryRow) -> Entry | None:
-    """What an entry's row says; None when it is not as it was written, or stands at another index."""
+    """Decode a log entry's row. Return None if it is corrupt or stored under the wrong index."""
     index, term, write, checksum = row
     if entry_checksum(index, term, write) != checksum:
         return None
@@ -179,23 +178,22 @@ def entry_from(row: EntryRow) -> Entry | None:
 
 
 def _batch_from(data: bytes) -> Batch:
-    """Raises ValueError, or what msgspec raises."""
+    """Decode a batch and its attachments. Raises ValueError or a msgspec error."""
     found = attachments.split(data)
     return _decode_batch(data) if found is None else attachments.restored(_decode_batch(found[0]), found[1])
 
 
 def entry_checksum(index: int, term: int, write: bytes | None) -> int:
-    """CRC-32 of index, term and JSON, with a space between them; a no-op has no JSON."""
+    """Return the CRC-32 of index, term and JSON, separated by spaces. A no-op entry has no JSON."""
     start = zlib.crc32(f"{index} {term} ".encode())
     return start if write is None else zlib.crc32(_bytes(write), start)
 
 
 def record_row(name: str, content: str, *, of_cluster: bool) -> tuple[str, bytes, int]:
-    """A record of the snapshot as it is written; its content as bytes, see `layout.WRITE_RECORD`.
+    """Encode a snapshot record as a row, with the content as bytes (see `schema.WRITE_RECORD`).
 
-    Of a text, Python would keep the UTF-8 that it makes for SQLite, as long as the text itself. And to make it of a
-    long one takes a tenth of a second, in which the whole process stands still. So in a cluster's directory, long texts
-    have a byte for each character, if they are bytes.
+    Given a string, Python would cache its UTF-8 form for as long as the string lives. Encoding a long one also blocks
+    the process for a tenth of a second, so a cluster node stores long binary values as Latin-1.
     """
     data = _as_bytes(content) if of_cluster and len(content) >= LONG and not content.isascii() else content.encode()
     return name, data, record_checksum(name.encode(), data)
@@ -209,7 +207,7 @@ def _as_bytes(content: str) -> bytes:
 
 
 def record_from(row: RecordRow) -> Record | None:
-    """What a record's row says; None when it is not as it was written, or bears another name."""
+    """Decode a snapshot row. Return None if it is corrupt or stored under the wrong name."""
     if not is_intact(row):
         return None
     name, content = _bytes(row[0]), _bytes(row[1])
@@ -222,13 +220,13 @@ def record_from(row: RecordRow) -> Record | None:
 
 
 def is_intact(row: RecordRow) -> bool:
-    """Whether a record's row is as it was written."""
+    """Return True if a snapshot row's checksum matches."""
     name, content, checksum = row
     return record_checksum(_bytes(name), _bytes(content)) == checksum
 
 
 def first_damaged(rows: Iterable[RecordRow]) -> RecordRow | None:
-    """The first that is not as it was written; for very many, in a third of the time."""
+    """Return the first snapshot row with a bad checksum, or None. Three times as fast as `is_intact` on each row."""
     crc32 = zlib.crc32
     for row in rows:
         name, content, checksum = row
@@ -241,7 +239,7 @@ def first_damaged(rows: Iterable[RecordRow]) -> RecordRow | None:
 
 
 def _text(data: bytes) -> str:
-    """UTF-8 as text; a long one in slices, for the whole process stands still while Python decodes."""
+    """Decode UTF-8, in slices if it is long, because one long decode would hold the GIL and stall the process."""
     if len(data) <= _SLICE_BYTES or data.isascii():
         return data.decode()
     decode = codecs.getincrementaldecoder("utf-8")().decode
@@ -250,23 +248,23 @@ def _text(data: bytes) -> str:
 
 
 def record_checksum(name: bytes, content: bytes) -> int:
-    """CRC-32 of the name's length, name and content, with a space between them: one may end as the other begins."""
+    """Return the CRC-32 of the name's length, the name and the content. The length marks where the name ends."""
     return zlib.crc32(content, zlib.crc32(b"%d %b " % (len(name), name)))
 
 
 def quoted_name(name: object) -> str:
-    """A record's name in a sentence, as JSON; what is too long is cut."""
+    """Format a record name for an error message: as a JSON string, shortened if it is long."""
     text = _encode(_bytes(name).decode("utf-8", "replace")).decode()
     return text if len(text) <= _NAME_LENGTH_MAX else f'{text[: _NAME_LENGTH_MAX - 4]}..."'
 
 
 def checksum_of(*values: object) -> int:
-    """CRC-32 of these as text, with a space between them."""
+    """Return the CRC-32 of the values as text, separated by spaces."""
     return zlib.crc32(" ".join(map(str, values)).encode("utf-8", "surrogateescape"))
 
 
 def text_of(value: object) -> str:
-    """A column as text, whatever is in it."""
+    """Convert a column value of any type to text, without raising on corrupt data."""
     return _bytes(value).decode("utf-8", "surrogateescape")
 
 

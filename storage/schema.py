@@ -1,4 +1,4 @@
-"""What is in a data directory: the names of its files, and the tables of its database."""
+"""The layout of a data directory: its file names and its database schema."""
 
 import os
 import re
@@ -17,25 +17,25 @@ LOCK: Final = "LOCK"
 ACKNOWLEDGED: Final = "ACKNOWLEDGED"
 
 APPLICATION_ID: Final = 0x52616674
-"""'Raft', as `file` and SQLite show whose database it is."""
+"""SQLite application id: 'Raft' in ASCII, which `file` shows."""
 
 PAGE_BYTES: Final = 4096
-"""Of the database, which is what SQLite takes when nothing else is said."""
+"""Database page size in bytes, which is SQLite's default."""
 
 VERSION: Final = 2
-"""Of the tables, kept as `user_version`. Whatever changes their meaning raises it."""
+"""Schema version of `node.py` replicas, stored as `user_version`. Any change to the tables' meaning raises it."""
 
 VERSION_OF_CLUSTERS: Final = FIRST
-"""The same tables, where entries hold what clients of the Redis protocol have changed: older programs refuse them.
+"""Initial schema version of Redis nodes: the same tables, with entries that older programs must refuse.
 
-With this one, a directory begins; it has a newer one when that is in its log (`messages.versions`).
+A directory gets a newer version when its log does (`messages.versions`).
 """
 
 VERSIONS_OF_CLUSTERS: Final = frozenset({3, 4, 5, 7, 8, *range(FIRST, NEWEST + 1)})
-"""In 3, entries are JSON, however long; before 5, keys hold texts alone, and before 7, none have an order; before 8, no
-entry says who belongs to the cluster, and before 9, there is one user. 6 was never written.
+"""All schema versions of Redis nodes. A new version keeps older programs out, as they would drop unknown data.
 
-Programs forget what they do not know of.
+In version 3, entries are plain JSON of any length. Version 5 added types other than strings, 7 ordered types, 8
+configuration entries, and 9 multiple users. Version 6 was never written.
 """
 
 STATE: Final = """
@@ -61,18 +61,18 @@ _COLUMNS: Final = """ (
         checksum INTEGER NOT NULL
     )
     """
-"""Names have a tree of their own: in a single one, whoever looks for a name reads all long contents on his way."""
+"""Columns of a records table. Names get their own index; otherwise a lookup would read all long values on its path."""
 
 RECORDS: Final = "CREATE TABLE records" + _COLUMNS
 STAGED: Final = "CREATE TABLE IF NOT EXISTS staged" + _COLUMNS
-"""What takes the place of the records is a table like theirs. It is none of those that a version promises."""
+"""The staging table that will replace `records`. It is temporary, and not part of any schema version."""
 
 _OR_CHANGE: Final = (
     " SELECT name, CASE WHEN substr(content, 1, 1) = x'ff' THEN content ELSE CAST(content AS TEXT) END, checksum"
     " FROM (SELECT ? AS name, ? AS content, ? AS checksum) WHERE TRUE"  # without WHERE, ON would belong to a join
     " ON CONFLICT (name) DO UPDATE SET content = excluded.content, checksum = excluded.checksum"
 )
-"""Contents come as bytes, and are text in the database, unless they begin with what no text does (`rows.AS_BYTES`)."""
+"""Upsert clause for records. Content arrives as bytes and is stored as text, unless it starts with `rows.AS_BYTES`."""
 
 WRITE_RECORD: Final = "INSERT INTO records" + _OR_CHANGE
 WRITE_STAGED: Final = "INSERT INTO staged" + _OR_CHANGE
@@ -104,17 +104,17 @@ _REPLICA: Final = re.compile("[0-9A-F]{4}")
 
 
 def is_named_for_a_replica(directory: Path) -> bool:
-    """Whether a replica could have its directory there: any other name is that of a copy."""
+    """Return True if the directory's name is a replica id. A directory with any other name is a copy."""
     return _REPLICA.fullmatch(directory.absolute().name) is not None
 
 
 def data_files(directory: Path) -> tuple[str, ...]:
-    """Which of the files that hold anything durable are in a replica's directory."""
+    """Return the names of the durable data files that exist in a replica's directory."""
     return tuple(name for name in _DATA if (directory / name).exists())
 
 
 def replicas_in(directory: Path) -> tuple[Path, ...]:
-    """The directory itself when it is a replica's, or those of the replicas in it, in order; raises OSError."""
+    """Return `directory` if it holds a replica's data, or else its replica subdirectories, sorted. Raises OSError."""
     if _has_data(directory):
         return (directory,)
     if not directory.is_dir():
@@ -124,7 +124,7 @@ def replicas_in(directory: Path) -> tuple[Path, ...]:
 
 
 def _has_data(directory: Path) -> bool:
-    """Whether there is anything durable, or the system does not let anybody look: nothing is passed over in silence."""
+    """Return True if `directory` has data files or is unreadable, so that it is never skipped silently."""
     try:
         return bool(data_files(directory))
     except OSError:
@@ -132,7 +132,7 @@ def _has_data(directory: Path) -> bool:
 
 
 def make_directory(directory: Path) -> None:
-    """Make a directory, and those above it, so that they are still there after a power failure; raises OSError."""
+    """Create a directory and its parents durably, so that they survive a power failure. Raises OSError."""
     if not directory.is_dir():
         make_directory(directory.parent)
         directory.mkdir(PRIVATE, exist_ok=True)
@@ -140,7 +140,7 @@ def make_directory(directory: Path) -> None:
 
 
 def sync(path: Path) -> None:
-    """Make durable what a file says, or which names are in a directory; raises OSError."""
+    """Flush a file's content, or a directory's entries, to disk with fsync. Raises OSError."""
     descriptor = os.open(path, os.O_RDONLY)
     try:
         os.fsync(descriptor)

@@ -1,4 +1,4 @@
-"""The snapshot: its records in the database, and what will be done to them with the next sync (Raft §7)."""
+"""The snapshot in SQLite: the stored records, and the changes buffered for the next sync (Raft §7)."""
 
 import sqlite3
 from bisect import bisect_right
@@ -17,43 +17,43 @@ from storage.schema import PAGE_BYTES, WRITE_RECORD
 from storage.snapshot_staging import Staging
 
 _AT_ONCE: Final = 100
-"""So many records are looked up, or removed, together: that takes a third of the time."""
+"""Number of records per lookup or delete statement. Batching takes a third of the time."""
 
 _PAGES_OF_ONE: Final = 2
-"""That change with a record: that of its row, and that of its name in the tree of names."""
+"""Number of pages that a record change writes: one for its row and one in the name index."""
 
 _PLACES: Final = ", ".join("?" * _AT_ONCE)
-_OLD: Final = f"SELECT name, content, checksum FROM records WHERE name IN ({_PLACES})"  # noqa: S608  # question marks
-_REMOVE: Final = f"DELETE FROM records WHERE name IN ({_PLACES})"  # noqa: S608  # likewise
+_OLD: Final = f"SELECT name, content, checksum FROM records WHERE name IN ({_PLACES})"  # noqa: S608 # placeholders
+_REMOVE: Final = f"DELETE FROM records WHERE name IN ({_PLACES})"  # noqa: S608 # placeholders
 
 
 class Snapshot:
-    """Records by name; changes to those that are durable wait in memory, the later ones in the place of earlier ones.
+    """The snapshot's records by name. Changes are buffered in memory until the next sync; the latest per name wins.
 
-    `index` and `term` are those of the last entry that is included, 0 when there is no snapshot.
+    `index` and `term` identify the last included entry, and are 0 without a snapshot.
     """
 
     def __init__(self, stored: RowReader, state: State, staging: Staging) -> None:
-        """What is durable; `staging` takes the records of another one aside."""
+        """Start from the durable `state`. `staging` holds the records of an incoming snapshot."""
         self._stored: Final = stored
         self.index = state.snapshot_index
         self.term = state.snapshot_term
         self._total = RecordsChecksum(state.records, state.records_checksum)
-        """Of what is durable."""
+        """The count and checksum of the durable records."""
         self._changes: dict[str, str | None] = {}
         self._names: list[str] = []
-        """Of the changes, in order, once somebody has read them."""
+        """The sorted names of the buffered changes, cached on the first read."""
         self.is_replaced = False
-        """Whether no record that is in the database belongs to it."""
+        """True if an installed snapshot has made all records in the database obsolete."""
         self._staging: Final = staging
 
     @property
     def has_changed(self) -> bool:
-        """Whether its records are other than those in the database."""
+        """True if there are changes that are not yet in the database."""
         return self.is_replaced or bool(self._changes)
 
     def save(self, last_included: LogIndex, term: Term, changes: tuple[Change, ...]) -> None:
-        """It includes more, and some of its records have changed."""
+        """Advance the snapshot to `last_included` and buffer its changed records."""
         if not all(name for name, _ in changes):
             raise AssertionError("records have names")
         self.index, self.term = last_included, term
@@ -61,7 +61,7 @@ class Snapshot:
         self._names = []
 
     def install(self, last_included: LogIndex, term: Term, records: tuple[Record, ...]) -> None:
-        """It is another one."""
+        """Replace the whole snapshot with `records`, buffered until the next sync."""
         if not all(name for name, _ in records):
             raise AssertionError("records have names")
         self.index, self.term = last_included, term
@@ -70,9 +70,10 @@ class Snapshot:
         self.is_replaced = True
 
     def read(self, offset: int, after: str, count_max: int) -> tuple[Record, ...]:
-        """At most `count_max` records behind `after`, which is the last of the first `offset` ones, by name.
+        """Return up to `count_max` records in name order after the name `after`, limited to about `PART_BYTES_MAX`
+        bytes.
 
-        Behind about `PART_BYTES_MAX`, no more are read.
+        `offset` is the number of records up to `after`, which is used to detect missing ones.
         """
         records: list[Record] = []
         size = 0
@@ -88,7 +89,9 @@ class Snapshot:
         return tuple(records)
 
     def _merged(self, stored: Iterator[Record], after: str) -> Iterator[Record]:
-        """By name: SQLite compares the bytes of UTF-8, whose order is that of the characters."""
+        """Merge stored records with buffered changes by name. SQLite's UTF-8 byte order equals Python's string
+        order.
+        """
         if self.is_replaced:
             stored = iter(())
         self._names = self._names or sorted(self._changes)
@@ -97,9 +100,9 @@ class Snapshot:
         return merge((record for record in stored if record[0] not in self._changes), changed)
 
     def write(self, connection: sqlite3.Connection) -> tuple[RecordsChecksum, int]:
-        """Bring the database up to date; what is there then, and about how many bytes were written.
+        """Write the buffered changes. Return the new count and checksum, and the approximate bytes written.
 
-        Raises sqlite3.Error, or DamageError when what is to be replaced is not as it was written.
+        Raises sqlite3.Error, or DamageError if a record to be replaced is corrupt.
         """
         staging = self._staging
         if not self.has_changed:
@@ -112,7 +115,7 @@ class Snapshot:
         return total, staged + self._change(connection, total, staging.missing_changes(self._changes))
 
     def _change(self, connection: sqlite3.Connection, total: RecordsChecksum, changes: dict[str, str | None]) -> int:
-        """Change the records, and their total; about how many bytes were written."""
+        """Apply `changes` to the table and update `total`. Return the approximate bytes written."""
         names = sorted(changes)
         for some in _padded_batches(names):
             old: list[RecordRow] = connection.execute(_OLD, some).fetchall()
@@ -130,7 +133,7 @@ class Snapshot:
         return _PAGES_OF_ONE * PAGE_BYTES * len(names) + sum(len(content) for _, content, _ in rows)
 
     def committed(self, total: RecordsChecksum) -> None:
-        """All of it is durable."""
+        """Clear the buffer after the transaction has committed."""
         self._total = total
         self._changes = {}
         self._names = []
@@ -140,7 +143,7 @@ class Snapshot:
 
 
 def _padded_batches(names: list[str]) -> Iterator[list[str | None]]:
-    """Names for `_PLACES`, where None is the name of nothing."""
+    """Yield `names` in batches of `_AT_ONCE`, padding the last with None, which matches no record."""
     for start in range(0, len(names), _AT_ONCE):
         some = names[start : start + _AT_ONCE]
         yield [*some, *[None] * (_AT_ONCE - len(some))]

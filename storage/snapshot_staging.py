@@ -1,4 +1,4 @@
-"""The records of a snapshot that is still coming, in a table beside those of the one that is there (Raft §7)."""
+"""Staging of an incoming snapshot in a separate table, until its last chunk arrives (Raft §7)."""
 
 import sqlite3
 from collections.abc import Mapping
@@ -16,31 +16,33 @@ _FORGET: Final = "DROP TABLE IF EXISTS staged"
 
 
 class Staging:
-    """Writes them as they come, so that little is left to write when the last one is there.
+    """Writes an incoming snapshot's records to the table `staged`, so that little is left to write at the end.
 
-    Nothing depends on what it holds: the next process drops it, and whoever installs a snapshot says once more what is
-    in it. Where there is no room for it, it is given up until another one begins.
+    Staging is only an optimization: the next start drops the table, and installing a snapshot passes all records again.
+    If the disk is full, staging stops until the next snapshot begins.
     """
 
     def __init__(self, connection: sqlite3.Connection) -> None:
-        """An earlier process may have left such a table."""
+        """Check for a staging table left by an earlier process, which the next write drops."""
         self.of_cluster: Final = version_of(connection) in VERSIONS_OF_CLUSTERS
         self._contents: dict[str, str] = {}
-        """By name: what is in the table, or will be with the next sync."""
+        """The staged content by record name, including rows that are not yet written."""
         self._checksums: dict[str, int] = {}
         self._total = RecordsChecksum()
         self._waiting: dict[str, tuple[str, bytes, int]] = {}
-        """By name: the rows that are not in it yet."""
+        """The rows not yet written to the table, by record name."""
         self._is_there = connection.execute(_IS_THERE).fetchone() is not None
-        """Whether there is a table."""
+        """True if the staging table exists."""
         self._is_stale = self._is_there
-        """Whether what is in it is to be dropped first."""
+        """True if the staging table is outdated and must be dropped before the next write."""
         self._is_given_up = False
         self._is_stuck = False
-        """Whether there was not even room for dropping it."""
+        """True if the disk was too full even to drop the staging table."""
 
     def add(self, offset: int, records: tuple[Record, ...]) -> None:
-        """Records behind the first `offset` ones; with 0, a snapshot begins, and what came before is forgotten."""
+        """Buffer `records`, which start at record number `offset`. Offset 0 starts a new snapshot and discards
+        the old.
+        """
         if offset == 0:
             self._is_given_up = self._is_stuck = False
             self._begin()
@@ -54,16 +56,16 @@ class Staging:
             self._total.add(row[2])
 
     def give_up(self, *, leave: bool) -> None:
-        """There is no room: what came is forgotten, and what comes is not kept, unless another one begins.
+        """Stop staging the current snapshot because the disk is full.
 
-        `leave` the table as it is, if there is one, because dropping it needs room, too.
+        With `leave`, an existing table is not dropped, since that needs space too.
         """
         self._is_given_up, self._is_stuck = True, leave
         self._begin()
 
     @property
     def needs_write(self) -> bool:
-        """Whether the table is not what it should be."""
+        """True if rows are waiting to be written, or a stale table must be dropped."""
         return (bool(self._waiting) or self._is_stale) and not self._is_stuck
 
     def _begin(self) -> None:
@@ -74,7 +76,9 @@ class Staging:
         self._waiting.clear()
 
     def write(self, connection: sqlite3.Connection) -> int:
-        """Bring the table up to date; about how many bytes were written. Raises sqlite3.Error."""
+        """Write the buffered rows to the staging table and return the approximate bytes written. Raises
+        sqlite3.Error.
+        """
         if self._is_stale:
             connection.execute(_FORGET)
         if not self._waiting:
@@ -85,7 +89,10 @@ class Staging:
         return PAGE_BYTES + sum(len(name) + len(content) for name, content, _ in rows)
 
     def replace_records(self, connection: sqlite3.Connection) -> RecordsChecksum:
-        """Behind `write`: they are the records from now on; how many, and their checksum. Raises sqlite3.Error."""
+        """Make the staged rows the `records` table and return their count and checksum. Call `write` first.
+
+        Raises sqlite3.Error.
+        """
         if not self._contents:
             connection.execute("DELETE FROM records")
             return RecordsChecksum()
@@ -94,20 +101,20 @@ class Staging:
         return copy(self._total)
 
     def missing_changes(self, changes: Mapping[str, str | None]) -> dict[str, str | None]:
-        """What has to change in them so that there is nothing but what `changes` say."""
+        """Return the changes needed to turn the staged records into exactly those of `changes`."""
         staged = self._contents
         if changes == staged:
-            return {}  # which is seen at once, and so it mostly is
+            return {}  # fast path for the usual case
         lacking = {name: values for name, values in changes.items() if values is None or staged.get(name) != values}
         return lacking | {name: None for name in staged if name not in changes}
 
     def committed(self) -> None:
-        """What was written is durable."""
+        """Clear the buffer after the transaction of `write` has committed."""
         self._is_there = bool(self._contents)
         self._is_stale = False
         self._waiting.clear()
 
     def records_replaced(self) -> None:
-        """Likewise; and there is no such table any more."""
+        """Reset after the transaction of `replace_records` has committed; the staging table no longer exists."""
         self._is_there = False
         self._begin()

@@ -1,4 +1,4 @@
-"""A log store's storage in a SQLite database: what was synced outlives the process, and the machine's power."""
+"""The Storage port on SQLite. Synced data survives a crash or a power failure."""
 
 from collections.abc import Collection, Iterator
 from dataclasses import replace
@@ -28,17 +28,17 @@ from storage.transactions import Transactions
 
 _IDENTIFY: Final = "UPDATE identity SET replica = ?, members = ?, disk = ?, checksum = ?"
 SNAPSHOT_RETRY_TRANSACTIONS: Final = 64
-"""A snapshot that found no room is tried again after so many transactions: it may take a while to find out."""
+"""Number of transactions before snapshot changes are retried on a full disk, since a failed attempt can be slow."""
 
 
 class SqliteStorage:
-    """Implements the Storage port. What is written waits in memory, and `sync` makes one transaction of it.
+    """The Storage port on SQLite. Writes are buffered in memory, and `sync` commits them in one transaction.
 
-    `commits` and `entries_committed` count what this process committed: how well commits are shared (group commit).
+    `commits` and `entries_committed` count this process's work; their ratio shows the effect of group commit.
     """
 
     def __init__(self, place: OpenDirectory) -> None:
-        """Made by `open`."""
+        """Use `open` to create an instance."""
         self._place: Final = place
         self._connection: Final = place.connection
         self._transactions: Final = Transactions(place)
@@ -54,7 +54,7 @@ class SqliteStorage:
         self._has_staged = False
         self._entries_committed = 0
         self._snapshot_delay = 0
-        """So many transactions will do without the changes of the snapshot."""
+        """Number of transactions left before deferred snapshot changes are retried."""
 
     @classmethod
     def open(
@@ -66,11 +66,10 @@ class SqliteStorage:
         connect: Connect = connect_for_writing,
         version: int = VERSION,
     ) -> Self:
-        """Open what replica `me` keeps under `directory`, or begin anew; `cluster` names all replicas, `me` or not.
+        """Open or create the data of replica `me` under `directory`. `cluster` lists the members, with or without `me`.
 
-        With None, they are those that the directory knows (`members`): they may have been replaced.
-
-        Raises StorageError with one sentence: it is in use, somebody else's, damaged (DamageError) or not to be used.
+        With `cluster=None`, the stored members are used; they may have been replaced since the first start. Raises
+        StorageError if the directory is locked, foreign, corrupt (DamageError) or otherwise unusable.
         """
         members = None if cluster is None else tuple(sorted({me, *cluster}))
         place = open_directory(directory / me, me, members, connect, version)
@@ -82,28 +81,28 @@ class SqliteStorage:
 
     @property
     def members(self) -> tuple[NodeId, ...]:
-        """Who belongs to the cluster, this replica included, in the order of their names."""
+        """The sorted ids of the cluster members, including this replica."""
         return self._identity.members
 
     @property
     def commits(self) -> int:
-        """How many transactions this process committed."""
+        """Number of transactions that this process has committed."""
         return self._transactions.commits
 
     @property
     def entries_committed(self) -> int:
-        """How many entries were in them."""
+        """Number of log entries that this process has made durable."""
         return self._entries_committed
 
     def restored(self, chunk: int = 1000) -> Iterator[RestoredChunk | Restored]:
-        """What is durable, at most `chunk` records or entries a part, verified one by one; raises DamageError.
+        """Yield the durable state, verified, in parts of at most `chunk` records or entries. Raises DamageError.
 
-        Parts of the snapshot, if there is one, then of the log, of which there is at least one; it names the disk.
+        The snapshot's chunks come first, if any, then at least one part of the log, which carries the disk id.
         """
         return load_durable_state(self._stored, self._transactions.durable, self._identity.disk, chunk)
 
     def save_hard_state(self, term: Term, voted_for: NodeId | None) -> None:
-        """Write term and vote; terms never go back, and a vote is never changed within a term (Raft §5.2)."""
+        """Write term and vote. The term never decreases, and a vote never changes within a term (Raft §5.2)."""
         old_term, old_vote = self._hard_state
         if term < old_term or (term == old_term and old_vote not in {None, voted_for}):
             raise AssertionError("hard state only advances")
@@ -111,31 +110,33 @@ class SqliteStorage:
         self._is_dirty = True
 
     def save_disk(self, replica: NodeId, disk: DiskId) -> None:
-        """Write which disk a replica has, once and for all."""
+        """Write the disk id of `replica`, which can never change afterwards."""
         if self._disks.setdefault(replica, disk) != disk:
             raise AssertionError("a replica that was met has one disk")
         self._is_dirty = True
 
     def save_members(self, members: tuple[NodeId, ...]) -> None:
-        """Write who belongs to the cluster."""
+        """Write the ids of the cluster members."""
         self._identity = replace(self._identity, members=tuple(sorted(members)))
         self._is_dirty = True
 
     def append(self, entries: tuple[Entry, ...]) -> None:
-        """Write entries behind the last one."""
+        """Append entries at the end of the log."""
         self._log.append(entries)
         self._transactions.need(version_in(entries))
         self._is_dirty = True
 
     def truncate(self, after: LogIndex) -> None:
-        """Drop every entry behind `after`."""
+        """Delete all entries after index `after`."""
         if after < self._snapshot.index:
             raise AssertionError("what the snapshot includes is never truncated")
         self._log.truncate(after)
         self._is_dirty = True
 
     def save_snapshot(self, last_included: LogIndex, changes: tuple[Change, ...], first: LogIndex) -> None:
-        """Change the snapshot to what it is behind the entry `last_included`; drop the entries before `first`."""
+        """Apply `changes` to the snapshot, which then ends at `last_included`, and discard the entries before
+        `first`.
+        """
         if not self._snapshot.index < last_included <= self._log.last:
             raise AssertionError("snapshots move forward, within the log")
         if not self._log.first <= first <= last_included + 1:
@@ -145,14 +146,14 @@ class SqliteStorage:
         self._is_dirty = True
 
     def stage_records(self, offset: int, records: tuple[Record, ...]) -> None:
-        """Write records of a snapshot that is still coming, beside the one that is there, as far as there is room."""
+        """Stage records of an incoming snapshot in a separate table, if there is enough free space."""
         if not all(name for name, _ in records):
             raise AssertionError("records have names")
         self._staging.add(offset, records)
         self._has_staged = True
 
     def install_snapshot(self, last_included: LogIndex, term: Term, records: tuple[Record, ...]) -> None:
-        """Begin anew with a snapshot whose last entry is of `term`, and an empty log."""
+        """Replace the snapshot with `records`, which end at `last_included` in `term`, and empty the log."""
         if last_included <= self._snapshot.index:
             raise AssertionError("snapshots move forward")
         self._snapshot.install(last_included, term, records)
@@ -162,46 +163,45 @@ class SqliteStorage:
         self._is_dirty = True
 
     def needs_sync(self) -> bool:
-        """Whether anything that was written is not durable yet."""
+        """Return True if any write is not durable yet."""
         return self._is_dirty or self._has_staged
 
     def first_index(self) -> LogIndex:
-        """The index of the first entry that is kept; when there is none, one more than the last index."""
+        """Return the index of the first retained entry, or the last index plus one if the log is empty."""
         return self._log.first
 
     def last_index(self) -> LogIndex:
-        """The index of the last entry, kept or included in the snapshot; 0 when there was none."""
+        """Return the index of the last entry, in the log or covered by the snapshot; 0 if there is none."""
         return self._log.last
 
     def snapshot_index(self) -> LogIndex:
-        """The index of the last entry that the snapshot includes, 0 when there is no snapshot."""
+        """Return the snapshot's last included index, or 0 if there is no snapshot."""
         return self._snapshot.index
 
     def term_at(self, index: LogIndex) -> Term:
-        """The term of an entry that is kept, or that is the last which the snapshot includes; 0 at index 0."""
+        """Return the term of a retained entry or of the snapshot's last included entry. Index 0 has term 0."""
         return self._snapshot.term if index == self._snapshot.index else self._log.term_at(index)
 
     def read(self, first: LogIndex, count_max: int) -> tuple[Entry, ...]:
-        """At most `count_max` entries from `first` on, fewer where they are long.
-
-        Raises StorageError when they cannot be read.
-        """
+        """Return up to `count_max` entries from index `first` on, fewer if they are large. Raises StorageError."""
         return self._log.read(first, count_max)
 
     def read_snapshot(self, offset: int, after: str, count_max: int) -> tuple[Record, ...]:
-        """At most `count_max` records behind the first `offset` ones, of which `after` is the last, by name.
+        """Return up to `count_max` snapshot records in name order, after the first `offset`, whose last is named
+        `after`.
 
-        They are fewer where they are long. Raises StorageError when they cannot be read.
+        Fewer are returned if they are large. Raises StorageError if they cannot be read.
         """
         return self._snapshot.read(offset, after, count_max)
 
     def sync(self) -> None:
-        """Commit all that was written; and then what was written aside, which nothing has to wait for.
+        """Commit all buffered writes, then the staged snapshot records in a second transaction.
 
-        Where changes of the snapshot find no room, they wait, and nothing else does: the log says the same.
-        Raises DiskFullError when there was no room: nothing changed, and all of it waits for the next `sync`. Raises
-        StorageError after any other failure, now and ever after: after a failed fsync nobody knows what is durable, and
-        another that succeeds proves nothing.
+        If only the snapshot changes do not fit on the disk, they are deferred; the log holds the same data.
+
+        Raises DiskFullError if the disk is full: nothing changed, and the next `sync` retries. Any other failure raises
+        StorageError, now and on every later call, because after a failed fsync it is unknown what is durable, even if a
+        later one succeeds.
         """
         transactions = self._transactions
         transactions.check()
@@ -212,11 +212,11 @@ class SqliteStorage:
         self._has_staged = False
 
     def close(self) -> None:
-        """Let others use the directory; what was not synced is gone."""
+        """Close the database and release the directory. Writes that were not synced are lost."""
         self._place.close()
 
     def _commit(self) -> None:
-        """All but what is aside, and but the changes of the snapshot where there is no room for them."""
+        """Commit everything except staged records. If the disk is full, try again without the snapshot changes."""
         if not (self._snapshot_delay and self._snapshot_can_wait):
             try:
                 self._commit_all()
@@ -232,7 +232,7 @@ class SqliteStorage:
 
     @property
     def _snapshot_can_wait(self) -> bool:
-        """Whether it has changed, and the log that is in the database says all that it would."""
+        """True if there are snapshot changes that can be deferred, because the stored log still covers them."""
         return not self._snapshot.is_replaced and self._snapshot.index > self._transactions.durable.snapshot_index
 
     def _commit_all(self) -> None:
@@ -250,7 +250,7 @@ class SqliteStorage:
         self._durable_identity = self._identity
 
     def _write_all_but_snapshot(self) -> tuple[State, int]:
-        """Entries that it lets be dropped are kept."""
+        """Write the log and identity without the snapshot changes, keeping the entries that those would compact."""
         durable = self._transactions.durable
         first, written = self._log.write(self._connection, durable, durable.first_index)
         self._write_identity()
@@ -262,19 +262,19 @@ class SqliteStorage:
         return state, written
 
     def _write(self) -> tuple[State, int]:
-        """All but what is aside."""
+        """Write the log, snapshot and identity. Return the new state row and the approximate bytes written."""
         first, written = self._log.write(self._connection, self._transactions.durable, self._log.first)
         total, written_of_snapshot = self._snapshot.write(self._connection)
         self._write_identity()
         return self._state(first, total), written + written_of_snapshot
 
     def _write_identity(self) -> None:
-        """Others may belong to the cluster than before."""
+        """Update the identity row if the members have changed."""
         if self._identity is not self._durable_identity:
             self._connection.execute(_IDENTIFY, self._identity.row())
 
     def _sync_staging(self) -> None:
-        """Behind all else, and only while much room is left, for promises need some; otherwise it is given up."""
+        """Commit the staged records, or abandon staging if free space is low: votes and entries need the reserve."""
         staging = self._staging
         if staging.needs_write and not has_free_space(self._place.directory):
             staging.give_up(leave=False)
@@ -287,12 +287,12 @@ class SqliteStorage:
                 staging.committed()
 
     def _write_staged(self) -> tuple[State, int]:
-        """Behind all else: nothing but what is aside has changed."""
+        """Write only the staged records, after all other changes are committed."""
         written = self._staging.write(self._connection)
         return replace(self._transactions.durable, transactions=self._transactions.durable.transactions + 1), written
 
     def _state(self, first: LogIndex, total: RecordsChecksum) -> State:
-        """What the row of the table state will say."""
+        """Build the `state` row for the next transaction."""
         term, voted_for = self._hard_state
         return State(
             term=term,

@@ -1,4 +1,4 @@
-"""The terms of the log, in memory: one number for each run of entries of the same term, which are few."""
+"""An in-memory index of the log's terms, with one item per run of entries of the same term."""
 
 from bisect import bisect_right
 from collections.abc import Iterable
@@ -7,10 +7,10 @@ from messages.ids import LogIndex, Term
 
 
 class TermIndex:
-    """Says the term of any entry without reading it; knows where the log ends."""
+    """Looks up the term of any log entry without reading the database, and tracks the last index."""
 
     def __init__(self, runs: Iterable[tuple[int, int]], last: LogIndex) -> None:
-        """`runs`: the index with which each term's entries begin, and the term, in order."""
+        """`runs` are the (first index, term) pairs of the log, in order. `last` is its last index."""
         self._starts: list[int] = []
         self._terms: list[int] = []
         for start, term in runs:
@@ -18,14 +18,14 @@ class TermIndex:
         self.last = last
 
     def append(self, terms: Iterable[Term]) -> None:
-        """Entries of these terms follow the last one."""
+        """Append one entry for each of `terms`."""
         for term in terms:
             if not self._terms or term != self._terms[-1]:
                 self._begin(self.last + 1, term)
             self.last = LogIndex(self.last + 1)
 
     def truncate(self, after: LogIndex) -> None:
-        """Nothing is behind `after` any more."""
+        """Delete the entries after index `after`."""
         if after >= self.last:
             return
         kept = bisect_right(self._starts, after)
@@ -34,13 +34,13 @@ class TermIndex:
         self.last = after
 
     def drop(self, first: LogIndex) -> None:
-        """Nothing before `first` will be asked for any more."""
+        """Forget the runs that end before index `first`, after log compaction."""
         dropped = max(bisect_right(self._starts, first) - 1, 0)
         del self._starts[:dropped]
         del self._terms[:dropped]
 
     def at(self, index: LogIndex) -> Term:
-        """The term of the entry at `index`."""
+        """Return the term of the entry at `index`."""
         if index > self.last:
             raise AssertionError("only entries have terms")
         return Term(self._terms[bisect_right(self._starts, index) - 1])

@@ -1,4 +1,4 @@
-"""Transactions: each is durable when it has returned, or says why not; and what becomes of the storage then."""
+"""Durable SQLite transactions, with checkpointing and the handling of a full or failing disk."""
 
 import sqlite3
 from collections.abc import Callable
@@ -16,19 +16,19 @@ from storage.vacuum import free_pages, shrink_file
 from storage.wal import bytes_in
 
 CHECKPOINT_BYTES: Final = 4_000_000
-"""After about so many in the write-ahead log, its pages are copied to where they belong, and it is begun anew."""
+"""Approximate size in bytes of the write-ahead log at which it is checkpointed and restarted."""
 
 _COMMIT_BYTES: Final = 3 * PAGE_BYTES
-"""What a transaction takes in the write-ahead log, besides its entries: the pages that it touches are written whole."""
+"""Fixed bytes that a transaction adds to the write-ahead log besides its entries, since whole pages are written."""
 
 Write: TypeAlias = Callable[[], tuple[State, int]]
-"""Writes; what the row of the table state says then, and how many bytes the pages have that it touched, at most."""
+"""The body of a transaction. It returns the new `state` row and an upper estimate of the bytes written."""
 
 
 class Transactions:
-    """Commits what is written, one transaction after the other; after a failure, none.
+    """Commits transactions one at a time. After any failure other than a full disk, it refuses all further ones.
 
-    `durable` is what the last one left; `commits` counts those of this process.
+    `durable` is the state row after the last commit, and `commits` counts this process's transactions.
     """
 
     def __init__(self, place: OpenDirectory) -> None:
@@ -39,24 +39,28 @@ class Transactions:
         self._failure: str | None = None
         self._version = version_of(place.connection)
         self._needed = VERSION_OF_CLUSTERS if self._version in VERSIONS_OF_CLUSTERS else self._version
-        """With it, programs that cannot read what is written next will refuse all of it."""
+        """The schema version that the next commit stores, so that programs that cannot read its data refuse the
+        file.
+        """
         self._bytes_since_checkpoint = 0 if place.is_checkpointed else CHECKPOINT_BYTES
 
     def check(self) -> None:
-        """Raise StorageError when one has failed before."""
+        """Raise StorageError if an earlier transaction failed permanently."""
         if self._failure is not None:
             raise StorageError(self._failure)
 
     def need(self, version: int) -> None:
-        """What is written next is of that version, if it is newer than all before."""
+        """Raise the schema version to at least `version` with the next commit."""
         self._needed = max(self._needed, version)
 
     def commit(self, write: Write, *, shrinks: bool = False, removes: bool = True) -> None:
-        """What `write` writes is durable, and counts; if `shrinks`, the file may become a little shorter, too.
+        """Run `write` in a transaction and commit it durably.
 
-        Unless it `removes` anything, no pages become free, and nobody has to count them.
-        Raises DiskFullError when there was no room: nothing changed. Raises StorageError after any other failure, which
-        is the last one: after a failed fsync nobody knows what is durable, and another that succeeds proves nothing.
+        With `shrinks`, some free pages are also returned to the file system. Pass `removes=False` if `write` deletes
+        nothing, which skips counting freed pages.
+
+        Raises DiskFullError if the disk is full; nothing changed then. Any other failure raises StorageError and is
+        permanent, because after a failed fsync it is unknown what is durable, even if a later one succeeds.
         """
         try:
             self.durable = self._committed(write, shrinks=shrinks, removes=removes)
@@ -69,14 +73,14 @@ class Transactions:
         self._checkpoint_if_due()
 
     def _committed(self, write: Write, *, shrinks: bool, removes: bool) -> State:
-        """Everything in one transaction; what is durable then."""
+        """Run `write` and update the `state` row in one transaction. Return the new durable state."""
         execute = self._connection.execute
         execute("BEGIN IMMEDIATE")
         if self._version < self._needed:
             execute(f"PRAGMA user_version = {self._needed}")
         free = free_pages(self._connection) if removes else 0
         state, written = write()
-        pages = max(free_pages(self._connection) - free, 0) if removes else 0  # they are written, too
+        pages = max(free_pages(self._connection) - free, 0) if removes else 0  # freed pages are written too
         if shrinks:
             pages += shrink_file(self._connection)
         execute(
@@ -90,7 +94,7 @@ class Transactions:
         return state
 
     def _give_up(self, error: sqlite3.Error) -> NoReturn:
-        """For now, when the disk is full; otherwise for good."""
+        """Roll back and raise DiskFullError if the disk is full. Otherwise fail permanently."""
         if not self._place.disk_full.is_disk_full(error):
             self._fail(error)
         try:
@@ -106,17 +110,17 @@ class Transactions:
         raise StorageError(self._failure) from error
 
     def _refuse(self, damage: DamageError) -> NoReturn:
-        """Nothing is built on what is not as it was written."""
+        """Roll back and fail permanently, so that nothing is written on top of corrupt data."""
         self._failure = str(damage)
         with suppress(sqlite3.Error):
             self._connection.rollback()
         raise damage
 
     def _checkpoint_if_due(self) -> None:
-        """While the disk is full, it is tried again behind each commit: that does not depend on it."""
+        """Checkpoint if the write-ahead log is large. On a full disk the commit stands, and the next one retries."""
         if self._bytes_since_checkpoint < CHECKPOINT_BYTES:
             return
-        with suppress(OSError):  # neighbours share pages, so it is mostly shorter than was reckoned
+        with suppress(OSError):  # adjacent rows share pages, so the estimate is usually too high
             self._bytes_since_checkpoint = bytes_in(self._place.directory / WAL)
         if self._bytes_since_checkpoint < CHECKPOINT_BYTES:
             return

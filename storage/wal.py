@@ -1,23 +1,22 @@
-"""SQLite's write-ahead log, looked at before SQLite opens it (https://www.sqlite.org/fileformat2.html#walformat).
+"""Verification of SQLite's write-ahead log (WAL) before SQLite opens it.
 
-SQLite cuts the log at the first frame whose checksum is wrong, without a word, and with all that follows. At the end
-that is right: a power failure tore a transaction that nobody was told of. In the middle it would lose what was
-acknowledged.
+SQLite silently truncates the WAL at the first frame with a bad checksum. At the end of the WAL that is correct: a power
+failure tore a transaction that was never acknowledged. In the middle it would lose acknowledged data.
 
-A writer begins a transaction only when the one before is durable (`synchronous=FULL`), and this one writes no frame
-before it commits (`cache_spill=OFF`), so each page once. Hence, where a frame is invalid, all other frames of this
-generation of the log that follow must be of one transaction: none may be behind a commit frame, no page may come twice
-(each of our transactions writes the page with the state row). Frames of earlier generations, which have other salts,
-are just old.
+`fault_in` tells the two cases apart. A transaction begins only after the previous one is durable (`synchronous=FULL`),
+and writes no frame before it commits (`cache_spill=OFF`), so it writes each page once. After a torn frame, all further
+frames of this WAL generation must therefore belong to one transaction: none may follow a commit frame, and no page may
+occur twice (every transaction writes the page of the state row). Frames with other salts are left over from earlier
+generations.
 
-One thing that is refused is no damage: a transaction that found the disk full half way leaves frames, and a power
-failure tears a shorter one that took its place. Nothing tells the two apart.
+There is one false positive, which cannot be told from corruption: a transaction hits a full disk half way and leaves
+frames, and a power failure then tears the shorter one that replaced it.
 
-Whether SQLite sees the write-ahead log to its end: quickly, for it may be long behind somebody who reads.
+`is_fully_visible` is the fast path for a long WAL. SQLite verifies the checksums a hundred times faster, but does not
+report where it stopped. Every transaction updates the counter in the state row, so if the WAL's last transaction holds
+the row that SQLite returns, nothing was truncated.
 
-SQLite has looked at each checksum already, in a hundredth of the time that we would take. What it does not say is where
-it stopped. But each of our transactions writes the row of the table state, which says how many there were: where the
-last one that the log has holds the row that SQLite shows, nothing was cut off.
+The format is described at https://www.sqlite.org/fileformat2.html#walformat.
 """
 
 import os
@@ -38,12 +37,24 @@ _PAGE_BYTES_MIN: Final = 512
 _PAGE_BYTES_MAX: Final = 65_536
 _WORD: Final = 0xFFFFFFFF
 
+_INTEGER_BYTES: Final = (1, 2, 3, 4, 6, 8)
+"""The integer sizes of SQLite's record format, in bytes. SQLite uses the smallest that fits.
+
+See https://www.sqlite.org/fileformat2.html#record_format.
+"""
+
+_LEAF: Final = b"\x0d"
+_ONE_ROW: Final = b"\x00\x01"
+_MORE: Final = 0x80
+"""The continuation bit of a varint byte. The other seven bits hold data."""
+
+
 _Checksum: TypeAlias = tuple[int, int]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Header:
-    """What the log's first 32 bytes say; `order` is the byte order of words, as checksums take them."""
+    """The parsed 32-byte WAL header. `order` is the byte order in which checksums read words."""
 
     page_bytes: int
     salts: tuple[int, int]
@@ -53,34 +64,31 @@ class _Header:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Frame:
-    """One page of one transaction; `commits` in the last of them."""
+    """A WAL frame: one page of one transaction. `commits` is True for the transaction's last frame."""
 
     page: int
     commits: bool
     salts: tuple[int, int]
     checksum: _Checksum
     summed: bytes
-    """What its checksum is over, besides all that comes before."""
+    """The bytes of this frame that the cumulative checksum covers."""
 
 
 def fault_in(path: Path) -> str | None:
-    """What SQLite would lose without a word if it opened this log; None when nothing, or when there is no log.
+    """Describe the corruption that would make SQLite silently drop committed transactions from the WAL at `path`.
 
-    Raises OSError when it cannot be read.
+    Return None if there is none or the file does not exist. Raises OSError if it cannot be read.
     """
     try:
         with path.open("rb") as file:
-            # What is there now: one that writes meanwhile may write faster than we read.
+            # Stop at the current size: a concurrent writer may append faster than this reads.
             return _fault(file, os.fstat(file.fileno()).st_size)
     except FileNotFoundError:
         return None
 
 
 def bytes_in(path: Path) -> int:
-    """How long this generation of the log is, whose frames come first; the file may hold later ones of earlier ones.
-
-    Raises OSError when it cannot be read.
-    """
+    """Return the size in bytes of the WAL's current generation, without old frames left after it. Raises OSError."""
     with path.open("rb", buffering=0) as file:
         header = _header(file.read(HEADER.size))
         if header is None:
@@ -88,7 +96,7 @@ def bytes_in(path: Path) -> int:
         size = FRAME.size + header.page_bytes
 
         def is_old(number: int) -> bool:
-            """Whether a frame was written before the log was begun anew, or never."""
+            """Return True if frame `number` is from an earlier WAL generation, or does not exist."""
             data = os.pread(file.fileno(), FRAME.size, HEADER.size + number * size)
             return len(data) < FRAME.size or FRAME.unpack(data)[2:4] != header.salts
 
@@ -99,7 +107,7 @@ def _fault(file: BinaryIO, size: int) -> str | None:
     start = file.read(HEADER.size)
     header = _header(start)
     if header is None:
-        # It was durable before the first frame was written.
+        # The header is durable before the first frame is written, so it cannot be torn here.
         return "the header of the write-ahead log is not as it was written" if size > HEADER.size else None
     frames = _frames(file, header, (size - HEADER.size) // (FRAME.size + header.page_bytes))
     checksum = header.checksum
@@ -115,9 +123,9 @@ def _fault(file: BinaryIO, size: int) -> str | None:
 
 
 def _loss(frames: Iterable[_Frame], header: _Header, number: int, pages: set[int]) -> str | None:
-    """Whether frame `number`, the first of these and invalid, is of another transaction than the last.
+    """Return a fault if the invalid frame `number`, the first of `frames`, is not in the last transaction.
 
-    `pages` are those of its transaction that come before it.
+    `pages` are the pages that its transaction wrote before it.
     """
     fault = f"frame {number} of the write-ahead log is not as it was written, and another transaction follows"
     has_ended = False
@@ -131,7 +139,7 @@ def _loss(frames: Iterable[_Frame], header: _Header, number: int, pages: set[int
 
 
 def _header(data: bytes) -> _Header | None:
-    """None where SQLite takes the whole log for empty."""
+    """Parse the WAL header. Return None if it is invalid, in which case SQLite treats the WAL as empty."""
     if len(data) < HEADER.size:
         return None
     magic, version, page_bytes, _, *rest = HEADER.unpack(data)
@@ -145,7 +153,7 @@ def _header(data: bytes) -> _Header | None:
 
 
 def _frames(file: BinaryIO, header: _Header, count: int) -> Iterator[_Frame]:
-    """So many whole frames; SQLite ignores what is left of one at the end."""
+    """Yield up to `count` complete frames. Like SQLite, ignore a partial frame at the end."""
     for _ in range(count):
         data = file.read(FRAME.size + header.page_bytes)
         if len(data) < FRAME.size + header.page_bytes:
@@ -161,18 +169,18 @@ def _frames(file: BinaryIO, header: _Header, count: int) -> Iterator[_Frame]:
 
 
 def _is_of(frame: _Frame, header: _Header) -> bool:
-    """Whether a frame, damaged or not, was written since the log began anew: the first salt counts how often it did."""
+    """Return True if a frame, even a corrupt one, is of the current WAL generation: one of its two salts matches."""
     return any(ours == now for ours, now in zip(frame.salts, header.salts, strict=True))
 
 
 def _follows(frame: _Frame, header: _Header, before: _Checksum) -> bool:
-    """Whether SQLite takes this frame for one that was written behind that of checksum `before`."""
+    """Return True if SQLite accepts `frame` as the successor of the frame with the checksum `before`."""
     is_ours = frame.salts == header.salts and frame.page > 0
     return is_ours and _summed(frame.summed, header.order, before) == frame.checksum
 
 
 def _summed(data: bytes, order: str, before: _Checksum) -> _Checksum:
-    """SQLite's checksum over `data` and everything before it."""
+    """Return SQLite's cumulative WAL checksum of `data`, continuing from `before`."""
     first, second = before
     words = iter(struct.unpack(f"{order}{len(data) // 4}I", data))
     for even, odd in zip(words, words, strict=True):
@@ -181,19 +189,10 @@ def _summed(data: bytes, order: str, before: _Checksum) -> _Checksum:
     return first, second
 
 
-_INTEGER_BYTES: Final = (1, 2, 3, 4, 6, 8)
-"""As SQLite writes one: in the first of these that holds it (https://www.sqlite.org/fileformat2.html#record_format)."""
-
-_LEAF: Final = b"\x0d"
-_ONE_ROW: Final = b"\x00\x01"
-_MORE: Final = 0x80
-"""In a length: seven bits of each byte count, and the eighth says that another follows."""
-
-
 def is_fully_visible(connection: sqlite3.Connection, path: Path) -> bool:
-    """Whether nothing is behind what `connection`, which has begun a transaction, sees of the log at `path`.
+    """Return True if `connection`, in an open transaction, sees the last transaction in the WAL at `path`.
 
-    When it says no, that may have other reasons. Raises sqlite3.Error, or OSError when the log cannot be read.
+    False does not prove corruption. Raises sqlite3.Error, or OSError if the WAL cannot be read.
     """
     table: tuple[int] | None = connection.execute("SELECT rootpage FROM sqlite_master WHERE name = 'state'").fetchone()
     row: tuple[object, object] | None = connection.execute("SELECT disks, checksum FROM state").fetchone()
@@ -209,18 +208,18 @@ def _integer(value: int) -> bytes:
 
 
 def _row_in(page: bytes) -> bytes:
-    """The only row of a table of one page, beside which earlier ones may have left something; empty for any other."""
+    """Return the payload of the only row on a table leaf page, without leftover bytes. Empty for any other page."""
     if page[:1] != _LEAF or page[3:5] != _ONE_ROW:
         return b""
     start = int.from_bytes(page[8:10], "big")
     length, after = page[start], start + 1
     if length >= _MORE:
         length, after = (length - _MORE) * _MORE + page[after], after + 1
-    return page[after + 1 : after + 1 + length]  # behind the number of the row, which is 1
+    return page[after + 1 : after + 1 + length]  # skip the rowid, which is 1
 
 
 def _last_written(log: int, page: int) -> bytes:
-    """What the last transaction since the log was begun anew wrote to a page; nothing when there is none."""
+    """Return the content of `page` as written by the WAL's last committed transaction, or empty if there is none."""
     header = os.pread(log, HEADER.size, 0)
     if len(header) < HEADER.size:
         return b""

@@ -1,7 +1,7 @@
-"""Where SQLite keeps its index of the write-ahead log: in a file that processes share, or in this one's own memory.
+"""The choice of where SQLite keeps its WAL index: in a shared file, or in this process's memory.
 
-The file is mapped into memory. On a file system that writes each page to a new place, a full disk has none for a page
-of the index, and the kernel ends the process for it (SIGBUS). Where there is no room at all, the file cannot be made.
+The shared file is memory-mapped. On a copy-on-write file system, a write to it on a full disk kills the process with
+SIGBUS. On a disk that is already full, the file cannot be created.
 """
 
 import ctypes
@@ -16,18 +16,18 @@ _BTRFS: Final = 0x9123683E
 _BCACHEFS: Final = 0xCA451A4E
 _NILFS: Final = 0x3434
 _COPY_ON_WRITE: Final = frozenset({_BTRFS, _BCACHEFS, _NILFS})
-"""As Linux names them (`linux/magic.h`)."""
+"""The magic numbers of copy-on-write file systems, from `linux/magic.h`."""
 
 _STATFS_BYTES_MAX: Final = 1024
 
 
 def can_share_index(directory: Path) -> bool:
-    """Whether the index may be in a shared file; if not, whoever writes keeps all others out. Raises OSError."""
+    """Return True if a shared WAL index is safe. Otherwise the writer must lock exclusively. Raises OSError."""
     return not _copies_on_write(directory) and not is_out_of_space(directory)
 
 
 def _copies_on_write(directory: Path) -> bool:
-    """Python's own `statvfs` does not say of which type a file system is."""
+    """Return True on a copy-on-write file system. This calls `statfs`, because `os.statvfs` omits the type."""
     if sys.platform != "linux":
         return False
     result = ctypes.create_string_buffer(_STATFS_BYTES_MAX)

@@ -1,4 +1,4 @@
-"""How many transactions were acknowledged, kept beside the database: so that a log that lost its end is noticed."""
+"""The count of acknowledged transactions, kept in a file next to the database to detect a lost end of the log."""
 
 import contextlib
 import os
@@ -15,34 +15,36 @@ _ATTEMPTS_MAX: Final = 10
 
 
 class Watermark:
-    """Writes the number into its file each time, but never waits until it is durable.
+    """Writes the transaction count to its file after each commit, without fsync.
 
-    It is written when the transaction is durable. So what survives a power failure may be too low and is never too
-    high: fewer transactions than it says mean that some were lost.
+    The count is written after the transaction is durable, so after a power failure it may be too low but never too
+    high. A database with fewer transactions has lost data.
     """
 
     def __init__(self, directory: Path) -> None:
         self._descriptor: Final = os.open(directory / ACKNOWLEDGED, os.O_RDWR | os.O_CREAT, PRIVATE_FILE)
 
     def write(self, transactions: int) -> None:
-        """Note that so many were acknowledged; where the disk refuses, the number before stays true."""
+        """Record the number of acknowledged transactions. Errors are ignored: the previous count is still a lower
+        bound.
+        """
         count = f"{transactions:020d}".encode()
         with contextlib.suppress(OSError):
             os.pwrite(self._descriptor, b"%b %08x\n" % (count, zlib.crc32(count)), 0)
 
     def sync(self) -> None:
-        """Wait until it is durable; raises OSError."""
+        """Flush the watermark file to disk. Raises OSError."""
         os.fsync(self._descriptor)
 
     def close(self) -> None:
-        """Nothing is written any more."""
+        """Close the watermark file without syncing it."""
         os.close(self._descriptor)
 
 
 def acknowledged(directory: Path) -> int | None:
-    """At least so many transactions were acknowledged; None when the file does not say: it is there from the beginning.
+    """Return a lower bound on the acknowledged transactions, or None if the watermark file is missing or corrupt.
 
-    Who reads while it is being written may see half of it, and looks again.
+    The file exists from the directory's creation. A read that races with a write may be torn, and is retried.
     """
     for _ in range(_ATTEMPTS_MAX):
         try:
@@ -56,7 +58,7 @@ def acknowledged(directory: Path) -> int | None:
 
 
 def create_watermark(directory: Path) -> None:
-    """Note, durably, that no transaction was acknowledged; raises OSError."""
+    """Create the watermark file durably, with a count of zero. Raises OSError."""
     watermark = Watermark(directory)
     watermark.write(0)
     watermark.sync()

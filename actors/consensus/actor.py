@@ -1,4 +1,4 @@
-"""Consensus, the actor: hands each message to the part that it concerns, and ties the parts together."""
+"""The Consensus actor, which creates the Raft components and dispatches each message to one of them."""
 
 from collections.abc import Mapping
 from typing import Final, assert_never
@@ -66,10 +66,11 @@ from messages.wire import (
 
 
 class Consensus(Actor):
-    """The brain: decides who leads, what is committed and what clients are answered; every other actor is a hand.
+    """The Raft server: elects the leader, commits entries and decides the replies to clients.
 
-    A message's term is handled first, in one place (`_is_current`, Raft §5.1), then its content, by `Election`,
-    `Following` or `Leading`. `Requests` knows what clients wait for. All of them share a `Core`.
+    Other actors only do I/O and timing for it. A message's term is checked first, in one place (`Terms.is_current`,
+    Raft §5.1). Its content then goes to `Election`, `Following` or `Leading`. `Requests` tracks pending client
+    requests. All components share one `Core`.
     """
 
     def __init__(
@@ -90,9 +91,9 @@ class Consensus(Actor):
         store: Address[ToStore] | None = None,
         superior: Address[ForSuperior] | None = None,
     ) -> None:
-        """`peers` are the others at first; `replicators` has one for whoever belongs to the cluster later, too.
+        """`peers` are the initial peers. `replicators` must also provide a replicator for each member added later.
 
-        `superior` is whoever says `HandOver`, or wants other members, and waits for what comes of it.
+        `superior` is the supervisor that requests leadership transfers and membership changes and receives the results.
         """
         super().__init__()
         self._core: Final = Core(
@@ -125,7 +126,7 @@ class Consensus(Actor):
         )
 
     def on_receive(self, message: ConsensusMessage) -> None:
-        """Decide."""
+        """Dispatch a message to the component that handles it."""
         match message:
             case Inbound():
                 self._inbound(message)
@@ -161,9 +162,10 @@ class Consensus(Actor):
         self._membership.restore()
 
     def _start(self, message: Start) -> None:
-        """Say hello, wait for slow siblings, and vote for nobody before a lease of before the start can be over.
+        """Send Hello and start the election timer. Startup counts as leader contact, so the replica grants no vote
+        while a lease from before the restart may still hold.
 
-        Siblings are waited for when a cluster is started, not when one goes on that has had elections before.
+        The first timeout is extended for slow-starting peers, but only in a new cluster (term 0).
         """
         core = self._core
         core.now = core.heard_at = message.at
@@ -176,7 +178,7 @@ class Consensus(Actor):
     # --- the network -------------------------------------------------------------------------------------------
 
     def _inbound(self, message: Inbound) -> None:
-        """Replicas first, then clients, then what follows from both."""
+        """Handle a batch from the network: peer messages first, then client requests, then commits and replies."""
         self._core.note_time(message.at)
         for peer_message in message.peers:
             self._from_peer(peer_message)
@@ -209,7 +211,7 @@ class Consensus(Actor):
                 pass
 
     def _in_term(self, message: TermMessage) -> None:
-        """Do what a message of the current term asks for."""
+        """Dispatch a peer message of the current term."""
         match message:
             case AppendEntries():
                 self._append_entries(message)
@@ -231,7 +233,7 @@ class Consensus(Actor):
                 assert_never(message)
 
     def _pre_vote_reply(self, message: PreVoteReply) -> None:
-        """A voter that is ahead shows its own term, which is entered; others are counted (thesis §9.6)."""
+        """Adopt the voter's term if it is newer; otherwise count the pre-vote (thesis §9.6)."""
         if message.term > self._core.term:
             self._terms.enter(message.term, message)
         else:
@@ -239,14 +241,16 @@ class Consensus(Actor):
             self._requests.redirect_by_hearsay(message.leader)
 
     def _introduced(self, message: Introduced) -> None:
-        """Once it may vote, it campaigns when the others have had time to be introduced, too."""
+        """Count a reply to Introduce. Once allowed to vote, campaign after a short delay that lets peers finish too."""
         if self._disk_identity.answered(message) and self._core.leader is None:
             self._core.restart_election_timer_short()
 
     # --- following ---------------------------------------------------------------------------------------------
 
     def _append_entries(self, message: AppendEntries) -> None:
-        """Follow the leader of this term, and take what it sends (Raft §5.2, §5.3)."""
+        """Handle AppendEntries: recognize the leader, append its entries, advance the commit index (Raft §5.2,
+        §5.3).
+        """
         if not self._follow(message):
             return
         committable = self._following.append(message)
@@ -255,7 +259,9 @@ class Consensus(Actor):
             self._commit(committable)
 
     def _follow(self, message: AppendEntries | InstallSnapshot) -> bool:
-        """Who sends entries in this term leads it (Raft §5.2); whether nobody else does."""
+        """Recognize the sender as leader of this term (Raft §5.2). Return False if the term already has another
+        leader.
+        """
         core = self._core
         if core.leader not in {None, message.src}:
             core.audit.warning("message.impossible", type=message.type, peer=message.src, reason="another one leads")
@@ -269,7 +275,7 @@ class Consensus(Actor):
         return True
 
     def _install_snapshot(self, message: InstallSnapshot) -> None:
-        """Follow the leader of this term, and take its snapshot, or what it says about commits (Raft §7)."""
+        """Handle InstallSnapshot: store the chunk, or only advance the commit index if the log covers it (Raft §7)."""
         if not self._follow(message):
             return
         before = self._core.log.commit_index
@@ -281,9 +287,9 @@ class Consensus(Actor):
             self._commit(committed)
 
     def _commit(self, index: LogIndex) -> None:
-        """Everything up to `index` is committed: apply it, and let those know who wait for it (Raft §5.3).
+        """Advance the commit index to `index`, apply the entries and reply to waiting clients (Raft §5.3).
 
-        They do not wait for the record of it, which comes last.
+        The audit event is written last, so that it does not delay the replies.
         """
         core = self._core
         if index <= core.log.commit_index:
@@ -313,7 +319,7 @@ class Consensus(Actor):
             self._leading.part_taken(message)
 
     def _commit_and_serve(self) -> None:
-        """What follows from all that has been heard: commits, then reads and new requests, or redirections."""
+        """Act on the state after a message: a leader commits, then serves reads and writes; a follower redirects."""
         if self._core.role is Role.LEADER:
             self._commit(self._leading.committable())
             self._transfer.go_on()
@@ -327,14 +333,14 @@ class Consensus(Actor):
         self._serving.tell()
 
     def _redirect(self) -> None:
-        """Send clients to the leader once it has been heard since they came: one that is dead would never answer."""
+        """Redirect held requests only after fresh contact with the leader, so that no client is sent to a dead one."""
         if self._core.heard_at == self._core.now:
             self._requests.redirect_held()
         elif self._requests.has_held():
             self._following.check_leader()
 
     def _replicator_event(self, message: HeartbeatDue | AnswerOverdue) -> None:
-        """One whose peer has left the cluster meanwhile says nothing that matters."""
+        """Handle a replicator's heartbeat or retransmission timeout. Ignore it if the peer has left the cluster."""
         self._core.note_time(message.at)
         if isinstance(message, HeartbeatDue):
             self._core.try_disk_again()
@@ -348,7 +354,7 @@ class Consensus(Actor):
             self._commit_and_serve()
 
     def _supervisor_request(self, message: ReplaceMembers | HandOver) -> None:
-        """A majority of new members may have voted already, or may have what is to be committed."""
+        """Start a leadership transfer or replace the members. A new majority may at once win an election or commit."""
         self._core.note_time(message.at)
         if isinstance(message, HandOver):
             self._transfer.begin(None if message.to is UNSET else message.to)
@@ -380,7 +386,7 @@ class Consensus(Actor):
             self._appended(message)
 
     def _hard_state_saved(self, message: HardStateSaved) -> None:
-        """A candidate waits for this, and a leader learns how much of its log is durable."""
+        """Handle a durable term and vote: a candidate may now request votes, and a leader learns its durable index."""
         self._core.hard_state_saved(message)
         if message.term == self._core.term:
             self._core.log.store_reports(message.last_log_index, message.last_log_term)
@@ -389,7 +395,7 @@ class Consensus(Actor):
         self._commit_and_serve()
 
     def _appended(self, message: Appended) -> None:
-        """A leader counts its own log as far as it is durable (thesis §10.2.1); a report of an older term is void."""
+        """Advance the durable index, which is the leader's own match index (thesis §10.2.1). Ignore older terms."""
         self._core.report_came()
         if message.term != self._core.term:
             self._core.audit.info("report.outdated", term=message.term, last=message.last_log_index)

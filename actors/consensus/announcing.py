@@ -1,4 +1,4 @@
-"""What a leader says of its log, to followers and to their replicators."""
+"""Constructors for the messages that a leader sends to its followers and to their replicators."""
 
 from actors.consensus.core import Core
 from messages.entry import Entry
@@ -8,7 +8,7 @@ from messages.wire import AppendEntries
 
 
 def lead(core: Core) -> Lead:
-    """This replica leads, and its log ends so."""
+    """Build the message that starts a replicator for this term, at the end of the leader's log."""
     return Lead(
         term=core.term,
         last_log_index=core.log.last_index,
@@ -19,13 +19,13 @@ def lead(core: Core) -> Lead:
 
 
 def heartbeat(core: Core, *, quiet: bool = False) -> Heartbeat:
-    """Let a follower hear of this leader now; `quiet` where no majority needs its answer."""
+    """Build the message that makes a replicator send a heartbeat now. With `quiet`, the follower does not reply."""
     log = core.log
     return Heartbeat(last_log_index=log.last_index, commit_index=log.commit_index, at=core.now, quiet=quiet)
 
 
 def append_entries(core: Core, peer: NodeId, entries: tuple[Entry, ...]) -> AppendEntries:
-    """New entries for a follower that has all before."""
+    """Build an AppendEntries with new entries for a follower that has the leader's whole log before them."""
     return AppendEntries(
         src=core.me,
         dst=peer,

@@ -1,4 +1,4 @@
-"""What a change makes of a configuration, if it can be made: one member at a time (thesis §4.1)."""
+"""Pure functions that apply a single-server membership change to a configuration (thesis §4.1)."""
 
 from dataclasses import replace
 from typing import Final, assert_never
@@ -17,15 +17,17 @@ from messages.members import (
 )
 
 MEMBERS_MAX: Final = 50
-"""Each costs the leader a copy of all that is written."""
+"""Maximum number of members. The leader sends every write to each of them."""
 
 
 class RefusedError(Exception):
-    """A change that cannot be made, whenever it is asked for; says why, in the middle of a sentence."""
+    """A membership change is invalid, and retrying will not help. The message is a lower-case clause with the
+    reason.
+    """
 
 
 def changed(configuration: Configuration, change: ChangeMembers) -> Configuration:
-    """What it is to be; the same object where there is nothing to change. Raises RefusedError."""
+    """Return the configuration after `change`, or the same object if nothing changes. Raises RefusedError."""
     match change:
         case Join():
             return _joined(configuration, change)
@@ -40,7 +42,7 @@ def changed(configuration: Configuration, change: ChangeMembers) -> Configuratio
 
 
 def member(configuration: Configuration, node: NodeId) -> Member | None:
-    """One of them, by its name."""
+    """Return the member with the id `node`, or None."""
     return next((each for each in configuration.members if each.node == node), None)
 
 
@@ -77,14 +79,14 @@ def _promoted(configuration: Configuration, node: NodeId) -> Configuration:
 
 
 def voting(configuration: Configuration, node: NodeId) -> Configuration:
-    """A newcomer has kept up, and votes from now on."""
+    """Return the configuration in which `node`, a new member that has caught up, is a voter."""
     known = member(configuration, node)
     assert known is not None, "who keeps up is a member"
     return _with(configuration, replace(known, standing="voter"))
 
 
 def removed(configuration: Configuration, node: NodeId) -> Configuration:
-    """One is gone, and nobody is there to replace it any more. Raises RefusedError."""
+    """Return the configuration without `node` and without any pending replacement of it. Raises RefusedError."""
     known = _known(configuration, node)
     if known is None:
         return configuration
@@ -110,7 +112,7 @@ def _moved(configuration: Configuration, change: Move) -> Configuration:
 
 
 def _known(configuration: Configuration, node: NodeId) -> Member | None:
-    """None where there was one of that name. Raises RefusedError."""
+    """Return the member `node`, or None if it was removed. Raises RefusedError if the id was never assigned."""
     known = member(configuration, node)
     if known is None and not (len(node) == len(NOBODY) and node < f"{configuration.next:04X}"):
         raise RefusedError(f"there is no node {node}")

@@ -1,4 +1,4 @@
-"""What all parts of Consensus share: who this replica is, what it believes, and its ways to act."""
+"""The server state (Raft Figure 2) and the ports that all components of the Consensus actor share."""
 
 import math
 from typing import Final, TypeAlias
@@ -33,13 +33,13 @@ from messages.versions import FIRST
 ToLogStore: TypeAlias = (
     SaveHardState | SaveDisk | SaveMembers | Append | Acknowledge | Truncate | StoreChunk | DropChunks | Flush
 )
-"""What Consensus tells the log store."""
+"""The messages that Consensus sends to the log store."""
 
 
 class Core:
-    """Owns role, term, vote, the believed leader and the log; decides nothing.
+    """Holds the role, current term, vote, known leader and log. It makes no protocol decisions.
 
-    `now` is the latest instant that any message has told; there is no other clock here.
+    `now` is the latest timestamp of any message received; Consensus has no other clock.
     """
 
     def __init__(
@@ -57,9 +57,9 @@ class Core:
     ) -> None:
         self.me: Final = me
         self.members = Members(me, peers)
-        """Who belongs to the cluster; nobody else keeps a list, only what is known of each."""
+        """The current cluster members. This is the only member list; other components keep only per-peer state."""
         self.configuration: Configuration | None = None
-        """What `members` is from; None where that is no business of the log."""
+        """The configuration that `members` derives from. None if membership is not stored in the log."""
         self.settings: Final = settings
         self.audit: Final = audit
         self.datagrams: Final = datagrams
@@ -75,25 +75,25 @@ class Core:
         self.voted_for: NodeId | None = None
         self.leader: NodeId | None = None
         self.disk = ""
-        """Where this replica keeps what it promises; empty where nothing outlives it."""
+        """This replica's disk id. Empty for volatile storage."""
         self.is_introduced = True
-        """Whether this replica may vote, and be voted for: see `acquaintances`."""
+        """True if this replica may vote and campaign; see `disk_identity`."""
         self.heard_at = Instant(0.0)
-        """When a valid leader was last heard of; the start counts too, for what was heard before it is forgotten."""
+        """Time of the last contact with a valid leader. Startup counts too, because earlier contact is forgotten."""
         self.timer_epoch = 0
         self.timer_since = Instant(0.0)
-        """From when on the election timer counts."""
+        """The time from which the current election timeout is measured."""
         self._election_timer: Final = election_timer
         self._durable: tuple[Term, NodeId | None] = (Term(0), None)
         self._owed = 0
         self._owed_since: Instant | None = Instant(0.0)
-        """Start of the wait for the next disk report; None until a message tells the current time."""
+        """Start of the wait for the next disk report; None until a message carries the current time."""
         self._is_now_current = True
         self._busy_until = Instant(0.0)
-        """The disk may need so long for what is large."""
+        """The time until which a large write may keep the disk busy without counting as a stall."""
 
     def note_time(self, at: Instant) -> None:
-        """Messages from several threads may overtake one another; time does not go back for that."""
+        """Advance `now` to `at`. Time never goes back, although messages from different threads may be reordered."""
         self.now = max(self.now, at)
         self._is_now_current = True
         if self._owed_since is None:
@@ -111,34 +111,33 @@ class Core:
 
     @property
     def peers(self) -> tuple[NodeId, ...]:
-        """The other members."""
+        """The ids of the other cluster members, learners included."""
         return self.members.peers
 
     @property
     def leader_or_nobody(self) -> NodeId:
-        """The believed leader, as messages name it."""
+        """The id of the known leader, or `NOBODY`, for the `leader` field of messages."""
         return NOBODY if self.leader is None else self.leader
 
     @property
     def has_live_leader(self) -> bool:
-        """Whether a leader may hold a lease that counts on this replica's refusing to vote (Raft §6, thesis §6.4.1)."""
+        """True if a leader may hold a lease that relies on this replica refusing votes (Raft §6, thesis §6.4.1)."""
         deadline = self.heard_at + self.settings.election_timeout_min_ms / 1000
         return self.role is Role.LEADER or self.now < deadline
 
     @property
     def hard_state_is_durable(self) -> bool:
-        """Whether term and vote would survive a crash: nobody is asked for a vote before (Raft Figure 2)."""
+        """True if the current term and vote are on disk. A candidate requests no votes until then (Raft Figure 2)."""
         return self._durable == (self.term, self.voted_for)
 
     def restore(self, message: Restored) -> None:
-        """Be bound by what an earlier process of this replica has promised; beyond the snapshot nothing of it is known
-        to be committed."""
+        """Load term, vote and log entries at startup. Entries after the snapshot are not known to be committed."""
         self.term, self.voted_for = self._durable = (message.term, message.voted_for)
         self.log.restore(message.first, message.entries)
         self.audit.info("state.restored", term=self.term, voted_for=self.voted_for, last=self.log.last_index)
 
     def begin_term(self, term: Term, *, voted_for: NodeId | None) -> None:
-        """Enter a newer term, in which nobody leads yet (Raft §5.1)."""
+        """Advance to a newer term, whose leader is not known yet, and persist term and vote (Raft §5.1)."""
         if term <= self.term:
             raise AssertionError("terms only grow")
         self.audit.info("term.advanced", term=term, previous=self.term)
@@ -147,7 +146,7 @@ class Core:
         self._vote(voted_for)
 
     def vote_for(self, candidate: NodeId) -> None:
-        """Give this term's only vote (Raft §5.2)."""
+        """Cast and persist this term's only vote (Raft §5.2)."""
         if self.voted_for is not None:
             raise AssertionError("one vote per term")
         self._vote(candidate)
@@ -158,16 +157,16 @@ class Core:
         self.expect_report()
 
     def hard_state_saved(self, message: HardStateSaved) -> None:
-        """Take note of what is durable."""
+        """Record the term and vote that the log store has made durable."""
         self._durable = (message.term, message.voted_for)
         self.report_came()
 
     # --- the disk ----------------------------------------------------------------------------------------------
 
     def expect_report(self, characters: int = 0) -> None:
-        """The log store was told something of so many characters that it is to report when it is durable.
+        """Record a write of `characters` characters that the log store must confirm, for disk stall detection.
 
-        What is large is written twice, to the log and to the snapshot.
+        A large write gets twice the extra time, because it goes to both the log and the snapshot.
         """
         if more_s := 2 * extra_timeout_s(excess_characters(characters)):
             self._busy_until = Instant(max(self._busy_until, self.now + more_s))
@@ -176,7 +175,9 @@ class Core:
             self._owed_since = self.now if self._is_now_current else None
 
     def report_came(self) -> None:
-        """The log store has reported, and the wait for its next report begins. A report carries no time."""
+        """Record a confirmation from the log store. It has no timestamp, so the next wait starts with a later
+        message.
+        """
         if self._owed <= 0:
             raise AssertionError("nothing is reported that was not told")
         self._owed -= 1
@@ -184,30 +185,34 @@ class Core:
 
     @property
     def disk_stands_still(self) -> bool:
-        """Whether nothing has become durable for the least election timeout, although it should: who can save nothing
-        can lead nobody, and need not ask for votes."""
+        """True if the disk has stalled: writes are pending and none was confirmed for the minimum election timeout.
+
+        Such a replica can neither lead nor campaign.
+        """
         since = self.now if self._owed_since is None else max(self._owed_since, self._busy_until)
         return self._owed > 0 and (self.now - since) * 1000 >= self.settings.election_timeout_min_ms
 
     def try_disk_again(self) -> None:
-        """There may be room by now; asked for with heartbeats, and at election timeouts."""
+        """Ask the log store to retry a pending sync, in case disk space was freed. Called on heartbeats and
+        timeouts.
+        """
         waited_s = 0.0 if self._owed_since is None else self.now - self._owed_since
         if self._owed > 0 and waited_s * 1000 >= self.settings.heartbeat_ms:
             self.log_store.tell(Flush(moves_on=False))
 
     def become(self, role: Role, *, reason: str) -> None:
-        """Change the role; that is all."""
+        """Set the role and write an audit event. No other state changes."""
         if role is not self.role:
             self.audit.info("role.changed", role=role, previous=self.role, term=self.term, reason=reason)
             self.role = role
 
     def restart_election_timer(self, since: Instant) -> None:
-        """Expect to hear something within a random election timeout after `since` (Raft §5.2)."""
+        """Restart the election timer with a randomized timeout, measured from `since` (Raft §5.2)."""
         self.timer_epoch += 1
         self.timer_since = since
         self._election_timer.tell(Reset(epoch=self.timer_epoch, since=since))
 
     def restart_election_timer_short(self) -> None:
-        """Expect answers to a campaign within the retry interval."""
+        """Restart the election timer with the short retry interval of a campaign (`campaign_retry_ms`)."""
         self.timer_epoch += 1
         self._election_timer.tell(ResetShort(epoch=self.timer_epoch, since=self.now))

@@ -1,16 +1,16 @@
-"""Whose disk is whose: a replica that has lost its disk must not vote under its old name (Raft Figure 2).
+"""Disk identity check: a replica that has lost its disk must not vote under its old name (Raft Figure 2).
 
-Raft supposes that whoever comes back remembers its vote and its log. One whose disk was replaced does not, and does not
-know it, for a new disk looks like that of a replica that never ran. But the others can know. So a durable replica votes
-only when it was introduced: enough of the others have noted, durably, which disk it has, and know no other disk of it.
-Any two such groups have members in common, even when as many of them have lost their own disks as a majority can do
-without. So who was introduced once is never introduced with another disk.
+Raft assumes that a restarted server remembers its vote and its log. A replica whose disk was replaced does not, and
+cannot detect that, because a new disk looks like a first start. Its peers can. So a durable replica votes only after it
+is *introduced*: enough peers have durably registered its disk id and know no other id for it. Any two such groups
+overlap, even after as many disks are lost as the cluster tolerates, so a replica can never be introduced with two
+different disks.
 
-Until then it follows its leader, and its answers say so: they count for no majority, neither for commits nor for
-leases. What it has acknowledged could otherwise be lost with a disk that nobody knows of.
+Until it is introduced, a replica follows the leader but flags its replies, and they count towards no majority, for
+commits or for leases. Otherwise acknowledged entries could be lost with a disk that no peer has registered.
 
-Where the log says who belongs to the cluster, a member's name goes with one directory, for good, and whoever lost his
-comes back under another one. So nobody there needs to be introduced, unless an earlier release had begun with that.
+If membership is stored in the log, a node id belongs to one data directory for good, and a node that loses its
+directory rejoins under a new id. Such a cluster needs no introductions, unless an earlier release had started them.
 """
 
 from typing import Final
@@ -25,19 +25,19 @@ _NEVER: Final = Instant(-1e18)
 
 
 class DiskIdentityCheck:
-    """Owns which disk each replica is known to have, and asks the others to take note of this one's."""
+    """Records the disk id of each replica, and registers this replica's disk id with its peers."""
 
     def __init__(self, core: Core) -> None:
         self._core: Final = core
         self._disk: DiskId | None = None
-        """Where this replica keeps its promises; None where nothing outlives it, and nobody is introduced."""
+        """This replica's disk id. None for volatile storage, which needs no introduction."""
         self._disks: dict[NodeId, DiskId] = {}
         self._confirmed: set[NodeId] = set()
         self._refused: set[NodeId] = set()
         self._asked_at = _NEVER
 
     def restore(self, message: Restored) -> None:
-        """Remember who was met; this replica may vote if it was introduced before."""
+        """Load the known disk ids at startup. The replica may vote at once if it was introduced before."""
         self._disk = message.disk
         self._disks = dict(message.disks)
         self._core.disk = message.disk or ""
@@ -46,10 +46,10 @@ class DiskIdentityCheck:
 
     @property
     def _needed(self) -> int:
-        """So many of the others that any two such groups share more than the disks that a majority can do without.
+        """Number of peers that must register this replica's disk id before it may vote.
 
-        Of n replicas f may lose theirs, this one among them; so f - 1 of those who knew it may have forgotten it.
-        Groups of k among n - 1 others share at least 2k - (n - 1), which must be f.
+        Of n replicas, f may lose their disks, including this one, so f - 1 peers may have forgotten its id. Two groups
+        of k among the n - 1 peers share at least 2k - (n - 1) members, which must be at least f.
         """
         replicas = self._core.members.size
         lost = (replicas - 1) // 2
@@ -57,11 +57,13 @@ class DiskIdentityCheck:
 
     @property
     def is_stranger(self) -> bool:
-        """Whether so many know another disk under this name that it can never be introduced."""
+        """True if too many peers know a different disk id for this replica, so that it can never be introduced."""
         return len(self._core.peers) - len(self._refused) < self._needed
 
     def introduce(self, *, every_ms: int) -> None:
-        """Ask those who have not answered yet, unless they were asked just now; who is alone need ask nobody."""
+        """Send Introduce to the peers that have not replied, at most once per `every_ms`. A single node admits
+        itself.
+        """
         core = self._core
         if self._disk is not None and not core.peers:
             self._admit(self._disk)
@@ -74,7 +76,7 @@ class DiskIdentityCheck:
                 core.datagrams.send(ask)
 
     def wait_for_others(self) -> None:
-        """Nobody leads, and this replica may not vote yet: ask the others to take note of it, and again soon."""
+        """Handle an election timeout while not yet allowed to vote: send Introduce again and restart the timer."""
         self.introduce(every_ms=self._core.settings.campaign_retry_ms)
         if self.is_stranger:
             self._core.restart_election_timer(self._core.now)
@@ -82,9 +84,9 @@ class DiskIdentityCheck:
             self._core.restart_election_timer_short()
 
     def asked(self, message: Introduce) -> None:
-        """Take note of a disk, the first of each replica; what is said of it is durable first.
+        """Handle Introduce: register the first disk id seen for the peer, and reply once that is durable.
 
-        Whoever was not introduced itself asks in return: the others are there now.
+        If this replica is not introduced yet, it sends its own Introduce too, since its peers are evidently up.
         """
         core = self._core
         if self._disk is not None and message.src not in self._disks:
@@ -98,12 +100,14 @@ class DiskIdentityCheck:
             self.introduce(every_ms=core.settings.campaign_retry_ms)
 
     def followed(self) -> None:
-        """There is a leader, so others are there: be introduced while they are, if there is any hope of it."""
+        """Retry the introduction when a leader is heard from, which shows that peers are up, unless it cannot
+        succeed.
+        """
         if not self._core.is_introduced and not self.is_stranger:
             self.introduce(every_ms=self._core.settings.election_timeout_max_ms)
 
     def answered(self, message: Introduced) -> bool:
-        """Count who knows this replica by its disk; whether it was introduced just now."""
+        """Count a peer's reply to Introduce. Return True if it completes this replica's introduction."""
         core = self._core
         if core.is_introduced or message.disk != self._disk:
             core.audit.info("message.outdated", type=message.type, peer=message.src)
@@ -117,7 +121,7 @@ class DiskIdentityCheck:
         return False
 
     def _admit(self, disk: DiskId) -> None:
-        """It may vote from now on; that it was introduced is durable before any vote is."""
+        """Allow this replica to vote. The log store persists that before any later vote."""
         core = self._core
         self._disks[core.me] = disk
         core.is_introduced = True

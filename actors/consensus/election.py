@@ -1,4 +1,4 @@
-"""Elections: asking for votes, and giving them (Raft §5.2, §5.4.1; pre-vote: thesis §9.6)."""
+"""Leader election: requesting and granting votes (Raft §5.2, §5.4.1), with pre-vote (thesis §9.6)."""
 
 from typing import Final
 
@@ -13,12 +13,12 @@ from messages.wire import PreVote, PreVoteReply, RequestVote, TimeoutNow, VoteRe
 
 
 class Election:
-    """Owns the votes of this replica's campaign; gives this replica's vote to others.
+    """Runs this replica's campaigns and replies to other candidates' vote requests.
 
-    A campaign has two rounds: the pre-vote asks, without a new term, whether an election could be won, so that a
-    replica that was cut off does not disturb a leader; the vote itself begins a term. Those who do not answer are
-    asked again a few times, because datagrams are lost; late answers, over a slow network or from a slow disk, count
-    until the next timeout, at which another campaign begins.
+    A campaign has two rounds. The pre-vote checks, without incrementing the term, whether the election could be won, so
+    that a partitioned replica does not disrupt the leader. The real vote starts a new term. Requests are resent a few
+    times, because datagrams get lost. Late replies (slow network or disk) count until the next election timeout starts
+    a new campaign.
     """
 
     def __init__(self, core: Core) -> None:
@@ -26,12 +26,12 @@ class Election:
         self._ballot = Ballot(cluster_size=core.members.size)
         self._tries = 0
         self._handed_over = Term(0)
-        """The latest term for which this replica campaigns, or did, because a leader wanted it."""
+        """The latest term in which this replica campaigned because of a leadership transfer (TimeoutNow)."""
 
     # --- campaigning -------------------------------------------------------------------------------------------
 
     def time_out(self) -> None:
-        """Nobody leads: campaign; or go on with a campaign that has not been decided."""
+        """Handle an election timeout: start a pre-vote, or resend the vote requests of an undecided campaign."""
         core = self._core
         if core.role is Role.FOLLOWER:
             self._begin_pre_vote()
@@ -45,7 +45,7 @@ class Election:
             self._begin_pre_vote()
 
     def give_up(self, reason: str) -> None:
-        """Wait for a leader, or for another random timeout, as a follower."""
+        """End the campaign, become a follower and restart the election timer."""
         self._core.become(Role.FOLLOWER, reason=reason)
         self._core.restart_election_timer(self._core.now)
 
@@ -57,9 +57,9 @@ class Election:
         self._request_missing_votes()
 
     def take_over(self, message: TimeoutNow) -> None:
-        """Campaign at once, and ask nobody beforehand: the leader lets go (thesis §3.10).
+        """Handle TimeoutNow: start an election at once, without a pre-vote (leadership transfer, thesis §3.10).
 
-        One that this replica has not followed in this term is not believed: it will say so again, if it leads.
+        The message is ignored unless its sender is the known leader of this term. A real leader will resend it.
         """
         core = self._core
         refusal = self._takeover_refusal(message)
@@ -85,7 +85,7 @@ class Election:
         self._tries = 0
 
     def _campaign(self) -> None:
-        """Begin a term and vote for oneself; nobody is asked before that vote is durable (Raft Figure 2)."""
+        """Start a new term and vote for this replica. RequestVote is sent once that vote is durable (Raft Figure 2)."""
         self._core.become(Role.CANDIDATE, reason="pre-vote won")
         self._begin_ballot()
         self._core.begin_term(Term(self._core.term + 1), voted_for=self._core.me)
@@ -124,14 +124,14 @@ class Election:
             )
 
     def pre_vote_replied(self, message: PreVoteReply) -> None:
-        """Count the answer to this campaign's question; an answer to an earlier one is dropped."""
+        """Count a pre-vote reply of the current campaign. Drop replies to earlier campaigns."""
         if self._core.role is not Role.PRE_CANDIDATE or message.proposed != self._core.term + 1:
             self._drop_stale(message)
             return
         self._count(message.src, granted=message.granted)
 
     def vote_replied(self, message: VoteReply) -> None:
-        """Count a vote of this term; `has_won` tells what follows (Raft §5.2)."""
+        """Count a vote of the current term. The caller then checks `has_won` (Raft §5.2)."""
         if message.term != self._core.term:
             raise AssertionError("the term was handled first")
         if self._core.role is not Role.CANDIDATE:
@@ -149,13 +149,13 @@ class Election:
             self._campaign()
 
     def members_replaced(self) -> None:
-        """The votes of those who belong to the cluster decide, and of nobody else."""
+        """Recount the ballot after a membership change, with only the votes of the current voters."""
         members = self._core.members
         self._ballot.count_only({members.me, *members.peers} - members.voteless)
 
     @property
     def has_won(self) -> bool:
-        """Whether this replica is elected in the current term, and may become its leader."""
+        """True if this replica is a candidate with a majority of votes in the current term."""
         return self._core.role is Role.CANDIDATE and self._ballot.won
 
     def _drop_stale(self, message: PreVoteReply | VoteReply) -> None:
@@ -164,7 +164,7 @@ class Election:
     # --- voting ------------------------------------------------------------------------------------------------
 
     def pre_vote_asked(self, message: PreVote) -> None:
-        """Say whether this replica would vote so; asking changes nothing here."""
+        """Handle PreVote: reply whether this replica would grant its vote. Term and vote do not change."""
         core = self._core
         proposed = Term(message.term + 1)
         refusal = self._pre_vote_refusal(message)
@@ -182,12 +182,14 @@ class Election:
             self._retry_refused_pre_vote(message.src)
 
     def _retry_refused_pre_vote(self, voter: NodeId) -> None:
-        """Who has refused because it heard a leader hears none any more: it campaigns itself, and cannot win."""
+        """Ask `voter` again if it refused the pre-vote: it now campaigns with an older log, so it has no leader
+        either.
+        """
         if self._ballot.forget_refusal(voter):
             self._request_vote(voter)
 
     def _recent_leader(self) -> NodeId:
-        """Clients are sent to the leader on this word: one that may be dead for long is not named."""
+        """Return the leader's id if it was heard from recently, else `NOBODY`. Peers redirect clients to this id."""
         core = self._core
         longest_s = core.settings.election_timeout_max_ms / 1000
         is_fresh = core.role is Role.LEADER or core.now <= core.heard_at + longest_s
@@ -203,7 +205,9 @@ class Election:
         return self._log_refusal(message)
 
     def vote_asked(self, message: RequestVote) -> None:
-        """Vote once per term, first come first served, and never for a log that lacks something (Raft §5.2, §5.4.1)."""
+        """Handle RequestVote: one vote per term, first come first served, only for an up-to-date log (Raft §5.2,
+        §5.4.1).
+        """
         core = self._core
         if message.term != core.term:
             raise AssertionError("the term was handled first")
@@ -229,19 +233,19 @@ class Election:
         return self._log_refusal(message)
 
     def _log_refusal(self, message: PreVote | RequestVote) -> str | None:
-        """The candidate's log must be at least as up-to-date as this one (Raft §5.4.1)."""
+        """Return a reason to refuse unless the candidate's log is at least as up-to-date as this one (Raft §5.4.1)."""
         if self._core.log.terms.is_behind(message.last_log_index, message.last_log_term):
             return None
         return "its log is not up-to-date"
 
     def refuse_vote(self, message: RequestVote, reason: str) -> None:
-        """Say no, and which term it is."""
+        """Send a negative VoteReply with the current term, and audit the reason."""
         core = self._core
         core.audit.info("vote.refused", candidate=message.src, term=message.term, reason=reason)
         core.datagrams.send(self._reply(message.src, granted=False))
 
     def hard_state_saved(self) -> None:
-        """What a candidacy was waiting for: the candidate's vote for itself is durable (Raft Figure 2)."""
+        """Count the candidate's own vote and send RequestVote, now that term and vote are durable (Raft Figure 2)."""
         core = self._core
         if core.role is Role.CANDIDATE and core.hard_state_is_durable and not self._ballot.has_answered(core.me):
             self._count(core.me, granted=True)

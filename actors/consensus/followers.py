@@ -1,4 +1,4 @@
-"""What a leader knows of its followers: how far each one's log agrees, and which of them answer."""
+"""The leader's view of its followers: the match index of each, and which of them are responsive."""
 
 from typing import Final
 
@@ -10,13 +10,13 @@ _NEVER: Final = Instant(-1e18)
 
 
 class Followers:
-    """Owns the match index of each peer (Raft Figure 2), and who answers; one for each term that is led.
+    """Tracks each follower's match index (Raft Figure 2) and responsiveness, for one term of leadership.
 
-    Those that answer are preferred in the order in which they answered first, which is that of their speed. One that
-    falls silent is left out, as long as enough others answer; and when it answers again, it comes behind all others
-    that do: going back to it at once would cost messages, and bring nothing. One that takes a snapshot answers, and can
-    store no entries until it has it. Strangers, whose disks are not known to enough others, have logs, and count for no
-    majority; nor do learners.
+    Responsive followers are preferred in the order of their first replies, which reflects their speed. A silent
+    follower is skipped while enough others respond. When it responds again it goes to the end of the order, because
+    switching back would cost messages for no gain. A follower that is receiving a snapshot responds, but can store no
+    entries until the snapshot is complete. *Strangers* (replicas that have not passed the disk identity check) and
+    learners receive the log but count towards no majority.
     """
 
     def __init__(
@@ -31,24 +31,24 @@ class Followers:
         self._count(members)
         self._match: Final = dict.fromkeys(peers, LogIndex(0))
         self._stored: Final = dict.fromkeys(members.voting_peers, LogIndex(0))
-        """The same, as far as it counts."""
+        """The match index of each voter, as far as it counts towards a majority."""
         self._matched_at: Final = dict.fromkeys(peers, _NEVER)
-        """When this leader heard last that a peer agrees further than before."""
+        """The time at which each follower's match index last advanced."""
         self._disks: Final[dict[NodeId, str]] = {}
         self._strangers: Final[list[NodeId]] = [peer for peer in peers if peer in members.voteless]
         self._answering: Final[list[NodeId]] = []
         self._silent: Final[list[NodeId]] = []
-        """The one that fell silent last comes first."""
+        """The followers with an overdue reply, most recent first."""
         self._taking: Final[dict[NodeId, LogIndex]] = {}
-        """Who takes a snapshot, and up to where that goes."""
+        """The followers that are receiving a snapshot, with its last included index."""
 
     def _count(self, members: Members) -> None:
         self._peers, self._voteless, self._leader_votes = members.peers, members.voteless, members.is_voter
         self.needed = members.majority - members.is_voter
-        """So many make a majority, with the leader if it votes."""
+        """Number of followers needed for a majority, not counting the leader."""
 
     def replace(self, members: Members) -> None:
-        """These are the members from now on; of who comes nothing is known, and who goes counts for nothing."""
+        """Apply a membership change: new members start at match index 0, and removed members are forgotten."""
         for gone in set(self._peers) - set(members.peers):
             self._leaves(gone)
         self._count(members)
@@ -68,9 +68,9 @@ class Followers:
                 listed.remove(peer)
 
     def met(self, peer: NodeId, disk: str, *, introduced: bool) -> bool:
-        """`peer` says what disk it has; whether that is another one than before: then nothing is known of its log.
+        """Record the disk id in a reply from `peer`. If it changed, reset the match index and return True.
 
-        One that has no vote is as one that was not introduced.
+        A learner is treated like a replica that is not introduced: it counts towards no majority.
         """
         introduced = introduced and peer not in self._voteless
         if introduced and peer in self._strangers:
@@ -84,7 +84,7 @@ class Followers:
         return is_other
 
     def forget(self, peer: NodeId) -> None:
-        """Nothing is known of `peer`'s log any more, and nothing of it counts."""
+        """Reset the match index of `peer` to 0, so that its log no longer counts towards a majority."""
         self._match[peer] = LogIndex(0)
         if peer not in self._voteless:
             self._stored[peer] = LogIndex(0)
@@ -92,20 +92,20 @@ class Followers:
         self._taking.pop(peer, None)
 
     def has_lost(self, peer: NodeId, index: LogIndex, sent_at: Instant) -> bool:
-        """Whether `peer`, which rejects what was sent behind `index` at `sent_at`, had agreed up to there before.
+        """Return True if a rejected AppendEntries shows that `peer` has lost entries that it had acknowledged.
 
-        What was sent after this leader had heard so cannot have overtaken the entries themselves. So they are gone: an
-        older copy of the disk was put back, or a replica without a disk started again. In one term nobody else makes a
-        follower drop what its leader has (Raft §5.3).
+        `index` is the request's prevLogIndex and `sent_at` its send time. A request sent after the acknowledgement
+        arrived cannot have overtaken those entries, and within a term no other server makes a follower drop its
+        leader's entries (Raft §5.3). So an older copy of the disk was restored, or a volatile replica restarted.
         """
         return index <= self._match[peer] and sent_at > self._matched_at[peer]
 
     def match_index(self, peer: NodeId) -> LogIndex:
-        """Up to where `peer`'s log is known to agree."""
+        """Return the highest log index known to be replicated on `peer` (matchIndex, Raft Figure 2)."""
         return self._match[peer]
 
     def accepted(self, peer: NodeId, match_index: LogIndex, at: Instant = _NEVER) -> None:
-        """`peer` agrees up to `match_index`, as is heard `at`; answers may come in any order, and the best counts."""
+        """Record that `peer` acknowledged `match_index` at time `at`. Replies may be reordered; the highest counts."""
         if match_index > self._match[peer]:
             self._match[peer], self._matched_at[peer] = match_index, at
         if peer not in self._strangers:
@@ -115,17 +115,17 @@ class Followers:
             self.answered(peer)
 
     def up_to_date(self, last_index: LogIndex) -> tuple[NodeId, ...]:
-        """Those that answer, and have all up to `last_index`; the quickest first."""
+        """Return the responsive followers whose match index is `last_index`, fastest first."""
         return tuple(peer for peer in self._answering if self._match[peer] == last_index)
 
     def stored_by_majority(self, own_index: LogIndex) -> LogIndex:
-        """The highest index that a majority stores, given how far the leader's own log is durable (Raft §5.3)."""
+        """Return the highest index stored on a majority; `own_index` is the leader's durable index (Raft §5.3)."""
         if not self._leader_votes:
             return majority_value(self._stored.values())
         return majority_value((own_index, *self._stored.values()))
 
     def answered(self, peer: NodeId) -> None:
-        """`peer` is not silent."""
+        """Mark `peer` as responsive."""
         if peer in self._silent:
             self._silent.remove(peer)
         if peer in self._strangers:
@@ -134,21 +134,21 @@ class Followers:
             self._answering.append(peer)
 
     def is_silent(self, peer: NodeId) -> bool:
-        """Whether an answer of `peer` is overdue."""
+        """Return True if a reply from `peer` is overdue."""
         return peer in self._silent
 
     def fell_silent(self, peer: NodeId) -> None:
-        """An answer of `peer` is overdue."""
+        """Mark `peer` as silent, because its reply is overdue."""
         if peer not in self._silent:
             self._silent.insert(0, peer)
         self._forget_order(peer)
 
     def is_taking(self, peer: NodeId) -> bool:
-        """Whether `peer` takes a snapshot."""
+        """Return True if `peer` is receiving a snapshot."""
         return peer in self._taking
 
     def takes_snapshot(self, peer: NodeId, last_included: LogIndex) -> None:
-        """`peer` answers, but takes no entries until it agrees up to `last_included`; it may do so by now."""
+        """Record that `peer` is receiving a snapshot and can store no entries until it matches `last_included`."""
         if last_included > self._match[peer]:
             self._taking[peer] = last_included
             self._forget_order(peer)
@@ -159,10 +159,10 @@ class Followers:
             self._answering.remove(peer)
 
     def enough(self, count: int | None = None) -> tuple[NodeId, ...]:
-        """So many, or as make a majority with the leader, of those that answer, as far as there are any.
+        """Return the `count` best followers to send entries to; by default, as many as a majority needs.
 
-        Of the silent ones, those that fell silent last come first: they may only have lost a datagram. Those that take
-        a snapshot come last: they certainly store nothing.
+        Responsive followers come first, then those not heard from yet, then silent ones (most recent first: they may
+        only have lost a datagram). Followers that are receiving a snapshot come last, as they can store nothing.
         """
         known = (*self._answering, *self._taking, *self._silent, *self._strangers)
         unheard = (peer for peer in self._peers if peer not in known)
@@ -173,6 +173,6 @@ class Followers:
 
     @property
     def are_too_few(self) -> bool:
-        """Whether so many are silent, or strangers, that the others are no majority with the leader."""
+        """True if the leader and the followers that are responsive and may vote do not form a majority."""
         away = sum(peer in self._silent or peer in self._strangers for peer in self._peers)
         return len(self._peers) - away < self.needed

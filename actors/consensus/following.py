@@ -1,4 +1,4 @@
-"""Following a leader: AppendEntries, and what is answered to it (Raft §5.3)."""
+"""Log replication on the follower: the receiver side of AppendEntries (Raft §5.3)."""
 
 from typing import Final
 
@@ -12,15 +12,18 @@ _NEVER: Final = Instant(-1e18)
 
 
 class Following:
-    """Takes the entries of this term's leader, and has the log store acknowledge them behind what it writes."""
+    """Appends the current leader's entries. The log store sends the acknowledgement once they are durable."""
 
     def __init__(self, core: Core) -> None:
         self._core: Final = core
         self._checked_at = _NEVER
-        """When the leader was last asked for a sign of life."""
+        """The time at which the last LeaderCheck was sent."""
 
     def check_leader(self) -> None:
-        """Ask the leader for a sign of life, unless it was asked just now; any AppendEntries is one."""
+        """Send LeaderCheck to test whether the leader is alive, at most once per heartbeat interval.
+
+        Any AppendEntries counts as the reply.
+        """
         core = self._core
         assert core.leader is not None, "there is somebody to ask"
         if (core.now - self._checked_at) * 1000 < core.settings.heartbeat_ms:
@@ -30,9 +33,10 @@ class Following:
         core.datagrams.send(check)
 
     def append(self, message: AppendEntries) -> LogIndex | None:
-        """Take the leader's entries; how far the log may be committed now, or None when nothing was validated.
+        """Run the consistency check and append the new entries. Return the index that may be committed, or None if the
+        message was rejected.
 
-        The message is of the current term and its sender is the leader.
+        The caller has checked that the message is from the leader of the current term.
         """
         log = self._core.log
         self._checked_at = _NEVER
@@ -55,7 +59,9 @@ class Following:
         return min(message.commit_index, validated)
 
     def _new_entries(self, message: AppendEntries) -> tuple[Entry, ...]:
-        """What follows the entries that are there already; a matching suffix stays untouched (Raft §5.3)."""
+        """Return the entries from the first one that the log lacks. Matching entries are never truncated (Raft
+        §5.3).
+        """
         terms = self._core.log.terms
         index = message.prev_log_index
         for position, entry in enumerate(message.entries):
@@ -75,7 +81,7 @@ class Following:
         core.log_store.tell(Append(term=core.term, after=after, entries=entries, report=False))
 
     def acknowledge(self, validated: LogIndex, at: Instant) -> None:
-        """Only what a message sent `at` validated; the log store says it when all that is durable."""
+        """Acknowledge the log up to `validated`, echoing the send time `at`. The reply leaves once that is durable."""
         core = self._core
         assert core.leader is not None, "acknowledgements are for the leader"
         reply = AppendAccepted(
@@ -92,7 +98,9 @@ class Following:
         core.log_store.tell(Acknowledge(reply=reply))
 
     def _reject(self, message: AppendEntries) -> None:
-        """Tell where the logs may agree: a whole term, or all that is missing, at a time (Raft §5.3, end)."""
+        """Reject with a hint that lets the leader skip a whole conflicting term or all missing entries (Raft §5.3,
+        end).
+        """
         terms = self._core.log.terms
         prev = message.prev_log_index
         if prev > terms.last_index:
@@ -101,7 +109,7 @@ class Following:
             self.reject(message, terms.first_index_of_run(prev), terms.term_at(prev))
 
     def reject(self, message: AppendEntries, conflict_index: LogIndex, conflict_term: Term) -> None:
-        """Say no: to entries that do not fit, or to a leader whose term is over."""
+        """Send AppendRejected, for a failed consistency check or a stale term."""
         core = self._core
         core.audit.info("append.rejected", peer=message.src, term=message.term, prev_log_index=message.prev_log_index)
         reply = AppendRejected(
@@ -119,7 +127,7 @@ class Following:
         core.datagrams.send(reply)
 
     def reject_stale(self, message: AppendEntries) -> None:
-        """A leader of an older term learns of the newer one, and steps down (Raft §5.1)."""
+        """Reject AppendEntries of an older term. The reply's term makes its sender step down (Raft §5.1)."""
         self.reject(message, LogIndex(self._core.log.last_index + 1), Term(0))
 
     def _drop_impossible(self, message: AppendEntries, reason: str) -> None:

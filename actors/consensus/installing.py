@@ -1,4 +1,4 @@
-"""Taking a leader's snapshot: its parts in order, and then the whole in the place of the log (Raft §7)."""
+"""The receiver side of InstallSnapshot: accepts chunks in order, then replaces the log with the snapshot (Raft §7)."""
 
 from dataclasses import dataclass, field
 from typing import Final, TypeAlias
@@ -16,12 +16,12 @@ from messages.state_machine import ForgetChunks, TakeChunk
 from messages.wire import InstallSnapshot, SnapshotReply
 
 Run: TypeAlias = tuple[LogIndex, Term]
-"""From an index on, entries are of a term."""
+"""A run of log entries with the same term: its first index and the term."""
 
 
 @dataclass(slots=True, kw_only=True)
 class _Snapshot:
-    """What came so far of one snapshot of one leader: so many records, their checksum, and the terms that they tell."""
+    """A partly received snapshot of one leader: the record count, running checksum, terms and configuration so far."""
 
     leader: NodeId
     term: Term
@@ -31,19 +31,21 @@ class _Snapshot:
     runs: list[Run] = field(default_factory=list)
     configuration: Configuration | None = None
     at: Instant
-    """When the leader sent the last part: what it sent before that has been overtaken."""
+    """Send time of the last accepted chunk. A chunk that was sent earlier is stale."""
 
     def is_of(self, message: InstallSnapshot) -> bool:
-        """Whether `message` is a part of the same."""
+        """Return True if `message` is a chunk of this snapshot."""
         included = (message.last_included_index, message.last_included_term)
         return self.is_of_leader(message) and self.last_included == included
 
     def is_of_leader(self, message: InstallSnapshot) -> bool:
-        """Whether the same leader sent `message`, in the same term."""
+        """Return True if `message` comes from the same leader and term as this snapshot."""
         return (self.leader, self.term) == (message.src, message.term)
 
     def is_possible(self) -> bool:
-        """Whether a log can have such terms: from 1 on, they never fall, and the last is that of the last entry."""
+        """Return True if the term runs are valid: they start at index 1, increase, and end in the last included
+        term.
+        """
         indexes, terms = zip(*self.runs, strict=True) if self.runs else ((), ())
         last_index, last_term = self.last_included
         grow = all(list(each) == sorted(set(each)) for each in (indexes, terms))
@@ -51,10 +53,10 @@ class _Snapshot:
 
 
 class SnapshotReceiver:
-    """Owns how far the leader's snapshot has come; parts go to the log store and the state machine as they come.
+    """Receives the leader's snapshot and forwards each chunk to the log store and the state machine.
 
-    Both keep them aside until the last one is there, or will not come any more. What another leader sends is another
-    snapshot, though it may say the same: parts of two are never mixed.
+    Both stage the chunks until the last one arrives or the transfer is abandoned. Chunks from different leaders are
+    never mixed, even if their snapshots end at the same index.
     """
 
     def __init__(self, core: Core, following: Following, state_machine: Address[TakeChunk | ForgetChunks]) -> None:
@@ -66,7 +68,9 @@ class SnapshotReceiver:
         self._restored_configuration: Configuration | None = None
 
     def restore(self, chunk: Chunk) -> None:
-        """A part of what was the snapshot when an earlier process ended; the log goes on behind it (Raft §7)."""
+        """Load one chunk of the stored snapshot at startup. After the last chunk, the log continues from it
+        (Raft §7).
+        """
         self._restored_configuration = configuration_in(chunk.records) or self._restored_configuration
         self._restored.extend(terms_in(chunk.records))
         self._state_machine.tell(TakeChunk(chunk=chunk))
@@ -75,9 +79,10 @@ class SnapshotReceiver:
             self._restored.clear()
 
     def take(self, message: InstallSnapshot) -> LogIndex | None:
-        """Take a part from the leader of this term; how far the log is committed for it, None when that is unchanged.
+        """Handle InstallSnapshot from the current leader. Return the index now known to be committed, or None.
 
-        Where the log has the last entry that the snapshot includes, it has all, for it is the same (Raft §5.3).
+        A log that has the snapshot's last included entry has all earlier ones too (Log Matching, Raft §5.3), and needs
+        no snapshot.
         """
         log, index = self._core.log, message.last_included_index
         if log.terms.has(index, message.last_included_term):
@@ -93,13 +98,13 @@ class SnapshotReceiver:
         return None
 
     def led_by(self, leader: NodeId) -> None:
-        """Who leads this term is known: what another one sent of its snapshot will not be completed."""
+        """Abandon a partly received snapshot unless it comes from `leader` in the current term."""
         taken = self._taken
         if taken is not None and (taken.leader, taken.term) != (leader, self._core.term):
             self._give_up()
 
     def _give_up(self) -> None:
-        """What came is of no use."""
+        """Discard the chunks received so far."""
         if self._taken is not None:
             self._taken = None
             self._core.log_store.tell(DropChunks())
@@ -108,7 +113,9 @@ class SnapshotReceiver:
     # --- order -------------------------------------------------------------------------------------------------
 
     def _is_next(self, message: InstallSnapshot) -> bool:
-        """Whether the part follows what came before it; if not, the leader hears what is wanted, if that is news."""
+        """Return True if the chunk is the next one expected. Otherwise send the leader the expected offset, if
+        useful.
+        """
         taken = self._taken
         if taken is not None and taken.is_of_leader(message) and message.at < taken.at:
             return self._refuse(message, "stale", begin_anew=False)
@@ -120,7 +127,7 @@ class SnapshotReceiver:
         return message.offset in {0, taken.offset} or self._refuse(message, "out_of_order")
 
     def _refuse(self, message: InstallSnapshot, reason: str, *, begin_anew: bool = True) -> bool:
-        """Drop a part; `begin_anew` where no later one can follow what is here."""
+        """Drop a chunk and return False. With `begin_anew`, also ask the leader to restart from offset 0."""
         index = message.last_included_index
         self._core.audit.info("snapshot.refused", src=message.src, last_included=index, reason=reason)
         if begin_anew:
@@ -144,7 +151,7 @@ class SnapshotReceiver:
         core.datagrams.send(reply)
 
     def reply_stale(self, message: InstallSnapshot) -> None:
-        """A leader of an older term learns of the newer one, and steps down (Raft §5.1)."""
+        """Reply to InstallSnapshot of an older term. The reply's term makes its sender step down (Raft §5.1)."""
         self._reply(message, 0)
 
     # --- content -----------------------------------------------------------------------------------------------
@@ -165,7 +172,7 @@ class SnapshotReceiver:
         return self._forward_chunk(message, taken)
 
     def _read(self, taken: _Snapshot, message: InstallSnapshot) -> bool:
-        """Take note of a part; whether what it says can be."""
+        """Add the chunk's metadata to `taken`. Return False if its records are invalid."""
         runs = _runs(message.records)
         if runs is None:
             return False
@@ -179,7 +186,10 @@ class SnapshotReceiver:
         return not message.done or taken.is_possible()
 
     def _forward_chunk(self, message: InstallSnapshot, taken: _Snapshot) -> LogIndex | None:
-        """Once it is whole, the log begins behind it; what was not committed is of another leader, or included."""
+        """Pass the chunk to the log store and state machine. After the last one, discard the log and return its index.
+
+        The discarded uncommitted entries are either covered by the snapshot or from another leader.
+        """
         core = self._core
         chunk = Chunk(
             last_included_index=message.last_included_index,
@@ -203,7 +213,7 @@ class SnapshotReceiver:
 
 
 def _runs(records: tuple[Record, ...]) -> list[Run] | None:
-    """The terms that records tell; None when one of them says nothing."""
+    """Return the term runs in `records`, or None if a record is malformed."""
     try:
         configuration_in(records)
         if not all(writes for _, writes in writes_in(records)):

@@ -1,4 +1,4 @@
-"""Handing leadership over, so that nobody has to wait for an election timeout when a leader stops (thesis §3.10)."""
+"""Leadership transfer, so that a leader can stop without the cluster waiting for an election timeout (thesis §3.10)."""
 
 from typing import Final
 
@@ -14,14 +14,14 @@ from messages.wire import TimeoutNow
 
 
 class LeadershipTransfer:
-    """Owns the transfer that is under way: since when, who is to take over, and who is not waited for any more.
+    """Runs a leadership transfer on the leader: picks an up-to-date follower and sends it TimeoutNow.
 
-    A leader that is asked takes no writes from then on, and lets every follower hear of it. The first that answers, and
-    has all of its log, is told to campaign at once. Others vote for it although a leader lives, so before that the
-    lease is given up, for the rest of the term: who was told may campaign late. Reads are served all the while.
+    The leader stops accepting writes and sends a heartbeat to every follower. The first that replies and has the whole
+    log gets TimeoutNow. Voters grant it their votes despite a live leader, so the leader first gives up its lease, for
+    the rest of the term, because the target may campaign late. Reads are served throughout.
 
-    All that the leader took is committed before it lets go, so its clients have their answers. Where nobody has taken
-    over within an election timeout, it leads on. It has let go for good when somebody else is heard to lead.
+    All accepted writes are committed before TimeoutNow is sent, so their clients get replies. The transfer is aborted
+    after an election timeout, and is complete when another leader is heard from.
     """
 
     def __init__(
@@ -32,30 +32,27 @@ class LeadershipTransfer:
         self._serving: Final = serving
         self._superior: Final = superior
         self._term: Term | None = None
-        """In which this replica led when it was asked; None when no transfer is under way."""
+        """The term in which the transfer began. None if no transfer is in progress."""
         self._since = Instant(0.0)
         self._wanted: NodeId | None = None
-        """Who is to lead, where that was said."""
+        """The requested target, or None for any follower."""
         self._successor: NodeId | None = None
         self._told_at = Instant(0.0)
         self._missed: dict[NodeId, Instant] = {}
-        """Whose answer was overdue, and when each had been heard then."""
+        """The followers that missed a reply, with the time of their last confirmation at that point."""
         self._gone: set[NodeId] = set()
-        """Who has not answered when it was asked once more."""
+        """The followers that also missed the retry, and are no longer candidates for this transfer."""
         self._held: Propose | None = None
         self._removed_in = Term(0)
-        """The latest term in which this replica led, and looked for a successor because it has no vote any more."""
+        """The latest term in which this replica began a transfer because it was no longer a voter."""
 
     @property
     def is_under_way(self) -> bool:
-        """Whether this leader is about to let go, and takes no writes."""
+        """True while a transfer of the current term is in progress. The leader accepts no writes then."""
         return self._term == self._core.term
 
     def begin(self, to: NodeId | None = None) -> None:
-        """Look for a successor, unless that is being done; it is over at once where there is nobody to look for.
-
-        It is to be `to`, if anybody in particular.
-        """
+        """Start a transfer to `to`, or to any follower, unless one is in progress. On a non-leader it ends at once."""
         core = self._core
         if self._term is not None:
             return
@@ -69,12 +66,12 @@ class LeadershipTransfer:
         if core.members.is_voter or self._removed_in != core.term:
             core.restart_election_timer(core.now)
         if not core.members.is_voter:
-            self._removed_in = core.term  # it looks again and again, but for no longer than an election timeout
+            self._removed_in = core.term  # retries do not restart the timer, so one timeout bounds them all
         for peer in core.peers:
             self._leading.show(peer)
 
     def go_on(self) -> None:
-        """This replica leads: let go as soon as there is somebody to take over, or give up when there is no hope."""
+        """Advance the transfer on the leader: send TimeoutNow once a follower is ready, or abort if none responds."""
         if self._term is None:
             return
         if not self.is_under_way:
@@ -91,18 +88,20 @@ class LeadershipTransfer:
 
     @property
     def _candidates(self) -> tuple[NodeId, ...]:
-        """Those of the others that may lead."""
+        """The possible targets: all voting peers, or only the requested one."""
         voters = self._core.members.voting_peers
         return voters if self._wanted is None else tuple(peer for peer in voters if peer == self._wanted)
 
     def _may_answer(self, peer: NodeId) -> bool:
-        """Whether `peer` lived when the transfer began, or has answered since, and has not failed to do so later."""
+        """Return True if `peer` was reachable when the transfer began, or since, and has not been given up."""
         _, lease = self._leading.known()
         deadline = lease.contact(peer) + self._core.settings.election_timeout_min_ms / 1000
         return self._since < deadline and peer not in self._gone
 
     def _found(self) -> NodeId | None:
-        """Who has answered what was sent since, and has the whole log, all of which is committed."""
+        """Return a target that has replied since the transfer began and has the whole log, once all of it is
+        committed.
+        """
         log = self._core.log
         if log.commit_index < log.last_index:
             return None
@@ -111,7 +110,7 @@ class LeadershipTransfer:
         return next((peer for peer in ready if peer not in self._gone and peer in self._candidates), None)
 
     def _hand_over(self, successor: NodeId) -> None:
-        """From now on somebody else may be elected at any time."""
+        """Give up the lease, since another leader may now be elected at any time, and send TimeoutNow."""
         _, lease = self._leading.known()
         lease.give_up()
         self._tell(successor)
@@ -123,7 +122,7 @@ class LeadershipTransfer:
         core.datagrams.send(TimeoutNow(src=core.me, dst=successor, leader=core.me, term=core.term))
 
     def remind(self, message: HeartbeatDue | AnswerOverdue) -> bool:
-        """Time goes on, and somebody may not have answered; whether a transfer is under way that has to go on."""
+        """Handle a replicator's timeout. Return True if a transfer is in progress and should be advanced."""
         if not self.is_under_way or message.term != self._term:
             return False
         if isinstance(message, AnswerOverdue):
@@ -131,7 +130,7 @@ class LeadershipTransfer:
         return True
 
     def _miss(self, peer: NodeId) -> None:
-        """A datagram may have been lost, so it is asked once more; then it is not waited for any longer."""
+        """Retry a follower once after an overdue reply, in case a datagram was lost. Then give up on it."""
         _, lease = self._leading.known()
         heard_at = lease.confirmed_by(peer)
         if self._missed.get(peer) == heard_at:
@@ -141,28 +140,28 @@ class LeadershipTransfer:
             self._leading.show(peer)
 
     def holds_back(self, message: Propose | Confirm) -> bool:
-        """Whether what the store proposes has to wait; of several such proposals, only the first can be taken."""
+        """Return True if a proposal of the store must wait for the transfer to end. Only the first such one is kept."""
         if not self.is_under_way or isinstance(message, Confirm) or message.after != self._core.log.last_index:
             return False
         self._held = self._held or message
         return True
 
     def followed(self) -> None:
-        """Somebody else leads, and clients were sent there: this replica may stop."""
+        """Complete the transfer: another leader is known and clients were redirected, so this replica may stop."""
         core = self._core
         if self._term is not None:
             core.audit.info("leadership.transferred", term=core.term, leader=core.leader)
             self._report()
 
     def time_out(self) -> bool:
-        """An election timeout is over; whether that ends a transfer, so that writes are taken again."""
+        """Abort the transfer on an election timeout. Return True if there was one, so that writes resume."""
         if self._term is None:
             return False
         self._end("it took too long")
         return True
 
     def _end(self, reason: str) -> None:
-        """Nobody has taken over, or there was nothing to hand over."""
+        """End the transfer without a successor, and audit the reason."""
         core = self._core
         if core.role is Role.LEADER:
             core.audit.info("leadership.kept", term=core.term, reason=reason)
@@ -171,7 +170,7 @@ class LeadershipTransfer:
         self._report()
 
     def _report(self) -> None:
-        """Tell who leads now, and take what was held back."""
+        """Report the current leader to the supervisor, and submit the proposal that was held back."""
         self._term = None
         if self._superior is not None:
             self._superior.tell(HandedOver(leader=self._core.leader))

@@ -1,4 +1,4 @@
-"""Leading a term: replicating, committing, confirming, serving (Raft §5.3, §5.4.2, §8; thesis §6.4)."""
+"""The leader's role: log replication, commitment and linearizable reads (Raft §5.3, §5.4.2, §8; thesis §6.4)."""
 
 from collections.abc import Mapping
 from typing import Final
@@ -21,11 +21,13 @@ from messages.wire import AppendAccepted, AppendRejected, ClientRequest, Get, Pu
 
 ToReplicator = Lead | StepDown | Replicate | Heartbeat | Acknowledged | Rejected | Heard | ChunkTaken
 Reply = AppendAccepted | AppendRejected | SnapshotReply
-"""What a follower answers to what this leader sends."""
+"""The replies that a follower sends to its leader."""
 
 
 class Leading:
-    """Owns what is known of the followers, the lease, and the round that confirms it, while this replica leads."""
+    """The leader's volatile state and rules: follower progress, the lease, and the heartbeat round that
+    confirms reads.
+    """
 
     def __init__(self, core: Core, requests: Requests, replicators: Mapping[NodeId, Address[ToReplicator]]) -> None:
         if not set(replicators) >= set(core.peers):
@@ -41,10 +43,10 @@ class Leading:
         self._confirming_since: Instant | None = None
         self._to_hand_on: dict[NodeId, Instant] = {}
         self._returned: list[NodeId] = []
-        """Who was silent, or took a snapshot, and has just answered."""
+        """The followers that just became usable again, after silence or a snapshot transfer."""
 
     def begin(self) -> None:
-        """Lead: open the term with a no-op (Raft §8), and serve in the same breath who has waited for a leader."""
+        """Become leader: append the term's no-op entry (Raft §8) together with the writes that waited for a leader."""
         core = self._core
         core.become(Role.LEADER, reason="elected")
         core.leader = core.me
@@ -64,13 +66,15 @@ class Leading:
         return lease
 
     def end(self) -> None:
-        """Lead no more; writes in the log keep their owners, reads find another leader."""
+        """Step down. Writes in the log stay pending until their index commits; pending reads wait for the next
+        leader.
+        """
         self._to_hand_on.clear()
         self._tell_all(StepDown())
         self._requests.hold_reads()
 
     def members_replaced(self, before: tuple[NodeId, ...]) -> None:
-        """Bring along who has come, and leave alone who has gone; the others were the peers `before`."""
+        """Start replicating to added members and stop for removed ones. `before` is the previous list of peers."""
         core = self._core
         for gone in set(before) - set(core.peers):
             self._to_hand_on.pop(gone, None)
@@ -87,11 +91,11 @@ class Leading:
 
     @property
     def is_open(self) -> bool:
-        """Whether an entry of this term has committed: before that, nobody knows what else is committed (Raft §8)."""
+        """True once an entry of this term is committed. Until then the leader's commit index may be stale (Raft §8)."""
         return self._core.log.commit_index >= self._opened_at
 
     def serve(self, requests: tuple[ClientRequest, ...]) -> None:
-        """Put writes into the log, all at once; serve reads under the lease, or have leadership confirmed first."""
+        """Append the writes as one batch. Serve the reads under the lease, or after confirming leadership."""
         if requests:
             self._propose_for(requests, opening=())
         self.serve_reads()
@@ -109,12 +113,12 @@ class Leading:
             self.propose(tuple(entries))
 
     def propose(self, entries: tuple[Entry, ...]) -> None:
-        """Append to this leader's own log and to the others' in parallel (Raft §5.3; thesis §10.2.1).
+        """Append entries to the leader's log and replicate them in parallel (Raft §5.3; thesis §10.2.1).
 
-        Just enough followers for a majority get them at once; the others with their next heartbeat. To one that is
-        known to have all before, they leave from here, and its replicator only watches over them; one with anything
-        outstanding gets them from its replicator. The log store is told before the replicators, so that one that reads
-        on finds there what it was told of.
+        In thrifty mode only enough followers for a majority get them at once; the others get them with their next
+        heartbeat. An up-to-date follower is sent them directly from here, and its replicator only handles
+        retransmission. Any other gets them from its replicator. The log store is notified before the replicators, so
+        that a replicator that reads the log finds the entries there.
         """
         core = self._core
         after = core.log.last_index
@@ -139,7 +143,9 @@ class Leading:
             self._replicators[peer].tell(grown)
 
     def _receivers(self) -> tuple[tuple[NodeId, ...], int]:
-        """Who gets new entries at once, and in how many copies: where the network loses much, more than are needed."""
+        """Return the followers that get new entries at once, and the copies for each. Packet loss raises both
+        numbers.
+        """
         eager = self._eager()
         if not self._core.settings.thrifty or not self._loss.is_lossy:
             return eager, 1
@@ -147,10 +153,10 @@ class Leading:
         return (self._followers.enough(effort.followers) if effort.followers > len(eager) else eager), effort.copies
 
     def _eager(self) -> tuple[NodeId, ...]:
-        """The followers that get entries at once: all, or, thriftily, as many as a majority needs.
+        """Return the followers that get entries at once: all, or in thrifty mode as many as a majority needs.
 
-        All of them until the term's first entry has committed, for only then is it known which of them answer; and
-        where too few answer while the lease runs out, for those that have been silent for long may be back.
+        Thrifty mode also sends to all until the term's first entry commits, since responsiveness is unknown before
+        that, and when too few respond while the lease runs out, since a long-silent follower may be back.
         """
         core = self._core
         if not core.settings.thrifty or core.log.commit_index < self._opened_at:
@@ -160,18 +166,20 @@ class Leading:
         return self._followers.enough()
 
     def _is_fresh(self, confirmed_at: Instant) -> bool:
-        """Whether a confirmation is so young that the next one can come before a lease from it is over."""
+        """Return True if a confirmation is less than half a lease old, so that the next can arrive before it
+        expires.
+        """
         core = self._core
         return (core.now - confirmed_at) * 1000 < core.settings.lease_ms / 2
 
     def _ready(self, peers: tuple[NodeId, ...], index: LogIndex) -> tuple[NodeId, ...]:
-        """Those of `peers` that have everything up to `index`, with nothing under way; none at the start of a term."""
+        """Return those `peers` whose match index is `index`, with nothing in flight. Empty at the start of a term."""
         return tuple(peer for peer in peers if self._followers.match_index(peer) == index > 0)
 
     def answer_overdue(self, message: AnswerOverdue) -> None:
-        """Go to another follower at once, and to the silent one last until it answers again.
+        """Handle an overdue reply in thrifty mode: switch to another follower, and rank the silent one last.
 
-        Where nobody can take its place, it is asked again; otherwise it is left to its next heartbeat.
+        If no follower can replace the silent one, it is retried at once; otherwise with its next heartbeat.
         """
         core = self._core
         if core.role is not Role.LEADER or message.term != core.term or not core.settings.thrifty:
@@ -193,10 +201,10 @@ class Leading:
         for peer in self._core.peers:
             self._replicators[peer].tell(message)
 
-    # --- answers of followers ----------------------------------------------------------------------------------
+    # --- replies of followers ----------------------------------------------------------------------------------
 
     def accepted(self, message: AppendAccepted) -> None:
-        """A follower's log agrees with this one up to `match_index` (Raft §5.3)."""
+        """Handle a successful AppendEntries reply: advance the follower's match index (Raft §5.3)."""
         core = self._core
         if message.match_index > core.log.last_index or message.at > core.now:
             self._drop_impossible(message)
@@ -210,7 +218,7 @@ class Leading:
         self._to_hand_on[message.src] = max(message.at, self._to_hand_on.get(message.src, message.at))
 
     def _answered(self, message: AppendAccepted | AppendRejected) -> bool:
-        """A follower lives, and takes entries; whether it is the same as before."""
+        """Mark the follower as responsive. Return False if its disk id changed, which voids the reply."""
         if self._followers.is_silent(message.src):
             self._returned.append(message.src)
         self._loss.answered(message.src, message.at, self._core.now)
@@ -219,9 +227,10 @@ class Leading:
         return is_same
 
     def _confirmed(self, message: Reply) -> bool:
-        """A follower lives; whether it is the same as before, and not one with another disk, of which nothing is known.
+        """Count a reply towards the lease. If the follower's disk id changed, restart replication and return False.
 
-        One that was not introduced confirms no leader: it would not be asked for its vote (see `acquaintances`).
+        A follower that is not introduced does not extend the lease, because elections do not need its vote (see
+        `disk_identity`).
         """
         is_other = self._followers.met(message.src, message.disk, introduced=message.introduced)
         if message.introduced:
@@ -232,13 +241,13 @@ class Leading:
         return not is_other
 
     def _restart_replication(self, peer: NodeId) -> None:
-        """Find out from the beginning where the logs agree, as when the term began (Raft §5.3)."""
+        """Restart the search for the point where `peer`'s log matches, as at the start of a term (Raft §5.3)."""
         self._to_hand_on.pop(peer, None)
         self._replicators[peer].tell(lead(self._core))
         self.show(peer)
 
     def hand_on(self) -> None:
-        """Let the replicators know what was accepted; after the commit, which never waits for pacing."""
+        """Forward the new match indexes to the replicators. Runs after the commit, so that pacing never delays it."""
         for peer, sent_at in self._to_hand_on.items():
             match_index = self._followers.match_index(peer)
             acknowledged = Acknowledged(
@@ -253,7 +262,7 @@ class Leading:
         self._resume_returned()
 
     def _resume_returned(self) -> None:
-        """Followers that answer again and are needed get at once what they lack; where one is back, others may be."""
+        """Send missing entries at once to needed followers that respond again, and probe the other silent ones."""
         returned, self._returned = self._returned, []
         if not returned or self._core.role is not Role.LEADER:
             return
@@ -264,7 +273,7 @@ class Leading:
                 self.show(peer)
 
     def rejected(self, message: AppendRejected) -> None:
-        """A follower lacks the entry before; find the latest that both may have (Raft §5.3, end)."""
+        """Handle a failed consistency check: move the follower's next index back using its hint (Raft §5.3, end)."""
         core = self._core
         if message.prev_log_index == 0 or message.prev_log_index > core.log.last_index or message.at > core.now:
             self._drop_impossible(message)
@@ -287,16 +296,18 @@ class Leading:
         self._replicators[message.src].tell(rejected)
 
     def _repair(self, message: AppendRejected) -> None:
-        """A follower has lost what it had acknowledged, which Raft rules out (Figure 2): count on nothing of it."""
+        """Reset the progress of a follower that lost acknowledged entries, which Raft assumes never happens
+        (Figure 2).
+        """
         peer, match_index = message.src, self._followers.match_index(message.src)
         self._core.audit.error("follower.lost_entries", peer=peer, term=self._core.term, match_index=match_index)
         self._followers.forget(peer)
         self._restart_replication(peer)
 
     def part_taken(self, message: SnapshotReply) -> None:
-        """A follower has so much of the snapshot, or wants it from the beginning (Raft §7).
+        """Handle a reply to InstallSnapshot, which names the next offset that the follower expects (Raft §7).
 
-        It takes no entries meanwhile, so others are asked for what a majority needs.
+        The follower can store no entries meanwhile, so other followers are used for the majority.
         """
         core = self._core
         if message.last_included_index > core.log.commit_index or message.at > core.now:
@@ -312,7 +323,7 @@ class Leading:
             self._replicators[message.src].tell(taken)
 
     def heard(self, peer: NodeId) -> None:
-        """A peer that says anything but an answer can be reached again."""
+        """Notify the replicator that `peer` is reachable, because it sent a message other than a reply."""
         self._replicators[peer].tell(Heard(at=self._core.now))
 
     def _drop_impossible(self, message: Reply) -> None:
@@ -321,10 +332,10 @@ class Leading:
         )
 
     def committable(self) -> LogIndex:
-        """The highest index that may be committed now (Raft §5.4.2).
+        """Return the highest index that may be committed now (Raft §5.4.2).
 
-        Only an entry of the current term is committed by counting; with it all before it are. This replica's own log
-        counts as far as it is durable.
+        Only an entry of the current term is committed by counting replicas; earlier entries commit with it. The
+        leader's own log counts only as far as it is durable.
         """
         log = self._core.log
         stored = self._followers.stored_by_majority(log.durable_index)
@@ -335,9 +346,9 @@ class Leading:
     # --- leases and reads --------------------------------------------------------------------------------------
 
     def serve_reads(self) -> None:
-        """Serve what may be served now; for the rest, ask the followers whether this replica still leads (Raft §8).
+        """Serve the reads for which leadership is confirmed, and start a heartbeat round for the rest (Raft §8).
 
-        Nothing is read before an entry of this term has committed: until then this leader may not know all commits.
+        No read is served before an entry of this term has committed, because the commit index may be stale until then.
         One round is in flight at a time. Reads that arrive meanwhile share the next one.
         """
         core = self._core
@@ -352,15 +363,16 @@ class Leading:
             self._tell_all(heartbeat(core))
 
     def heartbeat_due(self, message: HeartbeatDue) -> None:
-        """Show `peer` that this leader lives, and what is committed (Raft §5.2)."""
+        """Send the follower a heartbeat with the current commit index (Raft §5.2)."""
         if self._core.role is Role.LEADER and message.term == self._core.term:
             self.show(message.peer, quiet=self._may_skip_reply(message.peer))
 
     def _may_skip_reply(self, peer: NodeId) -> bool:
-        """Whether `peer` need not answer: no majority needs it, or it has all, and said so not long ago.
+        """Return True if `peer` need not reply to a heartbeat: no majority needs it, or it recently confirmed the whole
+        log.
 
-        A learner answers always, for it is asked nothing else, and is to show that it keeps up. Without leases, every
-        follower replies while reads wait, in case their round was lost.
+        A learner always replies, because only that shows whether it keeps up. Without leases, every follower replies
+        while reads wait, in case their round was lost.
         """
         if not self._core.settings.lease_reads and self._requests.has_reads():
             return False
@@ -372,15 +384,18 @@ class Leading:
         return bool(self._core.settings.thrifty) and has_all and self._is_fresh(self._lease.confirmed_by(peer))
 
     def show(self, peer: NodeId, *, quiet: bool = False) -> None:
-        """Let `peer` hear of this leader now; `quiet` where no majority needs its answer."""
+        """Send `peer` a heartbeat now, with any entries that it lacks. With `quiet`, no reply is requested."""
         self._replicators[peer].tell(heartbeat(self._core, quiet=quiet))
 
     def known(self) -> tuple[Followers, Lease]:
-        """What is known of the followers in this term, and who has confirmed it when."""
+        """Return the follower progress and the lease of the current term."""
         return self._followers, self._lease
 
     def has_lost_majority(self) -> bool:
-        """Whether no majority was heard for the least election timeout: somebody else may lead (thesis §6.2)."""
+        """Return True if no majority replied within the minimum election timeout (check-quorum, thesis §6.2).
+
+        Otherwise restart the election timer from the last contact with a majority.
+        """
         core = self._core
         contact = self._lease.last_contact(core.now)
         if core.now >= contact + core.settings.election_timeout_min_ms / 1000:

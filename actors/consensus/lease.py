@@ -1,4 +1,4 @@
-"""Who confirmed this leader when: the basis of lease reads, ReadIndex and check-quorum."""
+"""The leader lease: when each follower last confirmed the leader. Used by lease reads, ReadIndex and check-quorum."""
 
 from collections.abc import Iterable
 from typing import Final
@@ -11,11 +11,12 @@ _NEVER: Final = Instant(-1e18)
 
 
 class Lease:
-    """The latest instant, on the leader's own clock, at which each peer is known to have followed this leader.
+    """Tracks the latest time, on the leader's clock, at which each peer is known to have followed this leader.
 
-    An AppendEntries carries the instant `at` of its sending, and the answer echoes it. The peer followed this leader
-    when it answered, which was after `at`: so nobody can have been elected without it by `at` (Raft §8), nor, since
-    it refuses votes for the least election timeout after hearing a leader, within the lease after `at` (thesis §6.4.1).
+    AppendEntries carries its send time `at`, and the reply echoes it. The peer still followed this leader after `at`,
+    so it cannot have helped to elect another leader by then (Raft §8). Nor can it within the lease after `at`, because
+    it refuses votes for the minimum election timeout after hearing from a leader (thesis §6.4.1).
+
     Only the second claim depends on the rate of the clock: it fails if the clock stops while the leader is paused.
     """
 
@@ -27,10 +28,10 @@ class Lease:
         self._confirmed = dict.fromkeys(peers, _NEVER)
         self._here_since = dict.fromkeys(self._confirmed, since)
         self._learners: dict[NodeId, Instant] = {}
-        """Without them, somebody else could be elected; but it is known when they have followed."""
+        """The confirmation times of learners. They do not extend the lease, because elections do not need learners."""
 
     def replace(self, members: Members, now: Instant) -> None:
-        """These belong to the cluster from `now` on; who comes has confirmed nothing yet, and has time to do so."""
+        """Apply a membership change at `now`. A new member starts unconfirmed, with a grace period for check-quorum."""
         known = self._learners | self._confirmed
         self._since = now
         self._leader_votes = members.is_voter
@@ -39,7 +40,9 @@ class Lease:
         self._here_since = {peer: self._here_since.get(peer, now) for peer in members.peers}
 
     def confirm(self, peer: NodeId, sent_at: Instant) -> None:
-        """Note an answer of `peer` to what was sent at `sent_at`; answers may come in any order."""
+        """Record a reply from `peer` to a message sent at `sent_at`. Replies may be reordered; the latest time
+        counts.
+        """
         known = self._confirmed if peer in self._confirmed else self._learners
         known[peer] = max(known[peer], sent_at)
 
@@ -48,29 +51,31 @@ class Lease:
         self._is_given_up = True
 
     def confirmed_by(self, peer: NodeId) -> Instant:
-        """When `peer` is known to have followed last."""
+        """Return the send time of the latest message that `peer` has replied to."""
         return self._confirmed[peer] if peer in self._confirmed else self._learners[peer]
 
     def confirmed_at(self, now: Instant) -> Instant:
-        """The latest instant by which a majority, this leader included, is known to have followed."""
+        """Return the latest time at which a majority, including the leader if it votes, confirmed this leader."""
         if not self._leader_votes:
             return majority_value(self._confirmed.values())
         return majority_value((now, *self._confirmed.values()))
 
     def holds(self, now: Instant) -> bool:
-        """Whether nobody else can have been elected by `now`."""
+        """Return True if the lease is valid, so that no other leader can have been elected by `now`."""
         if self._is_given_up:
             return False
         return now - self.confirmed_at(now) < self._lease_s
 
     def in_touch(self, now: Instant) -> tuple[NodeId, ...]:
-        """The peers that vote, and have followed lately."""
+        """Return the voting peers that were in contact within the last lease duration."""
         return tuple(peer for peer in self._confirmed if now - self.contact(peer) < self._lease_s)
 
     def contact(self, peer: NodeId) -> Instant:
-        """`confirmed_by`, but no earlier than the election, or since when `peer` belongs to the cluster."""
+        """Return the time of the last contact with `peer`: its latest confirmation, the election, or when it joined."""
         return max(self._here_since[peer], self.confirmed_by(peer))
 
     def last_contact(self, now: Instant) -> Instant:
-        """`confirmed_at`, but no earlier than the election, which was a majority's confirmation too."""
+        """Return the time of the last contact with a majority. The election and a membership change count as
+        contact.
+        """
         return max(self._since, self.confirmed_at(now))

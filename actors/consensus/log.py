@@ -1,4 +1,4 @@
-"""What Consensus knows of the log: every entry's term, the entries that are not committed yet, and two indexes."""
+"""The in-memory view of the log: each entry's term, the uncommitted entries, the commit index and durable index."""
 
 from collections.abc import Iterable
 from typing import Final
@@ -11,10 +11,10 @@ from messages.members import Configuration
 
 
 class Log:
-    """The log without its committed entries, which are the log store's and the state machine's business.
+    """The Raft log as Consensus needs it. Committed entries are kept only by the log store and the state machine.
 
-    `commit_index` never falls, and nothing up to it is ever truncated. `durable_index` is how far the log store
-    has reported the log to be durable here; it falls at once when what it covered is truncated.
+    `commit_index` never decreases, and no entry up to it is ever truncated. `durable_index` is the last index that the
+    log store has confirmed as durable; truncation lowers it at once.
     """
 
     def __init__(self) -> None:
@@ -35,13 +35,13 @@ class Log:
         return self.terms.last_term
 
     def append(self, entries: tuple[Entry, ...]) -> None:
-        """Put `entries` behind the last one."""
+        """Append `entries` at the end of the log."""
         self.configurations.append(LogIndex(self.last_index + 1), entries)
         self.terms.append(entry.term for entry in entries)
         self._uncommitted.extend(entries)
 
     def restore(self, first: LogIndex, entries: tuple[Entry, ...]) -> None:
-        """Put entries behind the last one that are durable already; some may be before, in the snapshot (Raft §7)."""
+        """Load durable entries that start at index `first`, skipping those that the snapshot covers (Raft §7)."""
         known = self.last_index + 1 - first
         if known < 0:
             raise AssertionError("entries follow the snapshot, or one another, without gaps")
@@ -54,7 +54,7 @@ class Log:
         runs: Iterable[tuple[LogIndex, Term]],
         configuration: Configuration | None = None,
     ) -> None:
-        """Be empty behind a snapshot, of whose entries `runs` tell the terms: all of them are committed (Raft §7)."""
+        """Replace the log with a snapshot that ends at `last_included`; `runs` are its entries' terms (Raft §7)."""
         if last_included <= self.commit_index:
             raise AssertionError("what is committed is never taken back")
         self.terms.install(last_included, runs)
@@ -64,7 +64,7 @@ class Log:
         self.durable_index = LogIndex(0)
 
     def truncate(self, after: LogIndex) -> None:
-        """Forget what is behind `after`: another leader's entries took its place (Raft §5.3)."""
+        """Delete the entries after index `after`, which conflict with the leader's (Raft §5.3)."""
         if after < self.commit_index:
             raise AssertionError("what is committed is never truncated")
         self.terms.truncate(after)
@@ -73,12 +73,12 @@ class Log:
         self.durable_index = min(self.durable_index, after)
 
     def store_reports(self, index: LogIndex, term: Term) -> None:
-        """Durable up to `index`, unless the entry meant was replaced meanwhile (the term tells)."""
+        """Advance the durable index to `index`, unless that entry no longer has `term` because it was overwritten."""
         if self.terms.has(index, term):
             self.durable_index = max(self.durable_index, index)
 
     def commit(self, index: LogIndex) -> tuple[Entry, ...]:
-        """Move the commit index up to `index`, and give the entries that became committed by it."""
+        """Advance the commit index to `index` and return the newly committed entries."""
         if not self.commit_index < index <= self.last_index:
             raise AssertionError("commits move forward, within the log")
         count = index - self.commit_index

@@ -1,4 +1,4 @@
-"""How much of what a leader sends is answered, and so how many followers to ask for a majority to answer at once."""
+"""Packet loss estimation on the leader, which sets how many followers and copies a thrifty replication uses."""
 
 from collections import deque
 from dataclasses import dataclass
@@ -12,25 +12,25 @@ from actors.round_trip import RoundTrip
 from messages.ids import Instant, NodeId
 
 _SUCCESS_TARGET: Final = 0.75
-"""So often, at least, entries shall be committed at the first attempt."""
+"""Target probability that new entries commit without a retransmission."""
 
 _COPIES_MAX: Final = 3
 
 _DECAY: Final = 0.98
-"""With each sending that is judged, those before it count for so much less: some fifty of them matter."""
+"""Factor by which each new sample reduces the weight of earlier ones; about the last 50 samples matter."""
 
 _PRIOR_SAMPLES: Final = 2.0
-"""A network is believed to lose nothing, as if so many sendings had shown that."""
+"""Number of loss-free samples that the estimate starts with."""
 
 _REPLY_RATE_MIN: Final = 0.98
-"""Where fewer are answered, the network loses what it carries, and not once in a while."""
+"""Reply rate below which the network counts as lossy."""
 
 _IN_FLIGHT_MAX: Final = 64
 _TIMEOUT_MIN_S: Final = 0.01
 
 
 class FanOut(NamedTuple):
-    """How many followers are sent new entries at once, and how many copies each."""
+    """The number of followers that get new entries at once, and the number of copies sent to each."""
 
     followers: int
     copies: int
@@ -44,9 +44,10 @@ class _Transmission:
 
 
 class LossEstimator:
-    """Counts what was sent to each follower, and what came back.
+    """Estimates the packet loss rate from the messages sent to each follower and the replies.
 
-    Something was lost only if its follower has answered what was sent later: who is gone says nothing of the network.
+    A message counts as lost only once its follower has replied to a later one, so a dead follower is not mistaken for
+    packet loss.
     """
 
     def __init__(self) -> None:
@@ -55,11 +56,11 @@ class LossEstimator:
         self._sent = self._answered = _PRIOR_SAMPLES
 
     def sent(self, peer: NodeId, at: Instant, copies: int) -> None:
-        """`peer` was sent so many copies, and answers each."""
+        """Record that `copies` copies of a message were sent to `peer` at time `at`. Each should get a reply."""
         self._in_flight.setdefault(peer, deque(maxlen=_IN_FLIGHT_MAX)).append(_Transmission(at, copies))
 
     def answered(self, peer: NodeId, sent_at: Instant, now: Instant) -> None:
-        """`peer` answers what was sent at `sent_at`."""
+        """Record a reply from `peer` to the message sent at `sent_at`."""
         self._round_trip.sample(now - sent_at)
         in_flight = self._in_flight.get(peer)
         if not in_flight:
@@ -71,7 +72,7 @@ class LossEstimator:
             self._record_sample(in_flight.popleft())
 
     def _is_settled(self, sending: _Transmission, sent_at: Instant, now: Instant) -> bool:
-        """Whether all copies were answered, or those that were not never will be."""
+        """Return True if all copies got a reply, or the missing replies are overdue and a later message got one."""
         is_late = sending.at < sent_at and now - sending.at > self._round_trip.timeout_s
         return is_late or sending.answers >= sending.copies
 
@@ -81,16 +82,18 @@ class LossEstimator:
 
     @property
     def is_lossy(self) -> bool:
-        """Whether more than a stray message was lost of late."""
+        """True if the recent reply rate shows sustained packet loss, not just a stray lost message."""
         return self._answered < _REPLY_RATE_MIN * self._sent
 
     @property
     def urgency(self) -> bool | UnsetType:
-        """The same for replicators, who are only told if it is so."""
+        """The value for `Replicate.is_urgent`: True on a lossy network, else UNSET so that the field is omitted."""
         return self.is_lossy or UNSET
 
     def effort(self, needed: int, followers: int) -> FanOut:
-        """The least with which `needed` of so many `followers` answer at once, as a rule."""
+        """Return the cheapest fan-out with which `needed` of `followers` followers probably reply at the first
+        attempt.
+        """
         return (
             _cheapest_fan_out(round(self._answered / self._sent, 2), needed, followers)
             if self.is_lossy
@@ -100,7 +103,7 @@ class LossEstimator:
 
 @lru_cache(maxsize=1024)
 def _cheapest_fan_out(share: float, needed: int, followers: int) -> FanOut:
-    """Of all that is enough, the cheapest; all that is allowed where nothing is."""
+    """Return the fan-out with the fewest messages that meets the success target, or the largest if none does."""
     efforts = (FanOut(asked, copies) for copies in range(1, _COPIES_MAX + 1) for asked in range(needed, followers + 1))
     enough = (effort for effort in efforts if _success_probability(share, needed, effort) >= _SUCCESS_TARGET)
     all_allowed = FanOut(max(needed, followers), _COPIES_MAX)
@@ -108,6 +111,6 @@ def _cheapest_fan_out(share: float, needed: int, followers: int) -> FanOut:
 
 
 def _success_probability(share: float, needed: int, effort: FanOut) -> float:
-    """How likely it is that `needed` answer, where this share of all copies is answered."""
+    """Return the probability that at least `needed` followers reply, if each copy does with probability `share`."""
     heard, asked = 1 - (1 - share) ** effort.copies, effort.followers
     return sum(comb(asked, count) * heard**count * (1 - heard) ** (asked - count) for count in range(needed, asked + 1))

@@ -1,4 +1,4 @@
-"""Who belongs to the cluster, as one value that is replaced as a whole."""
+"""The set of cluster members, as an immutable value that a membership change replaces."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -12,10 +12,10 @@ NOBODY_ELSE: frozenset[NodeId] = frozenset()
 
 @dataclass(frozen=True, slots=True)
 class Members:
-    """The replicas of the cluster as one of them sees it: `me`, and the others, its `peers`.
+    """The cluster members as one replica sees them: itself (`me`) and its `peers`.
 
-    `voteless` are those of them whose votes, logs and confirmations count for nothing: learners, and `me` where this
-    replica does not belong to the cluster, or not yet.
+    `voteless` are the members that count towards no majority: learners, and `me` if this replica is not, or not yet, in
+    the configuration.
     """
 
     me: NodeId
@@ -29,7 +29,7 @@ class Members:
 
     @classmethod
     def among(cls, me: NodeId, replicas: Iterable[NodeId]) -> "Members":
-        """All `replicas`, of which `me` is one; raises ValueError when it is not."""
+        """Build the members from the ids of all `replicas`. Raises ValueError if `me` is not among them."""
         named = tuple(replicas)
         if me not in named:
             raise ValueError(f"{me} does not belong to {', '.join(named)}")
@@ -37,27 +37,27 @@ class Members:
 
     @classmethod
     def of(cls, me: NodeId, configuration: Configuration) -> "Members":
-        """As an entry of the log says."""
+        """Build the members from a configuration entry of the log."""
         standings = {member.node: member.standing for member in configuration.members}
         peers = tuple(node for node in standings if node != me)
         return cls(me, peers, frozenset(node for node in (me, *peers) if standings.get(node) != "voter"))
 
     @property
     def size(self) -> int:
-        """How many vote, this one included if it does."""
+        """Number of voters, including this replica if it votes."""
         return len(self.peers) + 1 - len(self.voteless)
 
     @property
     def majority(self) -> int:
-        """How many of them are more than half."""
+        """Number of voters that form a majority."""
         return majority(self.size)
 
     @property
     def is_voter(self) -> bool:
-        """Whether this replica votes, and may lead."""
+        """True if this replica is a voter, and so may become leader."""
         return self.me not in self.voteless
 
     @property
     def voting_peers(self) -> tuple[NodeId, ...]:
-        """The others that vote."""
+        """The peers that are voters, without learners."""
         return tuple(peer for peer in self.peers if peer not in self.voteless) if self.voteless else self.peers

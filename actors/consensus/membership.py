@@ -1,4 +1,4 @@
-"""Replacing who belongs to the cluster, while this replica runs: everybody decides by the new members at once."""
+"""Switching a running replica to a new cluster configuration, on leaders and followers alike."""
 
 from typing import Final
 
@@ -14,10 +14,10 @@ from messages.members import Configuration, Configured, Founded, ReplaceMembers
 
 
 class Membership:
-    """Puts a new value in the place of `Core.members`, and lets those know who know something of each peer.
+    """Updates `Core.members` and notifies the components that keep per-peer state.
 
-    Where the log says who belongs, the latest entry that does counts from when it is appended, and until it is
-    truncated (thesis §4.1). `superior` is told which that is.
+    If membership is stored in the log, the latest configuration entry is in effect from when it is appended until it is
+    truncated (thesis §4.1). Each change is reported to `superior`.
     """
 
     def __init__(
@@ -34,10 +34,10 @@ class Membership:
         self._socket_reader: Final = socket_reader
         self._superior: Final = superior
         self._committed: Configuration | None = None
-        """The latest that is known to be committed."""
+        """The latest configuration known to be committed."""
 
     def replace(self, message: ReplaceMembers) -> None:
-        """Others belong to the cluster from now on, whatever the log says."""
+        """Replace the members directly, without a log entry."""
         core = self._core
         core.log_store.tell(SaveMembers(members=message.members))
         if self._socket_reader is not None:
@@ -47,7 +47,7 @@ class Membership:
         self._count(Members.among(core.me, message.members), message.members)
 
     def _count(self, members: Members, names: tuple[str, ...]) -> None:
-        """Other majorities decide."""
+        """Switch to `members` for all further majorities, in elections and in replication."""
         core, before = self._core, self._core.peers
         core.members = members
         core.audit.info("members.replaced", members=names, voteless=sorted(members.voteless))
@@ -55,35 +55,36 @@ class Membership:
         if core.role is Role.LEADER:
             self._leading.members_replaced(before)
 
-    # --- where the log says who belongs ------------------------------------------------------------------------
+    # --- membership stored in the log --------------------------------------------------------------------------
 
     def begin(self, message: Founded) -> None:
-        """From now on it does; until an entry says something else, this counts."""
+        """Enable log-based membership, with the initial configuration that applies before any configuration entry."""
         self._core.knows = message.knows
         self._core.log.configurations.begin(message.configuration)
         self._committed = message.configuration
         self.adopt()
 
     def propose(self, wanted: Configuration) -> None:
-        """This replica leads: `wanted` counts as soon as it is in the log (thesis §4.1)."""
+        """Append a configuration entry as leader. It takes effect at once, before it is committed (thesis §4.1)."""
         self._leading.propose((Entry(term=self._core.term, configuration=wanted),))
         self.adopt()
 
     def adopt(self) -> None:
-        """The log has changed: its latest configuration counts at once, whether it is committed or not."""
+        """Switch to the latest configuration after the log has changed, whether it is committed or not."""
         if (latest := self._adopted()) is not None:
             self._tell(latest, is_committed=self.is_settled)
 
     def restore(self) -> None:
-        """The same for what is read from the disk at the start; `superior` may know of later changes than a snapshot.
+        """Switch to the latest configuration loaded from disk at startup, and report it as uncommitted.
 
-        So all that is told as committed only when a leader has said how far the log is.
+        `superior` may know later changes than the snapshot has, so a configuration is reported as committed only after
+        a leader has sent its commit index.
         """
         if (latest := self._adopted()) is not None:
             self._tell(latest, is_committed=False)
 
     def _adopted(self) -> Configuration | None:
-        """The latest one, where it did not count before."""
+        """Switch to the log's latest configuration and return it. Return None if it is already in effect."""
         core, latest = self._core, self._core.log.configurations.latest
         if latest is None or latest is core.configuration:
             return None
@@ -92,7 +93,7 @@ class Membership:
         return latest
 
     def commit(self) -> None:
-        """More of the log is committed: perhaps the latest configuration, too."""
+        """Report the current configuration as committed if the commit index has just reached it."""
         latest = self._core.configuration
         if latest is not self._committed and self.is_settled:
             self._committed = latest
@@ -101,7 +102,7 @@ class Membership:
 
     @property
     def is_settled(self) -> bool:
-        """Whether the configuration that counts is committed, and so will never be taken back."""
+        """True if the configuration in effect is committed, so that it can no longer be rolled back."""
         log = self._core.log
         return log.configurations.latest_index <= log.commit_index
 

@@ -1,4 +1,4 @@
-"""A leader's changes of who belongs to the cluster: entries of the log, one after another (thesis §4)."""
+"""Membership change on the leader: one server at a time, through configuration entries in the log (thesis §4)."""
 
 from collections.abc import Iterator
 from typing import Final
@@ -16,15 +16,15 @@ from messages.ids import Instant, LogIndex, NodeId, Term
 from messages.members import ChangeMembers, Configuration, Known, Ruled, Ruling, Seen, Survey, Surveyed, Upgrade
 
 _ROUND_HEARTBEATS: Final = 2
-"""A newcomer is looked at again after so many heartbeats, and is to have then all that there was at the last look."""
+"""Length of a catch-up round, in heartbeat intervals (thesis §4.2.1)."""
 
 
 class MembershipChange:
-    """Owns what is known of newcomers in this term; decides whether a change is made now, later or never.
+    """Decides whether a requested membership change is made now, later or never, and tracks new members' catch-up.
 
-    Majorities of two configurations share a voter where they differ in one, and only if the first is committed before
-    the second is appended. A new leader cannot know that before it has committed an entry of its own term (Ongaro's
-    correction of 2015).
+    The majorities of two configurations overlap if they differ by one server, which is safe only if the first is
+    committed before the second is appended. A new leader cannot know that until it has committed an entry of its own
+    term (Ongaro's correction of 2015).
     """
 
     def __init__(
@@ -44,15 +44,15 @@ class MembershipChange:
         self._superior: Final = superior
         self._round_began_at = Instant(0.0)
         self._last_index = LogIndex(0)
-        """Where the log ended at the last look."""
+        """The leader's last log index at the start of the current catch-up round."""
         self._keeps_up_since: dict[NodeId, Instant] = {}
         self._term = Term(0)
-        """In which this is known."""
+        """The term in which the current catch-up round began."""
 
-    # --- what is asked for -------------------------------------------------------------------------------------
+    # --- requested changes -------------------------------------------------------------------------------------
 
     def asked(self, change: ChangeMembers | Upgrade | Survey | Known) -> None:
-        """Make a change, if it can be made now; whoever asks for it asks again until it is done or refused."""
+        """Handle a membership request and report the result. The requester retries until it is done or refused."""
         if isinstance(change, Known):
             self._upgrading.heard(change)
             return
@@ -98,7 +98,7 @@ class MembershipChange:
         return ("done", "") if self._membership.is_settled else ("waits", "a majority is to store it")
 
     def _wanted(self, configuration: Configuration, change: ChangeMembers | Upgrade) -> Configuration:
-        """Raises RefusedError."""
+        """Return the configuration that `change` asks for. Raises RefusedError."""
         if not isinstance(change, Upgrade):
             return changed(configuration, change)
         if obstacle := self._upgrading.usable().obstacle:
@@ -106,7 +106,7 @@ class MembershipChange:
         return self._upgrading.raised(configuration)
 
     def _obstacle(self) -> str | None:
-        """Why no change can be made now."""
+        """Return the reason why a change must wait, or None if one can be made now."""
         if not self._leading.is_open:
             return "the leader was elected just now"
         if not self._membership.is_settled:
@@ -116,7 +116,7 @@ class MembershipChange:
         return None
 
     def _quorum_risk(self, wanted: Configuration) -> str | None:
-        """Why nobody could lead the new members: too few of those that vote have answered lately."""
+        """Return a reason to refuse `wanted` if a majority of its voters is not reachable, else None."""
         core = self._core
         members = Members.of(core.me, wanted)
         there = sum(map(self._is_reachable, members.voting_peers)) + members.is_voter
@@ -131,10 +131,10 @@ class MembershipChange:
         _, lease = self._leading.known()
         return (core.now - lease.confirmed_by(peer)) * 1000 < core.settings.election_timeout_max_ms
 
-    # --- what follows by itself --------------------------------------------------------------------------------
+    # --- automatic changes -------------------------------------------------------------------------------------
 
     def tend(self) -> None:
-        """Let newcomers vote that have kept up, and remove whom they replace; a leader that was removed lets go."""
+        """Promote new members that have caught up and remove the members they replace. A removed leader hands over."""
         core = self._core
         if core.configuration is None or self._obstacle() is not None:
             return
@@ -146,7 +146,7 @@ class MembershipChange:
                 self._membership.propose(wanted)
 
     def _check_catch_up(self) -> None:
-        """Newcomers keep up while, at each look, they have what there was at the one before."""
+        """End a catch-up round if due: a new member keeps up if it has all entries from before the round began."""
         core = self._core
         if core.term != self._term:
             self._term, self._last_index = core.term, LogIndex(0)

@@ -1,4 +1,4 @@
-"""The fate of client requests: each is answered once, by the replica that took it, when its fate is known."""
+"""Pending client requests. The replica that accepted a request replies exactly once, when the outcome is known."""
 
 from collections import deque
 from typing import Final
@@ -19,20 +19,23 @@ from messages.wire import ClientRequest, Fail, Get, Put, PutOk, Redirect
 
 @with_dataclass_fields
 class _Write(Struct, frozen=True, kw_only=True):
-    """A put that this replica, leading `term`, has put into its log."""
+    """A put that this replica appended to its log as leader of `term`."""
 
     term: Term
     request: Put
 
     def is_in(self, entry: Entry) -> bool:
-        """Whether `entry`, at this write's index, is this write; one of the same term is, if all obey the protocol."""
+        """Return True if `entry`, committed at this write's index, is this write.
+
+        The term alone decides that if all servers follow the protocol; the request id is checked too.
+        """
         write, request = entry.write, self.request
         return entry.term == self.term and write is not None and (write.client, write.MID) == (request.src, request.MID)
 
 
 @with_dataclass_fields
 class _Held(Struct, frozen=True, kw_only=True):
-    """A request that waits for a leader, or for its sign of life, since it came."""
+    """A request that waits, since `came_at`, for a leader to be elected or heard from."""
 
     came_at: Instant
     request: ClientRequest
@@ -40,17 +43,17 @@ class _Held(Struct, frozen=True, kw_only=True):
 
 @with_dataclass_fields
 class _Read(Struct, frozen=True, kw_only=True):
-    """What waits until it is known that this replica led at or after `asked_at`: a get, or the store of a node."""
+    """A get or a store's Confirm request that waits until leadership is confirmed at or after `asked_at`."""
 
     asked_at: Instant
     request: Get | Confirm
 
 
 class Requests:
-    """Owns every request whose answer is not known yet: held ones, writes in the log, reads to be confirmed.
+    """Tracks all requests without a reply: those held for a leader, uncommitted writes and unconfirmed reads.
 
-    A write is answered `ok` when its entry commits, even if this replica no longer leads by then, and `redirect` when
-    another entry commits at its index; never in between, for an entry that was cut off here may still commit.
+    A write gets `ok` when its entry commits, even if this replica is no longer leader, and `redirect` when another
+    entry commits at its index. It gets no earlier reply, because an entry truncated here may still commit elsewhere.
     """
 
     def __init__(
@@ -61,7 +64,7 @@ class Requests:
         self._store: Final = store
         self._held: deque[_Held] = deque()
         self._fresh: list[ClientRequest] = []
-        """Those that came with the message that is being handled."""
+        """The requests that arrived in the message being handled."""
         self._writes: dict[LogIndex, list[_Write]] = {}
         self._reads: deque[_Read] = deque()
         self._committed_term = Term(0)
@@ -69,7 +72,9 @@ class Requests:
         self._open: set[tuple[ClientId, RequestId]] = set()
 
     def admit(self, request: ClientRequest) -> None:
-        """Take responsibility for `request`, once; it is held until somebody leads."""
+        """Accept `request` and hold it until a leader is known. Ignore a duplicate; refuse it if too many are
+        pending.
+        """
         if (request.src, request.MID) in self._open:
             self._core.audit.info("request.repeated", mid=request.MID, client=request.src)
         elif len(self._open) >= self._core.settings.requests_open_max:
@@ -80,7 +85,7 @@ class Requests:
             self._fresh.append(request)
 
     def take_held(self, *, reads_only: bool = False) -> tuple[ClientRequest, ...]:
-        """All that is held, or all reads, in the order in which they came, for the leader to serve."""
+        """Remove and return the held requests, or only the reads, in arrival order, for the leader to serve."""
         if not self._held:
             return ()
         if reads_only:
@@ -98,15 +103,15 @@ class Requests:
         return taken
 
     def redirect_held(self) -> None:
-        """Somebody else leads, and has been heard since they came: let the clients ask there."""
+        """Redirect all held requests to the leader, which has been heard from since they arrived."""
         while self._held:
             self._redirect(self._held.popleft().request)
 
     def redirect_by_hearsay(self, leader: NodeId) -> None:
-        """A replica that only the leader cannot reach hears of it from the others, who refuse to vote.
+        """Redirect held requests to the leader named in a pre-vote reply, for a replica cut off only from the leader.
 
-        Who names a leader has heard it within the longest election timeout: for clients that have waited longer, that
-        is a sign of life since they came.
+        The voter has heard from that leader within the maximum election timeout, so the leader was alive after the
+        arrival of any request that has waited longer.
         """
         core = self._core
         if leader in core.peers:
@@ -114,16 +119,16 @@ class Requests:
             self.redirect_waiting(Instant(core.now - longest_s), leader)
 
     def redirect_waiting(self, came_by: Instant, leader: NodeId) -> None:
-        """Another replica follows `leader`: redirect those who came too early for that to be old news."""
+        """Redirect to `leader` the held requests that arrived at or before `came_by`."""
         while self._held and self._held[0].came_at <= came_by:
             self._redirect(self._held.popleft().request, leader)
 
     def has_held(self) -> bool:
-        """Whether requests wait for a leader, or for its sign of life."""
+        """Return True if any request waits for a leader to be elected or heard from."""
         return bool(self._held)
 
     def audit_held(self) -> None:
-        """Write down which of those that have just come are held: all, or none, but for reads that were served."""
+        """Write a `request.held` audit event for each request that just arrived and is still held."""
         if self._held:
             for request in self._fresh:
                 self._core.audit.info("request.held", mid=request.MID, client=request.src)
@@ -132,9 +137,10 @@ class Requests:
     # --- writes ------------------------------------------------------------------------------------------------
 
     def entry_for(self, request: Put, index: LogIndex) -> tuple[Entry, ...]:
-        """The entry for `request`, to stand at `index`; none when it is too large to be replicated, or too late.
+        """Return the log entry for `request` at `index`, or refuse the request and return no entry.
 
-        It is too late when the same write may have been applied where nobody knows it any more (Raft §8).
+        A request is refused if it is too large to replicate, or so old that deduplication may have forgotten it (Raft
+        §8).
         """
         if request.since is not None and index > request.since + REMEMBERED:
             self.refuse_write(request, "whether it was applied before is forgotten")
@@ -149,16 +155,16 @@ class Requests:
         return (entry,)
 
     def written(self, index: LogIndex, term: Term, request: Put) -> None:
-        """`request` is the entry of `term` at `index` of this leader's log."""
+        """Record that `request` is the entry of `term` at `index`, to reply when that index commits."""
         self._writes.setdefault(index, []).append(_Write(term=term, request=request))
 
     def refuse_write(self, request: Put, reason: str) -> None:
-        """Answer `fail` to a write that cannot be replicated, now or ever."""
+        """Reply `fail` to a write that can never be replicated."""
         self._close(request)
         self._refuse(request, reason)
 
     def committed(self, first: LogIndex, entries: tuple[Entry, ...]) -> None:
-        """Entries from `first` on are committed: apply them, and answer those who waited for these indexes."""
+        """Apply the newly committed entries from index `first` on, and reply to the writes pending at those indexes."""
         for offset, entry in enumerate(entries):
             index = LogIndex(first + offset)
             for write in self._writes.pop(index, ()):
@@ -169,9 +175,9 @@ class Requests:
             self._redirect_overtaken(LogIndex(first + len(entries) - 1), entries[-1].term)
 
     def installed(self, last_included: LogIndex) -> None:
-        """A snapshot took the place of the log: of the entries that it includes, the terms are known (Raft §7).
+        """Resolve the pending writes that an installed snapshot covers, using the terms that it records (Raft §7).
 
-        An entry of the term in which this replica proposed it, at its index, is that entry (Raft §5.3).
+        A write is committed if the entry at its index has the term in which it was proposed (Raft §5.3).
         """
         terms = self._core.log.terms
         for index in sorted(index for index in self._writes if index <= last_included):
@@ -181,14 +187,16 @@ class Requests:
         self._redirect_overtaken(last_included, terms.last_term)
 
     def _settle(self, write: _Write, index: LogIndex, *, is_committed: bool) -> None:
-        """What is committed at `index` is this write, or another one."""
+        """Reply `ok` if the write was committed at `index`, or `redirect` if another entry was."""
         if is_committed:
             self._confirm(write.request, index)
         else:
             self._redirect(write.request)
 
     def _redirect_overtaken(self, index: LogIndex, term: Term) -> None:
-        """No older entry can commit behind this one, for terms never fall along a log (Raft §5.3)."""
+        """Redirect pending writes of older terms after `index`. They cannot commit: terms never decrease (Raft
+        §5.3).
+        """
         overtaken = [at for at, writes in self._writes.items() if at > index and any(w.term < term for w in writes)]
         for at in sorted(overtaken):
             writes = self._writes.pop(at)
@@ -201,21 +209,21 @@ class Requests:
     # --- reads -------------------------------------------------------------------------------------------------
 
     def await_read(self, request: Get | Confirm) -> None:
-        """Serve `request` once leadership at or after now is confirmed (Raft §8).
+        """Queue a read until leadership is confirmed at or after the current time (Raft §8).
 
-        Followers confirm by echoing the instant of an AppendEntries. Without leases the clock may have stopped, so the
-        read gets an instant that no AppendEntries sent before it can carry.
+        Followers confirm by echoing the send time of an AppendEntries. Without leases the clock may have stopped, so
+        the read gets a time that no earlier AppendEntries can carry.
         """
         if not self._core.settings.lease_reads:
             self._core.tick()
         self._reads.append(_Read(asked_at=self._core.now, request=request))
 
     def has_reads(self) -> bool:
-        """Whether reads wait for a confirmation."""
+        """Return True if any read waits for leadership to be confirmed."""
         return bool(self._reads)
 
     def serve_reads(self, confirmed_at: Instant) -> None:
-        """Leadership is confirmed until `confirmed_at`: the reads that came by then may see what is committed."""
+        """Serve the reads that arrived by `confirmed_at`, the time up to which leadership is confirmed."""
         ready: list[Get] = []
         while self._reads and self._reads[0].asked_at <= confirmed_at:
             request = self._reads.popleft().request
@@ -229,19 +237,19 @@ class Requests:
             self._state_machine.tell(Read(requests=tuple(ready), leader=self._core.leader_or_nobody))
 
     def hold_reads(self) -> None:
-        """This replica no longer leads: reads are as if they had just come, ahead of what came later.
+        """Move unconfirmed reads back to the front of the held requests, after the leader has stepped down.
 
-        A store hears who leads, and asks again if it is this replica.
+        A store's Confirm is dropped: the store is notified of the next leader, and asks again if that is this replica.
         """
         while self._reads:
             read = self._reads.pop()
             if isinstance(read.request, Get):
                 self._held.appendleft(_Held(came_at=read.asked_at, request=read.request))
 
-    # --- answers -----------------------------------------------------------------------------------------------
+    # --- replies -----------------------------------------------------------------------------------------------
 
     def _confirm(self, request: Put, index: LogIndex) -> None:
-        """The write is committed; reads that come from now on go to the state machine behind it."""
+        """Reply `ok` to a committed write. Any later read reaches the state machine after it."""
         self._close(request)
         core = self._core
         core.clients.send(self._put_ok(request, index))

@@ -1,10 +1,10 @@
-"""The four things that a replica can be."""
+"""The roles (server states) of a Raft replica."""
 
 from enum import StrEnum
 
 
 class Role(StrEnum):
-    """Follower, candidate and leader are the paper's (Raft §5.1); a pre-candidate asks before it campaigns."""
+    """Follower, candidate and leader as in Raft §5.1, plus pre-candidate during a pre-vote (thesis §9.6)."""
 
     FOLLOWER = "follower"
     PRE_CANDIDATE = "pre_candidate"

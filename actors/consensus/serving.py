@@ -1,4 +1,4 @@
-"""The store of a node that serves clients of the Redis protocol: what it wants of the log, and what it has to know."""
+"""The interface between Consensus and the store actor of a Redis node: proposals, read confirmation, leader changes."""
 
 from typing import Final, TypeAlias
 
@@ -16,10 +16,10 @@ ToStore: TypeAlias = Leadership | Confirmed | Usable
 
 
 class Serving:
-    """Puts into the log what the store has worked out, and tells it who leads; idle where there is no such store.
+    """Appends the store's proposals to the log and notifies it of leader changes. Idle on a node without a store.
 
-    The store works on what is committed, and knows where the log ended then. So whatever else is in the log by now,
-    nothing is appended that was worked out on another state.
+    The store executes commands on committed state, and each proposal names the log index of that state. A proposal is
+    appended only if the log still ends there, so no entry is ever based on a different state.
     """
 
     def __init__(
@@ -38,7 +38,7 @@ class Serving:
         self._told: tuple[Term, NodeId | None] = (Term(0), None)
 
     def asked(self, message: Propose | Confirm) -> None:
-        """Append a batch, or have leadership confirmed; what was asked in another term is void."""
+        """Append a proposed batch, or queue a leadership confirmation. Drop requests from another term."""
         core = self._core
         if core.role is not Role.LEADER or message.term != core.term:
             core.audit.info("proposal.outdated", term=message.term)
@@ -52,7 +52,7 @@ class Serving:
             core.audit.info("proposal.outdated", term=message.term, after=message.after)
 
     def tell(self) -> None:
-        """Let the store know who leads, when that is news; behind all that was committed before."""
+        """Notify the store if the term or leader has changed. The message follows all entries committed before."""
         core = self._core
         if self._store is not None and self._told != (core.term, core.leader):
             self._told = (core.term, core.leader)

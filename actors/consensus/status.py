@@ -1,4 +1,4 @@
-"""Where a replica stands in Raft's own terms, for who watches it: nothing here is part of any decision."""
+"""A read-only view of a replica's Raft state, for monitoring. No protocol decision depends on it."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -10,10 +10,11 @@ from messages.ids import Instant, LogIndex, NodeId, Term
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RaftStatus:
-    """What one replica believes; `lags` says of each other member how many entries it is not known to have.
+    """The role, term, leader and log position of one replica.
 
-    Only a leader knows that. `heard_at` is when a valid leader was heard last, or the instant of the question on the
-    leader itself, which steps down when it hears no majority.
+    `lags` gives, on the leader only, the number of entries that each peer has not acknowledged. `heard_at` is the time
+    of the last contact with a valid leader. On the leader it is the time of the query, since a leader steps down
+    without a majority.
     """
 
     role: Role
@@ -27,7 +28,7 @@ class RaftStatus:
 
 
 def raft_status(consensus: Consensus, at: Instant) -> RaftStatus:
-    """What `consensus` believes `at` this instant; on its own thread, between two messages."""
+    """Return the Raft status of `consensus` at time `at`. Call it on the actor's thread, between two messages."""
     core, leading = consensus._core, consensus._leading
     leads = core.role is Role.LEADER
     followers, _ = leading.known()

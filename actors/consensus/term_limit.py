@@ -1,4 +1,4 @@
-"""Which terms are believed: a forged datagram could use up all that a message can carry."""
+"""A bound on term jumps, so that a forged datagram cannot exhaust the range of terms that a message can carry."""
 
 from typing import Final
 
@@ -6,13 +6,13 @@ from messages.ids import Term
 
 TERM_PLAUSIBLE_MAX: Final = 2**52
 TERM_JUMP_MAX: Final = 1_000_000
-"""Beyond `TERM_PLAUSIBLE_MAX`, no elections can have raised the term by more at once: such a message is absurd.
+"""Maximum increase of the term by one message above `TERM_PLAUSIBLE_MAX`. No real elections cause a larger jump.
 
-A bound relative to a replica's own term alone would let two of them lock it out: nobody would believe the term that it
-has come to.
+A bound relative only to the replica's own term would let two forged messages lock it out: its peers would reject the
+term that it has reached.
 """
 
 
 def is_plausible_term(term: Term, own: Term) -> bool:
-    """Whether elections can have raised the term so far, as a replica in the term `own` sees it."""
+    """Return True if real elections could have produced `term`, as seen by a replica whose current term is `own`."""
     return term <= max(own, TERM_PLAUSIBLE_MAX) + TERM_JUMP_MAX

@@ -1,4 +1,4 @@
-"""A message's term is handled first, in one place (Raft §5.1)."""
+"""The term check that every peer message passes before its content is handled (Raft §5.1)."""
 
 from typing import Final
 
@@ -14,7 +14,7 @@ from messages.wire import AppendEntries, InstallSnapshot, PeerMessage, RequestVo
 
 
 class Terms:
-    """Enters newer terms, and answers those that act in older ones."""
+    """Steps down on seeing a newer term, and rejects requests from older terms."""
 
     def __init__(
         self, core: Core, election: Election, following: Following, installing: SnapshotReceiver, leading: Leading
@@ -26,7 +26,10 @@ class Terms:
         self._leading: Final = leading
 
     def is_current(self, message: TermMessage) -> bool:
-        """Terms first (Raft §5.1): a newer one is entered, and of an older one nothing more is believed."""
+        """Return True if `message` is of the current term, after adopting its term if that is newer (Raft §5.1).
+
+        A RequestVote is ignored while a leader is alive, except in a leadership transfer (thesis §4.2.3).
+        """
         core = self._core
         if message.term == core.term:
             return True
@@ -39,7 +42,7 @@ class Terms:
         return self.enter(message.term, message)
 
     def enter(self, term: Term, message: PeerMessage) -> bool:
-        """Enter a newer term as a follower (Raft §5.1), unless it is absurd."""
+        """Become a follower in the newer `term` (Raft §5.1). Return False and ignore it if the term is implausible."""
         core = self._core
         if not is_plausible_term(term, core.term):
             core.audit.warning("message.impossible", type=message.type, peer=message.src, reason=f"term {term}")
@@ -49,7 +52,9 @@ class Terms:
         return True
 
     def _reject_stale(self, message: TermMessage) -> None:
-        """Tell those that act in an older term; drop what answers an older question."""
+        """Reject a request of an older term, so that its sender learns the current term. Drop any other stale
+        message.
+        """
         match message:
             case AppendEntries():
                 self._following.reject_stale(message)
@@ -61,7 +66,7 @@ class Terms:
                 self._core.audit.info("message.outdated", type=message.type, peer=message.src, term=message.term)
 
     def follow(self, reason: str) -> None:
-        """Campaign no more, and lead no more (Raft §5.1)."""
+        """Become a follower, ending any campaign or leadership (Raft §5.1)."""
         core = self._core
         if core.role is Role.LEADER:
             self._leading.end()

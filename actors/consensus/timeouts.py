@@ -1,4 +1,4 @@
-"""What a replica does when nothing was heard for an election timeout."""
+"""The handling of an election timeout in each role."""
 
 from typing import Final
 
@@ -12,7 +12,7 @@ from actors.consensus.terms import Terms
 
 
 class Timeouts:
-    """A follower or candidate campaigns; a leader looks whether it still leads (check-quorum, thesis §6.2)."""
+    """Handles election timeouts: a follower or candidate campaigns, and a leader runs check-quorum (thesis §6.2)."""
 
     def __init__(
         self,
@@ -31,10 +31,10 @@ class Timeouts:
         self._transfer: Final = transferring
 
     def rang(self) -> bool:
-        """Whether a transfer of leadership ended, so that writes are taken again.
+        """Handle an election timeout. Return True if it aborted a leadership transfer, so that writes resume.
 
-        The timer is not told of every AppendEntries: when it rings, it is set again for what was heard since. And
-        whoever would not vote for another, because a leader may hold a lease, does not campaign for itself either.
+        The timer is not reset on every AppendEntries; when it fires, it is restarted from the last leader contact. A
+        replica that would refuse to vote, because a leader may hold a lease, does not campaign either.
         """
         core = self._core
         is_over = self._transfer.time_out()
@@ -54,22 +54,24 @@ class Timeouts:
 
     @property
     def _may_be_needed(self) -> bool:
-        """Whether this replica has no vote by a change that perhaps nobody else has: then only it can be elected, by
-        the others, for its log is ahead of theirs (thesis §4.2.2)."""
+        """True if an uncommitted configuration removed this replica's vote, so that it must still campaign.
+
+        It may be the only one with that entry, and then only it can be elected (thesis §4.2.2).
+        """
         core = self._core
         return core.role is not Role.LEADER and core.log.configurations.is_taking_vote_of(core.me)
 
     def _wait_for_disk(self) -> None:
-        """A replica whose disk is full, or hangs, leads nobody and asks nobody for votes until something is durable.
+        """Step down and do not campaign while the disk is full or stalled.
 
-        As leader it could go on, with its followers' disks, but would keep in memory whatever it takes.
+        A leader could continue on its followers' disks, but would have to keep all new entries in memory.
         """
         self._core.try_disk_again()
         self._terms.follow("nothing becomes durable here")
         self._core.restart_election_timer(self._core.now)
 
     def _wait_for_voters(self, *, is_over: bool) -> None:
-        """Who has no vote asks for none. A leader that was removed and found no successor lets the others find one."""
+        """Handle a timeout on a non-voter, which never campaigns. A removed leader without a successor steps down."""
         if is_over or self._core.role is not Role.LEADER or self._leading.has_lost_majority():
             self._terms.follow("it has no vote")
             self._core.leader = None

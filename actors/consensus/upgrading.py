@@ -1,4 +1,4 @@
-"""At which version of the data the cluster is: raised by an entry of the log, once all members know it."""
+"""The cluster's data version, which a log entry raises once all members support the new one (rolling upgrade)."""
 
 from typing import Final
 
@@ -11,10 +11,10 @@ from messages.members import Configuration, Known, at_version, lagging, version_
 
 
 class Upgrading:
-    """Owns what other nodes have said that they know; tells the store what it may use.
+    """Tracks the data version that each member supports, and notifies the store of the version that it may use.
 
-    Whoever does not know a version cannot take the entry that raises the cluster to it, and so none behind that, either
-    (Raft §5.3): nothing that is new is ever misread, whatever was known of a replica.
+    A replica that does not support a version refuses the entry that raises the cluster to it, and so all later entries
+    too (Raft §5.3). New data is therefore never misread, even if the version reports were wrong.
     """
 
     def __init__(self, core: Core, membership: Membership, store: Address[Usable] | None) -> None:
@@ -25,19 +25,19 @@ class Upgrading:
         self._told = Usable()
 
     def heard(self, message: Known) -> None:
-        """Other nodes have said what they know; who is not named cannot be reached."""
+        """Record the data versions that the other nodes report. A node that is not listed is unreachable."""
         self._known = dict(message.versions)
         self.tell()
 
     def tell(self) -> None:
-        """Let the store know what it may use, when that is news."""
+        """Notify the store if the usable data version has changed."""
         usable = self.usable()
         if self._store is not None and usable != self._told:
             self._told = usable
             self._store.tell(usable)
 
     def usable(self) -> Usable:
-        """The newest version that this replica and all other members know, learners, too; at least the cluster's."""
+        """Return the newest data version that all members, learners included, support; at least the current one."""
         core = self._core
         configuration = core.configuration
         if configuration is None:
@@ -53,10 +53,11 @@ class Upgrading:
         return Usable(version=max(version, present), obstacle=obstacle)
 
     def make_way(self, needed: int) -> None:
-        """Raise the version in the place of a batch that needs a newer one: the store works that out anew.
+        """Append an entry that raises the data version, instead of a batch that needs it. The store re-executes the
+        batch.
 
-        If a member has come meanwhile that does not know it, nothing is raised, and the store was told of that before.
-        The store has applied the whole log, so the last change of members is committed.
+        If a member that lacks the version has joined meanwhile, the version is not raised, and the store is notified
+        first. The store has applied the whole log, so the last membership change is committed.
         """
         configuration = self._core.configuration
         assert configuration is not None, "only then anything newer is usable"
@@ -64,10 +65,10 @@ class Upgrading:
         self._membership.propose(at_version(configuration, min(needed, self.usable().version)))
 
     def needs(self, version: int) -> bool:
-        """Whether the cluster is at an older one."""
+        """Return True if the cluster's data version is older than `version`."""
         configuration = self._core.configuration
         return configuration is not None and version > version_of(configuration)
 
     def raised(self, configuration: Configuration) -> Configuration:
-        """The same members at the newest version that this replica knows."""
+        """Return `configuration` with its data version set to the newest that this replica supports."""
         return at_version(configuration, self._core.knows)
