@@ -1,4 +1,4 @@
-# Alarms for Prometheus; what to do when one rings is in operations.md. Adapt `job` to your configuration.
+# Prometheus alerting rules; operations.md says what to do when one fires. Adapt `job` to your configuration.
 groups:
   - name: typed-raft
     rules:
@@ -6,40 +6,40 @@ groups:
         expr: sum by (job) (typed_raft_server_is_leader) < 1
         for: 15s
         labels: {severity: critical}
-        annotations: {summary: "No node of {{ $labels.job }} leads: writes and reads are refused."}
+        annotations: {summary: "{{ $labels.job }} has no leader: reads and writes fail."}
       - alert: NodeIsAway
         expr: up{job="typed-raft"} == 0
         for: 1m
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.instance }} does not answer: the cluster bears one failure less."}
+        annotations: {summary: "{{ $labels.instance }} is down: the cluster tolerates one failure fewer."}
       - alert: ManyLeaderChanges
         expr: max by (job) (increase(typed_raft_server_leader_changes_seen_total[15m])) > 4
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.job }} has changed its leader more than 4 times in 15 minutes."}
+        annotations: {summary: "{{ $labels.job }} had more than 4 leader changes in 15 minutes."}
       - alert: RequestsFail
         expr: sum by (job) (rate(typed_raft_clients_requests_failed_total[1m])) > 0
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "Clients of {{ $labels.job }} are told UNAVAILABLE or UNKNOWN."}
+        annotations: {summary: "Requests to {{ $labels.job }} are failing with UNAVAILABLE or UNKNOWN."}
       - alert: DiskIsSlow
         expr: >-
           histogram_quantile(0.99, sum by (le, job, instance) (rate(typed_raft_disk_sync_duration_seconds_bucket[5m])))
           > 0.2
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "One in a hundred transactions of {{ $labels.instance }} takes more than 0.2 s."}
+        annotations: {summary: "The 99th percentile of disk sync time on {{ $labels.instance }} is above 0.2 s."}
       - alert: DiskFillsUp
         expr: typed_raft_disk_free_bytes < 2 * typed_raft_disk_data_bytes + 1e9
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "The disk of {{ $labels.instance }} has little room left."}
+        annotations: {summary: "{{ $labels.instance }} is low on disk space."}
       - alert: MemoryFillsUp
         expr: typed_raft_memory_records_bytes > 0.8 * typed_raft_memory_max_bytes
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "Records need more than 80 % of --memory on {{ $labels.instance }}."}
+        annotations: {summary: "Data uses more than 80% of --memory on {{ $labels.instance }}."}
       - alert: MemberIsBehind
         expr: typed_raft_server_member_lag_entries > 10000
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "Node {{ $labels.member }} lacks more than 10,000 entries, and does not catch up."}
+        annotations: {summary: "Node {{ $labels.member }} lags by more than 10,000 entries and is not catching up."}

@@ -1,1 +1,1 @@
-"""The cluster that people run: nodes as processes, with one address each, for clients and for one another."""
+"""The server: one cluster node as a process, with a single port for both clients and peers."""

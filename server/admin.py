@@ -1,4 +1,4 @@
-"""What people and newcomers ask of a cluster's members: each asks the leader, again and again, until it is decided."""
+"""Membership administration: join requests from new nodes, and the `RAFT` commands of operators."""
 
 import json
 from collections import OrderedDict
@@ -28,13 +28,13 @@ from server.net.hello import ClusterInfo, HelloReply, JoinRequest, PeerInfo, Ref
 from server.peers.identity import Identity
 
 REQUESTS_MAX: Final = 100
-"""So many different questions are remembered."""
+"""Maximum number of distinct requests that are tracked; the oldest is dropped first."""
 
 PENDING: Final = "the leader is being asked"
-"""Nothing is known yet."""
+"""The reason reported before a first ruling. The CLI of every release compares against this exact text."""
 
 FRESH_S: Final = 3.0
-"""What was decided before then was decided for somebody else."""
+"""Maximum age of a ruling in seconds. An older one belongs to an earlier caller, and is ignored."""
 
 SendToConsensus: TypeAlias = Callable[[ChangeMembers | Upgrade | HandOver], None]
 GetLeader: TypeAlias = Callable[[], tuple[Term, NodeId | None]]
@@ -42,11 +42,11 @@ GetUnreachable: TypeAlias = Callable[[], Collection[NodeId]]
 
 
 class MembershipAdmin:
-    """Answers at once, from what Consensus has said of the question when it was asked last; on the core's thread.
+    """Handles membership requests without blocking, on the core thread. Callers poll until `done` or `refused`.
 
-    So nothing has to wait here, and who asks sees how it goes on: it is only the answer `done` that ends it, or
-    `refused`. `tell` is the way to Consensus, `leads` says who leads, `identity` who is known to belong, `silent` of
-    whom nothing is heard, and `met` what those have said of themselves that can be reached.
+    Each call resubmits the request to Consensus and returns its latest ruling, so callers see progress. `tell` sends to
+    Consensus, `leads` returns the term and leader, `identity` the known members, `silent` the unreachable nodes, and
+    `met` the hello of each reachable peer.
     """
 
     def __init__(
@@ -66,37 +66,38 @@ class MembershipAdmin:
         self._asked: Final[OrderedDict[tuple[str, ...], int]] = OrderedDict()
         self._ruled: Final[dict[int, tuple[Instant, Ruled]]] = {}
         self.configuration: Configuration = identity().last_configuration
-        """The one that counts, committed or not."""
+        """The configuration in effect: the latest one, committed or not."""
         self.surveyed: Surveyed | None = None
-        """How far the others are, while this node leads."""
+        """Replication progress of the other members; only meaningful while this node is leader."""
 
     def on_ruling(self, message: Ruled) -> None:
-        """Consensus says what has come of a change so far."""
+        """Record the latest ruling of Consensus on a tracked request."""
         if message.number in self._asked.values():
             self._ruled[message.number] = now(), message
 
     def missing(self) -> str:
-        """Why nobody can lead, if that is because too few nodes are heard here; in the middle of a sentence.
+        """Describe the loss of quorum as a sentence fragment; empty if this node can reach a majority of the voters.
 
-        It has no comma: redis-py makes a list of what has one in INFO.
+        The text has no comma, because redis-py parses INFO values with commas as lists.
         """
         voters = [each.node for each in self.configuration.members if each.standing == "voter"]
         silent = sorted(set(voters).intersection(self._silent()))
         if len(voters) - len(silent) >= majority(len(voters)):
             return ""
-        needed = f"{majority(len(voters))} of {len(voters)} voting nodes"
-        return f"a majority is missing ({needed} are needed): nothing is heard of {' and '.join(silent)}"
+        needed = f"{majority(len(voters))} of {len(voters)} voters"
+        return f"no quorum ({needed} needed): cannot reach {' and '.join(silent)}"
 
-    # --- newcomers ---------------------------------------------------------------------------------------------
+    # --- joining nodes -----------------------------------------------------------------------------------------
 
     def join(self, joiner: JoinRequest, founded: Callable[[], ClusterInfo]) -> HelloReply:
-        """Who wants to be a member is told to come again until he is one, as `founded` says then."""
+        """Handle a join request: reply `founded()` once the node is a member, and until then retry-later or a
+        refusal.
+        """
         if joiner.disk in self._identity().disks.values():
             return founded()
         key = ("join", joiner.disk, joiner.address, str(joiner.votes), joiner.replaces or "", str(joiner.knows))
 
         def make(number: int) -> ChangeMembers:
-            """The question, as Consensus takes it."""
             replaces = None if joiner.replaces is None else NodeId(joiner.replaces)
             return Join(
                 number=number,
@@ -114,7 +115,7 @@ class MembershipAdmin:
         return RetryLater(reason=self.missing() or reason, leader=self._remote_leader())
 
     def record_moves(self, told: Mapping[NodeId, str]) -> None:
-        """Have the log say where members are, while this node leads; `told` is where they say it themselves."""
+        """On the leader, propose an address change for each member whose advertised address (`told`) has changed."""
         _, leader = self._leads()
         if leader != self._identity().node:
             return
@@ -123,11 +124,14 @@ class MembershipAdmin:
             if address != each.address:
                 self._tell(Move(number=0, node=each.node, address=address, at=now()))
 
-    # --- people ------------------------------------------------------------------------------------------------
+    # --- operator commands -------------------------------------------------------------------------------------
 
     def command(self, words: tuple[str, ...]) -> str:
-        """The answer to RAFT MEMBERS, or to RAFT REMOVE, PROMOTE or TRANSFER, a node, and a word that is new for each
-        wish, or to RAFT UPGRADE and such a word: JSON."""
+        """Execute a `RAFT` subcommand, and return the reply as JSON.
+
+        The forms are `MEMBERS`, `REMOVE|PROMOTE|TRANSFER node id` and `UPGRADE id`. The caller keeps the same request
+        id while it polls.
+        """
         verb, *rest = words
         if verb == "members":
             return json.dumps(self._members())
@@ -146,7 +150,9 @@ class MembershipAdmin:
         return self._ask((verb, node, request_id), lambda number: kind(number=number, node=node, at=now()))
 
     def _upgrade(self, request_id: str) -> tuple[str, str]:
-        """A leader of an older release could not be asked."""
+        """Request the newest data version. Refuse locally if the leader runs an older release, which lacks the
+        request.
+        """
         _, leader = self._leads()
         met = None if leader is None else self._met().get(leader)
         if met is not None and met.knows < NEWEST:
@@ -158,19 +164,19 @@ class MembershipAdmin:
         if leader == node:
             return "done", ""
         if all(each.node != node or each.standing != "voter" for each in self.configuration.members):
-            return "refused", f"{node} is no node that votes"
+            return "refused", f"node {node} is not a voter"
         if leader != self._identity().node:
             return "elsewhere", ""
         if node in self._silent():
-            return "refused", f"nothing is heard of node {node}"
+            return "refused", f"node {node} is unreachable"
         self._tell(HandOver(at=now(), to=node))
-        return "waits", f"node {node} is to have all that was written"
+        return "waits", f"node {node} is catching up"
 
     def _members(self) -> dict[str, object]:
         _, leader = self._leads()
         silent = self._silent()
         if leader in silent:
-            leader = None  # it was lost, and the next one is not elected yet
+            leader = None  # the leader is unreachable, and no successor is elected yet
         surveyed = self.surveyed if leader == self._identity().node else None
         seen = {} if surveyed is None else {each.node: each for each in surveyed.others}
         members, met = [], self._met()
@@ -201,12 +207,12 @@ class MembershipAdmin:
             "members": members,
         }
 
-    # --- what both have in common ------------------------------------------------------------------------------
+    # --- shared by both ----------------------------------------------------------------------------------------
 
     def _ask(self, key: tuple[str, ...], make: Callable[[int], ChangeMembers | Upgrade]) -> tuple[str, str]:
-        """Ask Consensus, and say what came of it the last time.
+        """Submit a request to Consensus, and return the ruling and reason from its previous submission.
 
-        What was refused is told once: whoever comes again may have done something about it.
+        A refusal is reported only once, because the caller may have fixed the cause before retrying.
         """
         number = self._asked.get(key)
         if number is None:
@@ -225,7 +231,7 @@ class MembershipAdmin:
         return ruling, reason
 
     def _remote_leader(self) -> str:
-        """Where the leader is, if that is not this node."""
+        """Return the leader's address; empty if the leader is unknown or is this node."""
         _, leader = self._leads()
         return "" if leader == self._identity().node else self._address(leader)
 

@@ -1,4 +1,4 @@
-"""Backups for whoever asks this node: read by a process of their own, passed on by a thread."""
+"""Server side of `typed-raft backup`: a child process reads the data, and a worker thread sends it."""
 
 import contextlib
 import fcntl
@@ -29,48 +29,50 @@ from util.installation import child_environment
 from util.version import VERSION
 
 AUTH_DELAY_S: Final = 1.0
-"""Who gives a wrong password waits for so long until he hears of it."""
+"""Delay in seconds before a wrong password is rejected, to slow down guessing."""
 
 CATCH_UP_S: Final = 10.0
 PIPE_BYTES: Final = 1024 * 1024
 
 
 class BackupService:
-    """`take` is for the core's thread; all else happens on others."""
+    """Serves backup requests. `take` is called on the core thread; everything else runs on worker threads."""
 
     def __init__(self, *, directory: Path, cluster: str, serving: ServingActors, core_query: CoreQuery) -> None:
-        """`directory` is that of the replica."""
+        """Serve backups of the replica whose data is in `directory`."""
         self._directory: Final = directory
         self._cluster: Final = cluster
         self._serving: Final = serving
         self._core_query: Final = core_query
         self._busy: Final = threading.Lock()
         self.take: Final = WorkerThreads("backup", self._serve).take
-        """Give a backup to who asks on a connection, if he may have one."""
+        """Callback that takes over a connection and sends a backup on it, if the user is authorized."""
 
     def _serve(self, stream: socket.socket, asked: BackupRequest) -> None:
         self._check(asked)
         self._send(stream)
 
     def _check(self, asked: BackupRequest) -> None:
-        """Raise ClusterError, late, unless the current users admit this user and password to all data."""
+        """Raise ClusterError unless the credentials are valid and grant access to all data. A wrong password is
+        delayed.
+        """
         users, asked_at = self._serving.gateway.users, now()
         self._serving.to_gateway.tell(ConfirmUsers(at=asked_at))
         while users.confirmed_at < asked_at:
             if now() > asked_at + REPLY_TIMEOUT_S:
-                raise ClusterError("it cannot confirm the current users with a leader")
+                raise ClusterError("the node cannot confirm the current users with a leader")
             time.sleep(0.01)
-        name = asked.user.encode().decode("latin-1")  # the password comes in that form
+        name = asked.user.encode().decode("latin-1")  # the password already arrives as one character per byte
         if not users.admits(name, asked.password):
             time.sleep(AUTH_DELAY_S)
-            raise ClusterError(f"it knows no user {asked.user} with that password")
+            raise ClusterError(f"invalid user name or password for user {asked.user}")
         if not users.may_all(name):
-            raise ClusterError(f"{asked.user} may not read everything")
+            raise ClusterError(f"user {asked.user} does not have access to all data")
 
     def _send(self, stream: socket.socket) -> None:
-        """One at a time: a second one would only make both slower."""
+        """Send a backup, or refuse if one is running: two at once would only slow each other down."""
         if not self._busy.acquire(blocking=False):
-            raise ClusterError("it is making another backup")
+            raise ClusterError("another backup is in progress")
         try:
             until = self._caught_up()
             stream.sendall(encode_hello(BackupReady()))
@@ -80,7 +82,9 @@ class BackupService:
             self._busy.release()
 
     def _caught_up(self) -> LogPosition:
-        """The last entry applied here, once that includes all that any client of this node has seen."""
+        """Wait until this node has applied every entry that its clients have seen, and return the last applied
+        position.
+        """
         store, gateway = self._serving.store, self._serving.gateway
 
         def look() -> tuple[LogIndex, LogPosition]:
@@ -90,13 +94,13 @@ class BackupService:
         end = time.monotonic() + CATCH_UP_S
         while place.index < wanted:
             if time.monotonic() > end:
-                raise ClusterError("it is far behind the others: ask another node")
+                raise ClusterError("the node lags too far behind; use another node")
             time.sleep(0.02)
             _, place = self._core_query.run(look)
         return place
 
     def _stream_dump(self, stream: socket.socket, until: LogPosition) -> None:
-        """Without TLS, the process that reads writes to the connection itself, and this one has nothing to do."""
+        """Run the dump process. Without TLS it writes directly to the socket, so the data bypasses this process."""
         reads = command(self._directory, VERSION, self._cluster, until)
         if isinstance(stream, ssl.SSLSocket):
             _send_over_tls(reads, stream)
@@ -109,7 +113,7 @@ class BackupService:
 
 
 def _send_over_tls(reads: list[str], stream: ssl.SSLSocket) -> None:
-    """Pass on what a process reads."""
+    """Run the dump command `reads`, and copy its output to a TLS connection."""
     with subprocess.Popen(  # noqa: S603  # our own program
         reads, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, env=child_environment()
     ) as reading:

@@ -1,4 +1,4 @@
-"""What `--metrics` names: where figures are served, and to whom."""
+"""Setup of the `--metrics` HTTP endpoint, including its TLS and access control."""
 
 import socket
 from collections.abc import Callable, Mapping
@@ -13,14 +13,13 @@ from server.net.tls import Tls
 def metrics_server_factory(
     listener: socket.socket, tls: Tls | None, *, is_open: bool
 ) -> Callable[[Mapping[str, Route], Users], MetricsServer]:
-    """Serve on `listener` what is given later.
+    """Return a factory that builds the metrics server on `listener` once the routes and users exist.
 
-    What protects the node's own port protects this one. Only while it `is_open`, and whoever comes there without a
-    password may ask for `INFO`, the figures are for everybody; otherwise for users who may.
+    The endpoint uses the same TLS and users as the node's main port. It needs no login only if `is_open` and the
+    default user may run `INFO` without a password. Otherwise it requires a user who may run `INFO`.
     """
 
     def serve(routes: Mapping[str, Route], users: Users) -> MetricsServer:
-        """Made once the node has something to show."""
 
         def admit(user: str, password: str) -> bool:
             user, password = (each.encode().decode("latin-1") for each in (user, password))

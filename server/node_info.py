@@ -1,4 +1,4 @@
-"""What a node says of itself: to INFO, CONFIG GET and CLIENT LIST, and so to `typed-raft status`."""
+"""Node information for `INFO`, `CONFIG GET` and `CLIENT LIST`, and thereby for `typed-raft status`."""
 
 import json
 import os
@@ -27,30 +27,30 @@ RAFT: Final = "raft"
 """The section of INFO that `typed-raft status` reads."""
 
 QUORUM_CACHE_S: Final = 0.1
-"""It shows no sooner that a node has fallen silent."""
+"""Seconds for which the result of the quorum check is cached, so a loss of quorum shows up to this much later."""
 
 
 class NodeInfo:
-    """The port `sessions.Node`; used on the core's thread, where store and gateway run, too."""
+    """Implements the node interface of client sessions. Runs on the core thread, like the store and the gateway."""
 
     serving: ServingActors
     monitor: Monitor
     administration: MembershipAdmin
     network: Network
     guests: InviteService
-    """Given once they are built."""
+    """These attributes are assigned during wiring, once the components exist."""
 
     def __init__(self, identity: Identity, address: Address, memory_max: int | None) -> None:
         self.identity = identity
-        """Others may move while this node runs."""
+        """The node's identity and member addresses; replaced when the membership or an address changes."""
         self._address: Final = address
         self._memory_max: Final = memory_max
         self._began_at: Final[Instant] = now()
         self._missing = Instant(float("-inf")), ""
-        """What was said last of that, and when."""
+        """Time and result of the last quorum check."""
 
     def info(self) -> Mapping[str, Mapping[str, object]]:
-        """By section, as Redis names them, and one of our own."""
+        """Return the `INFO` fields by section: Redis' standard sections, plus `raft` and `metrics`."""
         store = self.serving.store
         keyspace = store.records.keyspace
         counts = self.serving.gateway.stats.counts()
@@ -106,7 +106,7 @@ class NodeInfo:
         return self.identity.members[node]
 
     def config(self) -> Mapping[str, str]:
-        """In Redis' names and units."""
+        """Return the `CONFIG GET` parameters, with Redis' names and units."""
         return {
             "maxmemory": str(self._memory_max or 0),
             "maxmemory-policy": "noeviction",
@@ -120,17 +120,19 @@ class NodeInfo:
         }
 
     def clients(self) -> Iterable[str]:
-        """A line for each connection."""
+        """Return the `CLIENT LIST` line of each connection."""
         return self.serving.gateway.stats.clients()
 
     def missing(self) -> str:
-        """Why nobody can lead, if that is because too few nodes are heard here; thousands may ask at once."""
+        """Describe the loss of quorum, or return an empty string. Cached, since thousands of requests may need it at
+        once.
+        """
         if now() >= self._missing[0] + QUORUM_CACHE_S:
             self._missing = now(), self.administration.missing()
         return self._missing[1]
 
     def manage(self, words: tuple[str, ...]) -> str:
-        """What has come of a wish that concerns members."""
+        """Execute a `RAFT` subcommand (membership or invitation), and return the reply as JSON."""
         if words[0] != "invite":
             return self.administration.command(words)
         try:

@@ -1,4 +1,4 @@
-"""One node as a process: its log on disk, its network, its actors, its life and its death."""
+"""The node process: wires storage, network and actors together, runs them, and shuts them down."""
 
 import contextlib
 import os
@@ -54,7 +54,7 @@ from util.threads import stop_on_thread_failure
 from util.version import VERSION
 
 STOP_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
-"""What ends a node; blocked before any thread starts, so that only the main thread gets them."""
+"""Signals that stop the node. They are blocked before any thread starts, so that only the main thread receives them."""
 
 SETTINGS: Final = replace(
     CLUSTER,
@@ -71,47 +71,50 @@ SETTINGS: Final = replace(
     snapshot_part_bytes=250_000,
     snapshot_pause_ms=1,
 )
-"""The profile `cluster`, for a transport without datagrams, and machines that are busy now and then."""
+"""The server's Raft settings: the `cluster` profile, adapted to TCP and to machines that are occasionally
+overloaded.
+"""
 
 TRAIL_FLUSH_S: Final = 0.2
-"""A node that is ended waits no longer for its trail to reach the file."""
+"""Maximum time in seconds that an exiting node waits for its audit trail to be flushed."""
 
 TRANSFER_TIMEOUT_S: Final = 1.5
-"""A leader that is ended waits no longer for another one."""
+"""Maximum time in seconds that a stopping leader waits for the leadership transfer."""
 
 DRAIN_REPLIES_S: Final = 0.1
-"""What was under way is answered by the new leader within this, or not at all by this node."""
+"""Seconds that a stopping node stays up after the transfer, to relay the new leader's replies to in-flight requests."""
 
 GIL_SWITCH_S: Final = 0.0005
-"""A thread that works gives way to another so soon, rather than after 5 ms: the log store's needs the interpreter a
-dozen times for each transaction, and all wait for that while the core applies large entries."""
+"""The interpreter's thread switch interval in seconds, instead of the default 5 ms. The log store's thread needs the
+GIL a dozen times per transaction, and would delay every write while the core thread applies large entries.
+"""
 
 HOUSEKEEPING_S: Final = 1.0
-"""Interval of the periodic work: garbage collection, and the survey of members."""
+"""Interval in seconds of the periodic work: garbage collection, and polling the members' progress."""
 
 PER_REQUEST_EVENTS: Final = frozenset({"entry.committed", "append.rejected", "append.goes_along", "datagram.rejected"})
-"""Events that come with each request, or may; only a full trail has them."""
+"""Audit events that can occur once per request; they are written only with `--trail full`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeOptions:
-    """What the command line says of a node that is founded."""
+    """Options of a node that already belongs to a cluster, derived from the command line."""
 
     directory: Path
     address: Place
     trail: Level
-    """`events` has no event for each request; `full` records everything."""
+    """Audit trail level: `events` omits per-request events; `full` records everything."""
     password: bytes | None
     memory_max: int | None
     metrics: Callable[[Mapping[str, Route], Users], MetricsServer] | None = None
-    """Makes the server of `--metrics`, from what there is to see."""
+    """Factory of the `--metrics` server, given the routes and users; None without that option."""
     settings: Settings = SETTINGS
     hosts: InviteServiceFactory = lambda _join, _identity: NoInviteService()
-    """Makes what invites others, where that is possible."""
+    """Factory of the invitation service; the default refuses all invitations."""
 
 
 class NodeProcess:
-    """One running node; it ends on SIGTERM, or when anything fails, with the reason (fail-stop)."""
+    """A running node. It exits on SIGTERM or SIGINT, and on any unexpected error, after logging it (fail-stop)."""
 
     def __init__(self, identity: Identity, options: NodeOptions, log: Log) -> None:
         self._log: Final = log
@@ -162,14 +165,14 @@ class NodeProcess:
             self._trail.write(record)
 
     def run(self, network: Callable[[LogicalClock, "NodeProcess"], Network]) -> Never:
-        """Serve until a signal comes, or until any thread fails."""
+        """Serve until a stop signal arrives or any thread fails, then exit the process."""
         stop_on_thread_failure(self.fail)
         intake = self._network = network(self._clock, self)
         runtime = MonitoredRuntime(bound=intake.listener, clock=self._clock, fail_stop=self.fail, intake=intake)
         self._wire(runtime, intake)
         self.audit.info("node.started", version=VERSION, port=self._options.address.port)
         self._info.serving.to_store.tell(Identified(cluster=self._identity.cluster))
-        intake.timekeeper.update()  # before anybody can ask for anything
+        intake.timekeeper.update()  # before any request can arrive
         resources.tune_gc()
         sys.setswitchinterval(GIL_SWITCH_S)
         runtime.run()
@@ -177,7 +180,7 @@ class NodeProcess:
         if self._options.metrics is not None:
             self._options.metrics(self._info.monitor.routes(), self._info.serving.gateway.users).start()
         threading.Thread(target=self._housekeeping, args=(runtime,), name="time of day", daemon=True).start()
-        ended = signal.sigwait(STOP_SIGNALS)  # with a time limit, Python makes up a signal after SIGSTOP and SIGCONT
+        ended = signal.sigwait(STOP_SIGNALS)  # not sigtimedwait: it reports a spurious signal after SIGSTOP and SIGCONT
         name = signal.Signals(ended).name
         if not self._is_removed:
             self._log.say(LogMessage("info", "node.stopping", f"Received {name}, shutting down.", signal=name))
@@ -187,7 +190,9 @@ class NodeProcess:
             self._exit(0)
 
     def tell(self, message: ForSuperior, /) -> None:
-        """Consensus says what came of it, and who belongs to the cluster."""
+        """Handle a notification from Consensus: a transfer result, a configuration, a ruling or the members'
+        progress.
+        """
         match message:
             case HandedOver():
                 self._handed_over.put(message)
@@ -213,17 +218,17 @@ class NodeProcess:
         self._info.identity = self._network.registry.identity
 
     def join(self, joiner: JoinRequest) -> HelloReply:
-        """Somebody wants to be a member."""
+        """Handle a new node's request to join the cluster."""
         return self._administration.join(joiner, self._network.admission.cluster_info)
 
     def removed(self) -> None:
-        """This node belongs to its cluster no more: say so, once, and end; the directory is of no use any more."""
+        """Log once that this node was removed from the cluster, and shut down. Its directory cannot be used again."""
         if not self._is_removed:
             self._is_removed = True
             self._guests.leave()
             text = (
-                f"Node {self._identity.node} was removed from its cluster, and ends. To let it join again, delete "
-                f"{self._options.directory}, and start it with --join or an invitation."
+                f"Node {self._identity.node} was removed from the cluster and is shutting down. To rejoin, delete "
+                f"{self._options.directory} and start the node with --join or an invitation."
             )
             self._log.say(LogMessage("warning", "node.removed", text))
             os.kill(os.getpid(), signal.SIGTERM)
@@ -246,9 +251,9 @@ class NodeProcess:
         self._has_leader = leader is not None
 
     def _transfer_leadership(self) -> None:
-        """Let another node lead before this one stops, and answer what is under way (thesis §3.10)."""
+        """Transfer leadership before stopping (thesis §3.10), and leave time to reply to in-flight requests."""
         while not self._handed_over.empty():
-            self._handed_over.get()  # what came of an earlier transfer
+            self._handed_over.get()  # discard the results of earlier transfers
         self._consensus.tell(HandOver(at=now()))
         with contextlib.suppress(queue.Empty):
             self._handed_over.get(timeout=TRANSFER_TIMEOUT_S)
@@ -256,11 +261,11 @@ class NodeProcess:
 
     @property
     def audit(self) -> FilteringBoundLogger:
-        """Events of the process itself."""
+        """The audit logger for events of the process itself, as opposed to those of its actors."""
         return self._audit.bind(actor="node")
 
     def moved(self, identity: Identity) -> None:
-        """Another node is found elsewhere now."""
+        """Update the identity that `INFO` reports, after another member's address has changed."""
         self._info.identity = identity
 
     def _housekeeping(self, runtime: MonitoredRuntime) -> Never:
@@ -277,7 +282,7 @@ class NodeProcess:
             self._administration.record_moves(self._network.advertised)
 
     def _wire(self, runtime: MonitoredRuntime, network: Network) -> None:
-        """Build the actors, around recording seams where all is recorded."""
+        """Build and connect the actors; with `--trail full`, wrap them so that every message is recorded."""
         requests, commits = RequestProbe(network.connections), CommitProbe(self._log_leadership)
         self._info.serving = serving = ServingActors(
             process=self._process,
@@ -334,7 +339,7 @@ class NodeProcess:
         self._wire_services(sources, runtime, network)
 
     def _wire_services(self, sources: MetricSources, runtime: MonitoredRuntime, network: Network) -> None:
-        """Give backups, invitations and figures to who asks for them."""
+        """Set up the backup, invitation and monitoring services."""
         core_query = CoreQuery(runtime.on_core)
 
         def refused(peer: str, reason: str) -> None:
@@ -356,7 +361,9 @@ class NodeProcess:
         )
 
     def fail(self, error: BaseException) -> None:
-        """Stop the whole node: what goes on after an exception could break what was promised before it."""
+        """Log `error` and exit with code 1: continuing after an unexpected exception could violate Raft's
+        guarantees.
+        """
         if not self._failing.acquire(blocking=False):
             return
         try:

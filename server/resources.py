@@ -1,9 +1,9 @@
-"""Python's garbage collector, which would look at all that a node holds many times an hour, while everybody waits.
+"""Memory management of a node: garbage collector tuning, and the default memory limit.
 
-With a million members of sorted sets, each time takes a tenth of a second. Nearly all is freed without it, as soon as
-nobody refers to it. Only what refers to itself needs it, as an error may with its traceback; and that is not old.
-
-How much memory there is: the container's limit, where there is one, else the machine's.
+By default, Python's collector scans all objects many times an hour, and each scan pauses the node: 0.1 s with a million
+sorted-set members. Reference counting frees almost everything. Only reference cycles need the collector, such as an
+exception with its traceback, and those are short-lived. So objects that survive a collection are frozen, and rescanned
+only once an hour.
 """
 
 import gc
@@ -13,28 +13,30 @@ from typing import Final
 
 _YOUNG: Final = 700
 _MIDDLE: Final = 10
-"""As Python has them."""
+"""Python's default thresholds for the two young generations."""
 
 _NEVER: Final = 2**31 - 1
 
 FULL_COLLECTION_S: Final = 3600.0
-"""Clients that leave in the middle of a request let some kilobytes lie until then."""
+"""Seconds between full collections. A client that disconnects mid-request leaves a few kilobytes of garbage
+until then.
+"""
 
 
 def tune_gc() -> None:
-    """From now on, nothing that is there is looked at, and what comes only while it is new, or by `collect_recent`."""
+    """Freeze all existing objects, and disable automatic collection of the oldest generation."""
     gc.freeze()
     gc.set_threshold(_YOUNG, _MIDDLE, _NEVER)
 
 
 def collect_recent() -> None:
-    """Look at what has come since the last time, and then no more; best when nothing is worked out."""
+    """Collect the objects created since the last call, and freeze the survivors. Best called between requests."""
     gc.collect()
     gc.freeze()
 
 
 def collect_all() -> None:
-    """Look at everything: what refers to itself, and was in use whenever this has gone on, is free by now."""
+    """Collect all objects, to free the reference cycles that were frozen while they were still in use."""
     gc.unfreeze()
     collect_recent()
 
@@ -43,11 +45,13 @@ _LIMITS: Final = (Path("/sys/fs/cgroup/memory.max"), Path("/sys/fs/cgroup/memory
 
 
 _SHARE: Final = (2, 5)
-"""A node that takes another one's snapshot has all records twice for a moment, and clients need some, too."""
+"""Fraction of the memory that data may use. A node that installs a snapshot briefly holds all records twice, and
+clients need buffers.
+"""
 
 
 def memory_limit() -> int:
-    """What records may take by default, in bytes."""
+    """Return the default memory limit for data in bytes: 40% of the container's limit or of the machine's memory."""
     available = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
     for path in _LIMITS:
         try:

@@ -1,1 +1,1 @@
-"""Backups: the format of the file, what goes into one, and the data directory that is made of it."""
+"""Backups: the file format, reading a replica's data, and restoring into a new data directory."""

@@ -1,7 +1,7 @@
-"""A process of its own that reads a node's directory, and writes a backup of it to its standard output.
+"""The dump process: reads a node's data directory, and writes a backup to standard output.
 
-In the node itself, each record would take the interpreter from those who serve clients. `command` is how a node starts
-it; it yields to everybody else.
+It is a separate, low-priority process, because reading the records inside the node would compete with client requests
+for the GIL. The node starts it with `command`.
 """
 
 import os
@@ -17,19 +17,21 @@ from server.backup.image import LogPosition, stream_backup
 from util.installation import python_command
 
 NICENESS: Final = 10
-"""Not more: while it reads, the node's write-ahead log grows, so it has to get on with it on a busy machine, too."""
+"""Niceness of the dump process. It is moderate because the node's write-ahead log grows until the dump ends, so the
+dump must progress on a busy machine too.
+"""
 
 BYTES_PER_SECOND: Final = 45_000_000
-"""No more is sent: those who serve clients use the same disk and processors."""
+"""Maximum output rate, since the node serves clients from the same disk and processors."""
 
 
 def command(directory: Path, release: str, cluster: str, until: LogPosition) -> list[str]:
-    """The command line of the child process; start it with `child_environment()`."""
+    """Return the command line of the dump process; start it with `child_environment()`."""
     return [*python_command(__name__), str(directory), release, cluster, str(until.index), str(until.term)]
 
 
 def main() -> None:
-    """Write all of it, or the reason why not; end when nobody reads, and with the node."""
+    """Write the backup, or an error block. Exit early if the reader disconnects or the parent node has exited."""
     node = os.getppid()
     signal.pthread_sigmask(signal.SIG_SETMASK, ())
     os.nice(NICENESS)
@@ -46,7 +48,7 @@ def main() -> None:
 
 
 def throttle(pieces: Iterable[bytes]) -> Iterator[bytes]:
-    """The same, each so late that no more than `BYTES_PER_SECOND` come."""
+    """Yield `pieces` unchanged, sleeping as needed to stay within `BYTES_PER_SECOND`."""
     due = time.monotonic()
     for piece in pieces:
         now = time.monotonic()

@@ -1,13 +1,13 @@
-"""A backup as bytes: a line that says what it is, then blocks, each with its length and a checksum.
+"""The backup file format: a format line, then blocks, each with a length and a checksum.
 
 ```
 typed-raft backup 1\\n
 <4 bytes: length> <4 bytes: CRC-32 of the block's number, in 8 bytes, and its content> <kind> <content>
 ```
 
-The first block (`h`) is the `Head`, as JSON, the last one (`e`) the `End`. Those between (`r`) hold records: for each,
-the lengths of its name and its content in 4 bytes, and then both, a byte for each character. Instead of the end there
-may be the reason why there is none (`!`), as text. All numbers have their highest byte first.
+The first block (`h`) is the `Head` as JSON, and the last (`e`) is the `End`. The blocks between them (`r`) hold
+records: the lengths of name and content in 4 bytes each, then both in Latin-1. If the backup fails, an error block
+(`!`) with the message as text replaces the end. All integers are big-endian.
 """
 
 import struct
@@ -21,11 +21,12 @@ MAGIC: Final = b"typed-raft backup "
 FORMAT: Final = 1
 
 BLOCK_BYTES: Final = 64 * 1024
-"""A block ends behind the record with which it has so many: whoever makes or reads one keeps a processor from others
-for a fraction of a millisecond."""
+"""Target block size in bytes: a block ends with the record that reaches it. Small blocks keep each encoding or decoding
+step below a millisecond.
+"""
 
 BLOCK_BYTES_MAX: Final = 64 * 1024 * 1024
-"""No record is nearly as long: whoever announces more is damaged."""
+"""Maximum block length in bytes. No record comes close, so a larger length indicates corruption."""
 
 _BLOCK: Final = struct.Struct(">II")
 _LENGTHS: Final = struct.Struct(">II")
@@ -33,15 +34,15 @@ _LENGTHS: Final = struct.Struct(">II")
 T = TypeVar("T")
 
 Row: TypeAlias = tuple[bytes, bytes]
-"""Name and content of a record, a byte for each character."""
+"""A record's name and content, encoded as Latin-1 (one byte per character)."""
 
 
 class BackupError(Exception):
-    """A backup cannot be made, or be used; one sentence says why."""
+    """A backup cannot be created or read; the message is one sentence for the user."""
 
 
 class Head(msgspec.Struct, frozen=True, kw_only=True):
-    """Of which cluster it is, and up to which entry of its log. `version` is that of the data directory."""
+    """Backup header: the source cluster and the last log entry included. `version` is the data format version."""
 
     release: str
     version: int
@@ -49,24 +50,24 @@ class Head(msgspec.Struct, frozen=True, kw_only=True):
     index: int
     term: int
     taken_at: str
-    """In UTC."""
+    """Time of the backup, in UTC (ISO 8601)."""
 
 
 class End(msgspec.Struct, frozen=True, kw_only=True):
-    """How many records there were."""
+    """Backup trailer: the total number of records, to detect missing ones."""
 
     records: int
 
 
 class Readable(Protocol):
-    """A file, or what comes from a socket."""
+    """A binary input stream, such as a file or a socket's file object."""
 
     def read(self, size: int, /) -> bytes:
-        """So many bytes, and fewer only at the end."""
+        """Read `size` bytes; fewer only at the end of the stream."""
 
 
 def encode_backup(head: Head, rows: Iterable[Row]) -> Iterator[bytes]:
-    """All of a backup, piece by piece; where `rows` raises BackupError, that is said in the place of the end."""
+    """Encode a backup in chunks. If `rows` raises BackupError, an error block replaces the trailer."""
     yield MAGIC + b"%d\n" % FORMAT
     yield _block(0, b"h" + msgspec.json.encode(head))
     number, records, size = 1, 0, 0
@@ -89,7 +90,7 @@ def encode_backup(head: Head, rows: Iterable[Row]) -> Iterator[bytes]:
 
 
 def encode_error(error: BackupError) -> Iterator[bytes]:
-    """A backup that never began, and why."""
+    """Encode a backup that failed before its header: the format line and one error block."""
     yield MAGIC + b"%d\n" % FORMAT
     yield _block(0, b"!" + str(error).encode())
 
@@ -103,9 +104,9 @@ def _checksum(number: int, content: bytes) -> int:
 
 
 class BackupReader:
-    """Reads a backup from its beginning; whatever is wrong with it raises BackupError, which names `name`.
+    """Reads and verifies a backup sequentially. Any defect raises BackupError, with `name` in the message.
 
-    Each block is given to `keep`, if there is one, with all that surrounds it, once it is known to be whole.
+    If `keep` is given, it receives the raw bytes of each block, including its framing, once the checksum is verified.
     """
 
     def __init__(self, file: Readable, name: str, keep: Callable[[bytes], object] | None = None) -> None:
@@ -114,7 +115,7 @@ class BackupReader:
         self._keep: Final = keep
         self._number = 0
         self.bytes = 0
-        """So many were read."""
+        """Number of bytes read and verified so far."""
         self._begin()
         kind, content = self._next()
         if kind == b"!":
@@ -126,14 +127,14 @@ class BackupReader:
     def _begin(self) -> None:
         begin = self._file.read(len(MAGIC))
         if begin != MAGIC:
-            raise BackupError(f"{self._name} is no backup of Typed Raft{'' if begin else ': it is empty'}.")
+            raise BackupError(f"{self._name} is not a typed-raft backup{'' if begin else ': it is empty'}.")
         line = begin
         while not line.endswith(b"\n") and len(line) < len(MAGIC) + 10:
             line += self._file.read(1) or b"\n"
         if line[len(MAGIC) :] != b"%d\n" % FORMAT:
             said = line[len(MAGIC) :].strip().decode("ascii", "replace")
             raise BackupError(
-                f"{self._name} has format {said!r}, and this program knows only format {FORMAT}: use a newer one."
+                f"{self._name} has format {said!r}, but this release reads only format {FORMAT}; use a newer release."
             )
         self._took(line)
 
@@ -143,7 +144,7 @@ class BackupReader:
             self._keep(data)
 
     def rows(self) -> Iterator[Row]:
-        """All records; behind the last one it is certain that none is missing."""
+        """Yield all records. The backup is known to be complete only when the iteration ends without an error."""
         found = 0
         while True:
             kind, content = self._next()
@@ -174,7 +175,7 @@ class BackupReader:
             begin = end
 
     def _next(self) -> tuple[bytes, bytes]:
-        """Kind and content of the next block."""
+        """Read and verify the next block, and return its kind and content."""
         head = self._file.read(_BLOCK.size)
         if len(head) < _BLOCK.size:
             raise self._cut()
@@ -192,10 +193,10 @@ class BackupReader:
         return content[:1], content[1:]
 
     def _cut(self) -> BackupError:
-        return BackupError(f"{self._name} is not whole: it ends in the middle, behind {self.bytes} good bytes.")
+        return BackupError(f"{self._name} is truncated after {self.bytes} valid bytes.")
 
     def _damage(self) -> BackupError:
-        return BackupError(f"{self._name} is damaged behind byte {self.bytes}: a checksum does not fit.")
+        return BackupError(f"{self._name} is damaged after byte {self.bytes}: checksum mismatch.")
 
     def _decoded(self, content: bytes, kind: type[T]) -> T:
         try:

@@ -1,6 +1,6 @@
-"""What one replica has stored, as it is at one moment: its snapshot, and on top of it what its log has changed since.
+"""A point-in-time image of a replica's data: its snapshot, with the later log entries applied on top.
 
-It only reads, so the replica may run meanwhile, and notices nothing but a write-ahead log that grows.
+Access is read-only, so the replica may keep running; its write-ahead log grows while the image is open.
 """
 
 import sqlite3
@@ -34,7 +34,7 @@ from storage.rows import AS_BYTES, Identity, RecordRow, State, entry_from, is_in
 from storage.schema import DATABASE, VERSIONS_OF_CLUSTERS
 
 ENTRY_TIMEOUT_S: Final = 10.0
-"""What is committed is on the disk of a majority; on this one it may be later."""
+"""Maximum wait in seconds for a committed entry to reach this node's disk, which may lag behind the majority."""
 
 _TERM_AT: Final = "SELECT term FROM entries WHERE log_index = ?"
 _CONTENT: Final = "SELECT content FROM records WHERE name = ?"
@@ -42,7 +42,7 @@ _CONTENT: Final = "SELECT content FROM records WHERE name = ?"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LogPosition:
-    """An entry of the log."""
+    """The index and term that identify a log entry."""
 
     index: LogIndex
     term: Term
@@ -50,19 +50,19 @@ class LogPosition:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Image:
-    """All records behind the entry `last` but that of the members; `rows` can be gone through once."""
+    """All records as of the entry `last`, except the membership record. `rows` can be iterated only once."""
 
     identity: Identity
     configuration: Configuration | None
-    """The latest members of its cluster that this replica knows, if they have ever changed."""
+    """The latest configuration that this replica knows; None if the membership has never changed."""
     version: int
-    """Of the data directory that could hold them."""
+    """The data format version that is needed to store these records."""
     last: LogPosition
     rows: Iterator[Row]
 
     @property
     def voters(self) -> tuple[NodeId, ...]:
-        """Of these, a majority has all that was acknowledged."""
+        """The voting members. Any majority of them holds every acknowledged write."""
         if self.configuration is None:
             return self.identity.members
         return tuple(each.node for each in self.configuration.members if each.standing == "voter")
@@ -70,9 +70,9 @@ class Image:
 
 @contextmanager
 def open_image(directory: Path, until: LogPosition | None = None) -> Iterator[Image]:
-    """What the directory of one replica says up to the entry `until`, which is committed, or to its end.
+    """Open an image of a replica's directory up to the committed entry `until`, or else to the end of its log.
 
-    It may include more, if that is committed. Whatever is wrong raises BackupError.
+    The image may include later committed entries, if the snapshot already covers them. Any failure raises BackupError.
     """
     connection = None
     try:
@@ -81,30 +81,32 @@ def open_image(directory: Path, until: LogPosition | None = None) -> Iterator[Im
         state = _state(connection, directory, until)
         identity = identity_of(connection)
         if identity is None:
-            raise BackupError(f"{directory} is damaged: it does not say whose it is.")
+            raise BackupError(f"{directory} is damaged: the node identity is missing.")
         yield _image(connection, directory, identity, state, until)
     except (sqlite3.Error, OSError, UnicodeDecodeError) as error:
-        raise BackupError(f"{directory / DATABASE} cannot be read: {error}.") from None
+        raise BackupError(f"Cannot read {directory / DATABASE}: {error}.") from None
     finally:
         if connection is not None:
             connection.close()
 
 
 def _state(connection: sqlite3.Connection, directory: Path, until: LogPosition | None) -> State:
-    """Begin to read at a moment at which the entry `until` is there."""
+    """Begin a read transaction in which the entry `until` is stored, retrying until it is, and return the log's
+    state.
+    """
     end = time.monotonic() + ENTRY_TIMEOUT_S
     while True:
         connection.execute("BEGIN")
         state = state_of(connection)
         if state is None:
-            raise BackupError(f"{directory} is damaged: it does not say where its log ends.")
+            raise BackupError(f"{directory} is damaged: the log state is missing.")
         if until is None or until.index <= state.snapshot_index:
             return state
         if connection.execute(_TERM_AT, (until.index,)).fetchone() == (until.term,):
             return state
         connection.execute("ROLLBACK")
         if time.monotonic() > end:
-            raise BackupError(f"{directory} lacks entry {until.index}: its disk is full, or too slow.")
+            raise BackupError(f"Entry {until.index} has not reached {directory}: the disk is full or too slow.")
         time.sleep(0.02)
 
 
@@ -131,30 +133,33 @@ def _image(
 
 
 def _configuration(connection: sqlite3.Connection, directory: Path) -> Configuration | None:
-    """What the snapshot says of the members, if any have ever changed."""
+    """Read the configuration from the snapshot; None if the membership has never changed."""
     row: tuple[bytes] | None = connection.execute(_CONTENT, (CONFIGURATION,)).fetchone()
     try:
         return None if row is None else configuration_in(((CONFIGURATION, row[0].decode()),))
     except ValueError:
-        raise BackupError(f"{directory} is damaged: it does not say who belongs to the cluster.") from None
+        raise BackupError(f"{directory} is damaged: the membership record is invalid.") from None
 
 
 def _entries(connection: sqlite3.Connection, directory: Path, after: LogIndex, last: LogIndex) -> Iterator[Entry]:
-    """Those behind the snapshot, in order and without a gap."""
+    """Yield the entries from `after + 1` to `last` in order; raises BackupError for a missing or corrupt one."""
     index = after
     for row in entry_rows(connection, after + 1, last):
         index = LogIndex(index + 1)
         entry = entry_from(row)
         if entry is None or row[0] != index:
-            raise BackupError(f"{directory} is damaged: entry {index} is missing, or not as it was written.")
+            raise BackupError(f"{directory} is damaged: entry {index} is missing or corrupt.")
         yield entry
     if index != last:
         raise BackupError(f"{directory} is damaged: entry {index + 1} is missing.")
 
 
 def _changes(entries: Iterable[Entry], state: State) -> tuple[dict[str, str | None], Term, Configuration | None]:
-    """What the snapshot lacks, the last term, and the latest members; it is so often renewed that this is little."""
-    changes: dict[str, str | None] = {CONFIGURATION: None}  # a new cluster has members of its own
+    """Return the record changes since the snapshot, the last term, and the latest configuration.
+
+    The changes fit in memory, because snapshots are frequent.
+    """
+    changes: dict[str, str | None] = {CONFIGURATION: None}  # a restored cluster has its own membership
     configuration = None
     term = state.snapshot_term
     for index, entry in enumerate(entries, state.snapshot_index + 1):
@@ -171,13 +176,13 @@ def _changes(entries: Iterable[Entry], state: State) -> tuple[dict[str, str | No
 def _rows(
     connection: sqlite3.Connection, directory: Path, state: State, changes: Mapping[str, str | None]
 ) -> Iterator[Row]:
-    """Those records that have not changed, and then those that have; but not who belongs to the cluster."""
+    """Yield the unchanged snapshot records, then the changed ones. The membership record is omitted."""
     changed = {name.encode("latin-1"): content for name, content in changes.items()}
     changed[CONFIGURATION.encode()] = None
     found = 0
     for row in _record_rows(connection, directory):
         if not is_intact(row):
-            raise BackupError(f"{directory} is damaged: the checksum of record {quoted_name(row[0])} does not fit.")
+            raise BackupError(f"{directory} is damaged: checksum mismatch in record {quoted_name(row[0])}.")
         found += 1
         name, content, _ = row
         if not name.isascii():
@@ -185,22 +190,22 @@ def _rows(
         if name not in changed:
             yield name, content if content.isascii() else _bytes_of(content)
     if found != state.records:
-        raise BackupError(f"{directory} is damaged: it has {found} records, and had {state.records}.")
+        raise BackupError(f"{directory} is damaged: found {found} records, expected {state.records}.")
     for name, says in changed.items():
         if says is not None:
             yield name, says.encode("latin-1")
 
 
 def _record_rows(connection: sqlite3.Connection, directory: Path) -> Iterator[RecordRow]:
-    """They are read while a backup is written already."""
+    """Yield the snapshot's rows. SQLite errors become BackupError here, since the backup is already being written."""
     try:
         yield from record_rows(connection)
     except sqlite3.Error as error:
-        raise BackupError(f"{directory / DATABASE} cannot be read: {error}.") from None
+        raise BackupError(f"Cannot read {directory / DATABASE}: {error}.") from None
 
 
 def _bytes_of(content: bytes) -> bytes:
-    """A byte for each character, as long ones lie there already."""
+    """Convert stored content to one byte per character; long values are already stored in that form."""
     return content[len(AS_BYTES) :] if content.startswith(AS_BYTES) else content.decode().encode("latin-1")
 
 
@@ -208,12 +213,12 @@ def _records(connection: sqlite3.Connection, directory: Path) -> Iterator[Record
     for row in _record_rows(connection, directory):
         record = record_from(row)
         if record is None:
-            raise BackupError(f"{directory} is damaged: the checksum of record {quoted_name(row[0])} does not fit.")
+            raise BackupError(f"{directory} is damaged: checksum mismatch in record {quoted_name(row[0])}.")
         yield record
 
 
 def stream_backup(directory: Path, release: str, cluster: str, until: LogPosition | None = None) -> Iterator[bytes]:
-    """All of a backup of it; what is wrong is said in it."""
+    """Yield an encoded backup of a replica's directory. A failure is reported as an error block in the stream."""
     taken_at = datetime.now(UTC).isoformat(timespec="seconds")
     try:
         with open_image(directory, until) as image:

@@ -1,4 +1,4 @@
-"""What a replica of the contract (`node.py` with `RAFT_DATA`) has stored, as keys of the store for Redis clients."""
+"""Conversion of a simulator replica's data (`node.py` with `RAFT_DATA`) to records of the Redis store."""
 
 from collections.abc import Iterable, Iterator
 from typing import Final
@@ -13,15 +13,15 @@ from server.backup.format import Row
 from storage.rows import State
 
 _VERSION: Final = 3
-"""The first data directory that could hold plain strings under keys of Redis clients."""
+"""The oldest data format version that can hold Redis string keys."""
 
 
 def convert_replica(
     records: Iterable[Record], state: State, entries: Iterable[Entry]
 ) -> tuple[int, Term, Iterator[Row]]:
-    """The version of a data directory for it, the last term, and all keys as strings of database 0.
+    """Return the data format version, the last term, and all keys as strings of database 0.
 
-    Writes that were repeated count once, as they did there; all of it is in memory, as it was there.
+    Retried writes are deduplicated, and all data is held in memory, both as in the replica itself.
     """
     held = KeyValues(state.snapshot_index, Image(records))
     term = state.snapshot_term

@@ -1,4 +1,4 @@
-"""How many keys there are among records, as clients count them: not their fields, scripts, or what is left over."""
+"""Counting of client-visible keys in a stream of records, which also has collection members, scripts and garbage."""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator
@@ -12,15 +12,15 @@ _GENERATION: Final = GENERATION.encode()
 
 
 class KeyCounter:
-    """Counts as records pass, in whatever order; `count` holds once all have."""
+    """Counts keys in records that arrive in any order. `count` is valid once all records have passed."""
 
     def __init__(self) -> None:
         self._counts: Final[Counter[bytes]] = Counter()
-        """By database and generation, as `3.0`."""
+        """Key counts by database and generation, such as `3.0`."""
         self._generations: Final[dict[bytes, bytes]] = {}
 
     def among(self, rows: Iterable[Row]) -> Iterator[Row]:
-        """The same rows."""
+        """Yield `rows` unchanged, counting the keys among them."""
         for name, content in rows:
             if name.startswith(_KEY):
                 self._counts[name[len(_KEY) : name.index(b"/", len(_KEY))]] += 1
@@ -29,12 +29,12 @@ class KeyCounter:
             yield name, content
 
     def __str__(self) -> str:
-        """`1 key`, `2,000 keys`."""
+        """Format the count as `1 key` or `2,000 keys`."""
         return f"{self.count:,} key{'' if self.count == 1 else 's'}"
 
     @property
     def count(self) -> int:
-        """Those of a former generation are gone for clients."""
+        """The number of live keys. Keys of a database's earlier generation were flushed, and do not count."""
         places = (place.partition(b".") for place in self._counts)
         return sum(
             self._counts[b"%b.%b" % (db, generation)]

@@ -1,6 +1,6 @@
-"""A data directory made of a backup: a snapshot and an empty log, for a node of a cluster that is still to be founded.
+"""Restore of a backup into a data directory, as a snapshot and an empty log for a node of a new cluster.
 
-It lies in `DIR/restored`, until the founding has given the node its name; from then on it is that node's own.
+The data waits in `DIR/restored` until bootstrap has assigned the node's ID, and is then moved into place.
 """
 
 from collections.abc import Iterable
@@ -21,25 +21,25 @@ from storage.schema import PRIVATE, VERSION_OF_CLUSTERS
 
 RESTORED: Final = "restored"
 _PLACEHOLDER_ID: Final = NodeId("0000")
-"""Under that name it waits."""
+"""The node ID under which restored data is stored until bootstrap assigns the real one."""
 
 _BATCH_RECORDS: Final = 5_000
-"""So many records are written with each transaction."""
+"""Number of records written per transaction."""
 
 
 def restore_into(directory: Path, last: LogPosition, rows: Iterable[Row], version: int) -> None:
-    """Keep all that `rows` say, as it was behind the entry `last`. Raises BackupError, StorageError.
+    """Store `rows` as a snapshot at the entry `last`. Raises BackupError or StorageError.
 
-    `version` is that of the data directory that they come from.
-    Until all of it is there and durable, nothing can be started with it.
+    `version` is the data format version of the source. A node refuses to start from the directory until all data is
+    durable.
     """
-    with suppress(OSError):  # which the storage will meet, too, and explain
+    with suppress(OSError):  # opening the storage reports the same error with a better message
         directory.mkdir(PRIVATE, parents=True, exist_ok=True)
     found: list[Record] = []
     place, version = directory / RESTORED, max(version, VERSION_OF_CLUSTERS)
     with closing(SqliteStorage.open(place, me=_PLACEHOLDER_ID, cluster=(), version=version)) as storage:
         if storage.last_index():
-            raise BackupError(f"{directory} has a backup already; name a new directory.")
+            raise BackupError(f"{directory} already contains a restored backup; use a new directory.")
         records = ((name.decode("latin-1"), content.decode("latin-1")) for name, content in rows)
         while some := tuple(islice(records, _BATCH_RECORDS)):
             storage.stage_records(len(found), some)
@@ -51,7 +51,7 @@ def restore_into(directory: Path, last: LogPosition, rows: Iterable[Row], versio
 
 
 def restored_fingerprint(directory: Path) -> str:
-    """What waits there: the same words wherever the same backup was restored, and none where nothing was.
+    """Return a fingerprint of the restored data, equal for all restores of one backup; empty if nothing was restored.
 
     Raises StorageError.
     """
@@ -61,12 +61,12 @@ def restored_fingerprint(directory: Path) -> str:
     with closing(connect_read_only(place)) as connection:
         state = state_of(connection)
     if state is None or not state.snapshot_index:
-        raise StorageError(f"{directory / RESTORED} is not whole: restore the backup again, into a new directory.")
+        raise StorageError(f"{directory / RESTORED} is incomplete: restore the backup again, into a new directory.")
     return f"{state.snapshot_index}.{state.snapshot_term}.{state.records}.{state.records_checksum:x}"
 
 
 def restored_version(directory: Path) -> int:
-    """At which version of the data a cluster begins with what waits there. Raises StorageError."""
+    """Return the data format version at which a cluster bootstrapped from `directory` starts. Raises StorageError."""
     place = directory / RESTORED / _PLACEHOLDER_ID
     if not place.is_dir():
         return FIRST
@@ -75,7 +75,7 @@ def restored_version(directory: Path) -> int:
 
 
 def adopt_restored(directory: Path, me: NodeId, members: Iterable[NodeId]) -> None:
-    """What waits there belongs to node `me` from now on, if there is anything. Raises StorageError."""
+    """Move restored data, if there is any, into place as the storage of node `me`. Raises StorageError."""
     place = directory / RESTORED / _PLACEHOLDER_ID
     if place.is_dir():
         adopt(place, directory / me, me, tuple(sorted({me, *members})))

@@ -1,4 +1,4 @@
-"""Old replicas that are stopped, as the beginning of a new cluster: the one whose log is the most up to date."""
+"""Source for `restore --from`: picks the most up-to-date log among the directories of stopped replicas."""
 
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager
@@ -12,9 +12,9 @@ from storage.schema import replicas_in
 
 @contextmanager
 def open_newest_image(directories: Collection[Path], *, incomplete: bool) -> Iterator[Image]:
-    """What their cluster had acknowledged: in a majority, the log with the latest end has all of it (Raft §5.4.1).
+    """Open the image of the most up-to-date replica, which in a majority has all acknowledged writes (Raft §5.4.1).
 
-    Raises BackupError; unless `incomplete`, also where fewer of them are there.
+    Raises BackupError, also if the directories hold fewer than a majority of the voters and `incomplete` is false.
     """
     places = [place for directory in directories for place in _replicas(directory)]
     ends = {}
@@ -25,14 +25,14 @@ def open_newest_image(directories: Collection[Path], *, incomplete: bool) -> Ite
             if image.configuration is None:
                 founders.add(image.identity.members)
     if len(founders) > 1:
-        raise BackupError("These directories belong to different clusters: name those of one.")
+        raise BackupError("The --from directories belong to different clusters.")
     _, _, best = max(ends.values())
     with open_image(best) as image:
         found = [node for node in image.voters if node in ends]
         if len(found) < majority(len(image.voters)) and not incomplete:
             raise BackupError(
-                f"Only {', '.join(found)} of the cluster {', '.join(image.voters)} can be found there, and what was "
-                "acknowledged may be missing: name the directories of a majority, or say --incomplete."
+                f"Found only {', '.join(found)} of the voters {', '.join(image.voters)}, so acknowledged writes may be "
+                "missing. Give the directories of a majority, or use --incomplete."
             )
         yield image
 
@@ -41,7 +41,7 @@ def _replicas(directory: Path) -> tuple[Path, ...]:
     try:
         found = replicas_in(directory)
     except OSError as error:
-        raise BackupError(f"{directory} cannot be read: {(error.strerror or str(error)).lower()}.") from None
+        raise BackupError(f"Cannot read {directory}: {(error.strerror or str(error)).lower()}.") from None
     if not found:
-        raise BackupError(f"{directory} holds nothing that a replica has stored.")
+        raise BackupError(f"{directory} contains no replica data.")
     return found

@@ -1,5 +1,5 @@
-"""What can be known of a running node, for people and programs that watch it: figures, health, and a live page.
+"""Monitoring of a running node: metrics, health checks and a live dashboard.
 
-Clients notice nothing of it: actors count nothing for it that they would not need anyway. What takes time is measured
-at the seams between them (`seams`), and all else is looked up when somebody asks (`figures`).
+Actors keep no extra counters for it. Latencies are measured by wrappers between the actors (`probes`), and all other
+values are read on demand (`metrics`).
 """

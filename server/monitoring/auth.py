@@ -1,4 +1,4 @@
-"""Who may look at a node's figures: who knows a user's password, and not who guesses at them."""
+"""HTTP Basic authentication for the metrics endpoint, with throttling of password guessing."""
 
 import base64
 import binascii
@@ -9,23 +9,27 @@ from collections.abc import Callable
 from typing import Final, TypeAlias
 
 AUTH_DELAY_S: Final = 1.0
-"""Who gives a wrong password waits for so long until he hears of it."""
+"""Delay in seconds before a wrong password is rejected."""
 
 ATTEMPTS_MAX: Final = 8
-"""So many may wait for that; meanwhile only passwords are looked at that were right before."""
+"""Maximum number of concurrent attempts with new credentials. At the limit, only previously accepted ones are
+checked.
+"""
 
 KNOWN_MAX: Final = 100
 
 Admit: TypeAlias = Callable[[str, str], bool]
-"""Whether somebody with that name and password may look."""
+"""Predicate that takes a user name and a password, and returns True if that user may read the metrics."""
 
 
 class TooManyAttemptsError(Exception):
-    """Too many guess at passwords for another one to be looked at."""
+    """Too many failed logins are being delayed for another attempt to be checked."""
 
 
 class BasicAuth:
-    """Any thread may ask. Who guesses fast keeps nobody out who was let in before, such as Prometheus."""
+    """Thread-safe credential check. A flood of guesses cannot lock out a client that logged in before, like
+    Prometheus.
+    """
 
     def __init__(self, admit: Admit) -> None:
         self._admit: Final = admit
@@ -33,7 +37,9 @@ class BasicAuth:
         self._known: Final[set[bytes]] = set()
 
     def admits(self, authorization: str) -> bool:
-        """Whether that header of a request names a user who may look; late, when it does not. Raises CrowdedError."""
+        """Check an `Authorization` header. A wrong password returns False after a delay. Raises
+        TooManyAttemptsError.
+        """
         given = _credentials(authorization)
         if given is None:
             return False
@@ -56,7 +62,7 @@ class BasicAuth:
 
 
 def _credentials(authorization: str) -> tuple[str, str] | None:
-    """Name and password, as HTTP has them (RFC 7617)."""
+    """Parse the user name and password from a Basic `Authorization` header (RFC 7617); None if it is malformed."""
     scheme, _, given = authorization.partition(" ")
     if scheme.lower() != "basic":
         return None

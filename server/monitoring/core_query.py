@@ -1,36 +1,38 @@
-"""Asks the core's thread, from another one: what it owns is looked at between two messages, and nothing is locked."""
+"""Queries from other threads that run on the core thread between two messages, so that actor state needs no locks."""
 
 import queue
 from collections.abc import Callable
 from typing import Final, TypeVar
 
 TIMEOUT_S: Final = 2.0
-"""A core that is busy for longer serves nobody."""
+"""Maximum wait in seconds for the core thread. If it is blocked for longer, it is not serving clients either."""
 
 T = TypeVar("T")
 
 
 class CoreQuery:
-    """`on_core` has the core's thread do something soon."""
+    """Runs functions on the core thread and waits for the result. `on_core` schedules a call on that thread."""
 
     def __init__(self, on_core: Callable[[Callable[[], object]], None]) -> None:
         self._on_core: Final = on_core
 
     def run(self, look: Callable[[], T]) -> T:
-        """What `look` finds there; raises what it raises, and TimeoutError when the core does not get to it."""
+        """Return the result of `look` or raise its exception; raise TimeoutError if the core thread does not run it in
+        time.
+        """
         found: queue.SimpleQueue[tuple[T | None, Exception | None]] = queue.SimpleQueue()
 
         def do() -> None:
             try:
                 found.put((look(), None))
-            except Exception as error:  # noqa: BLE001  # whoever asks is told, and the node goes on
+            except Exception as error:  # noqa: BLE001 # re-raised in the caller, so the node keeps running
                 found.put((None, error))
 
         self._on_core(do)
         try:
             seen, error = found.get(timeout=TIMEOUT_S)
         except queue.Empty:
-            raise TimeoutError(f"the core has not answered for {TIMEOUT_S:.0f} s") from None
+            raise TimeoutError(f"the core thread did not respond within {TIMEOUT_S:.0f} s") from None
         if error is not None:
             raise error
-        return seen  # type: ignore[return-value]  # it is what `look` has returned
+        return seen  # type: ignore[return-value] # without an error, it is the result of `look`

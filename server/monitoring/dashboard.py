@@ -1,4 +1,4 @@
-"""The live page: one file that a browser opens, and what it asks this node for several times a second."""
+"""The live dashboard: a single HTML page, and the JSON state that it polls several times a second."""
 
 from collections.abc import Callable, Mapping
 from pathlib import Path
@@ -14,11 +14,11 @@ HEADERS: Final = {
     "Content-Security-Policy": "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; "
     "connect-src 'self'; img-src data:; frame-ancestors 'none'"
 }
-"""The page speaks with this node alone."""
+"""Response headers of the page; the content security policy lets it connect to this node only."""
 
 
 class Member(msgspec.Struct, frozen=True, kw_only=True):
-    """One node, as this one sees it; only a leader knows the `lag` of others."""
+    """A cluster member as seen by this node. `lag`, in entries, is known only on the leader."""
 
     node: str
     address: str
@@ -27,7 +27,7 @@ class Member(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class DashboardState(msgspec.Struct, frozen=True, kw_only=True):
-    """What the page shows; nothing of it was stored by a client."""
+    """The JSON document that the dashboard displays. It contains no client data."""
 
     node: str
     cluster: str
@@ -45,7 +45,7 @@ class DashboardState(msgspec.Struct, frozen=True, kw_only=True):
 def dashboard_state(
     sources: MetricSources, node: NodeId, cluster: str, addresses: Callable[[], Mapping[NodeId, object]]
 ) -> DashboardState:
-    """As it is now; on the core's thread."""
+    """Collect the current dashboard state. Must run on the core thread."""
     standing, linked, counts = sources.standing(), sources.linked(), sources.serving.gateway.stats.counts()
 
     def role(member: NodeId) -> str:

@@ -1,4 +1,4 @@
-"""How much room a node's data take, and how much is left: asked for on a thread of its own, for a disk may hang."""
+"""Size of a node's data and free disk space, measured on a separate thread because a disk can hang."""
 
 import contextlib
 import os
@@ -11,7 +11,7 @@ EVERY_S: Final = 5.0
 
 
 class DiskUsage:
-    """Looks now, and then every few seconds."""
+    """Measures a directory's size and the free space of its file system, once at creation and then every `EVERY_S`."""
 
     def __init__(self, directory: Path) -> None:
         self.data_bytes = 0
@@ -22,7 +22,7 @@ class DiskUsage:
         threading.Thread(target=self._run, name="space", daemon=True).start()
 
     def close(self) -> None:
-        """Look no more; for tests, a node just exits."""
+        """Stop the measuring thread. Only tests need this; a node just exits."""
         self._is_over.set()
 
     def _run(self) -> None:
@@ -30,7 +30,7 @@ class DiskUsage:
             self._measure()
 
     def _measure(self) -> None:
-        """A file that has gone meanwhile takes no room; what cannot be asked is as it was."""
+        """Update both values. A file that was deleted meanwhile counts as 0; on other errors the old values stay."""
         with contextlib.suppress(OSError):
             self.data_bytes = sum(_size(path) for path in os.scandir(self._directory))
             self.free_bytes = shutil.disk_usage(self._directory).free

@@ -1,6 +1,6 @@
-"""The address of `--metrics`: a small HTTP server on threads of its own, for few who look, and not for clients.
+"""The HTTP server behind `--metrics`: one thread per connection, meant for a few monitoring clients.
 
-So many look at a node's figures at once; whoever only holds a place has to give it to the next one.
+Connections are limited, and unauthenticated ones are evicted first, so idle connections cannot block health checks.
 """
 
 import contextlib
@@ -20,31 +20,31 @@ from typing import Final, TypeAlias
 from server.monitoring.auth import BasicAuth, TooManyAttemptsError
 
 CONNECTIONS_MAX: Final = 32
-"""So many are answered at once."""
+"""Maximum number of concurrent connections."""
 
 EVICTION_WAIT_S: Final = 0.1
-"""Who was sent away is given so long to make room."""
+"""Maximum wait in seconds for an evicted connection to release its slot."""
 
 
 class ConnectionSlots:
-    """By their addresses. Who has not shown yet that he may look makes room, the longest first: so health is reachable.
+    """Limits concurrent connections, keyed by client address. When full, it evicts the oldest unauthenticated one.
 
-    One thread lets them in, and each of them has one of its own.
+    The accepting thread calls `enter`; each connection's own thread calls `known` and `leave`.
     """
 
     def __init__(self) -> None:
         self._slots: Final = threading.Semaphore(CONNECTIONS_MAX)
         self._lock: Final = threading.Lock()
         self._unauthenticated: Final[dict[object, socket.socket]] = {}
-        """Another handle of each connection: TLS takes the first one over."""
+        """A duplicate of each unauthenticated connection's socket, oldest first. TLS detaches the original."""
 
     def enter(self, address: object, stream: socket.socket) -> bool:
-        """Whether there is room for one more."""
+        """Acquire a slot for a new connection, evicting another if necessary; False if none can be had."""
         if not self._slots.acquire(blocking=False) and not self._evict_oldest():
             return False
         try:
             handle = stream.dup()
-        except OSError:  # no more files can be opened now
+        except OSError:  # out of file descriptors
             self._slots.release()
             return False
         with self._lock:
@@ -62,7 +62,7 @@ class ConnectionSlots:
                 return True
 
     def known(self, address: object, *, is_welcome: bool = True) -> None:
-        """This one may look, and stays until he is answered; or he may not, and is sent away."""
+        """Protect an authenticated connection from eviction, or shut the connection down if `is_welcome` is false."""
         with self._lock:
             stream = self._unauthenticated.pop(address, None)
         if stream is not None:
@@ -72,13 +72,13 @@ class ConnectionSlots:
             stream.close()
 
     def leave(self, address: object) -> None:
-        """Give the place back."""
+        """Release the connection's slot."""
         self.known(address)
         self._slots.release()
 
 
 IDLE_TIMEOUT_S: Final = 10.0
-"""Who says nothing, or reads nothing, for so long is closed."""
+"""Seconds after which a connection that neither sends nor reads is closed."""
 
 SHUTDOWN_POLL_S: Final = 0.5
 
@@ -89,7 +89,7 @@ TEXT: Final = "text/plain; charset=utf-8"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Response:
-    """What one who looks is told; `more` follows, piece by piece, until it ends or he leaves."""
+    """An HTTP response. The chunks of `more` are streamed after `body`, until they end or the client disconnects."""
 
     body: bytes
     status: HTTPStatus = HTTPStatus.OK
@@ -99,17 +99,17 @@ class Response:
 
 
 Route: TypeAlias = Callable[[Mapping[str, str]], Response]
-"""From the headers of a request to its answer."""
+"""A request handler: maps the request's headers to a response."""
 
 IsOpen: TypeAlias = Callable[[], bool]
-"""Whether anybody may look who reaches this machine."""
+"""Predicate that is True while the endpoint requires no authentication."""
 
 
 class MetricsServer:
-    """Answers GET for the paths of `routes`, on `listener`, from `start` on.
+    """Serves GET and HEAD requests for the paths in `routes` on `listener`.
 
-    With a `guard`, only to who is let in, but for times when it `is_open`, which is looked at for each request.
-    Until the node `knows_users`, nobody is admitted, and `/livez` gives its status code only.
+    With a `guard`, requests need authentication unless `is_open`, which is evaluated per request. Until `knows_users`
+    is true, all requests are rejected, except that `/livez` returns its status code.
     """
 
     def __init__(
@@ -129,11 +129,11 @@ class MetricsServer:
         )
 
     def start(self) -> None:
-        """Begin to answer."""
+        """Start serving on a background thread."""
         self._thread.start()
 
     def close(self) -> None:
-        """Let go of the address; for tests, a node just exits."""
+        """Stop serving and close the listener. Only tests need this; a node just exits."""
         self._server.shutdown()
         self._server.server_close()
 
@@ -160,7 +160,7 @@ class _Server(ThreadingHTTPServer):
         self.slots: Final = ConnectionSlots()
 
     def process_request(self, request: socket.socket | tuple[bytes, socket.socket], client_address: object) -> None:
-        """On a thread of its own, if there is one left."""
+        """Start a thread for the connection, or close it if no slot is available."""
         assert isinstance(request, socket.socket)
         if not self.slots.enter(client_address, request):
             self.shutdown_request(request)
@@ -174,14 +174,14 @@ class _Server(ThreadingHTTPServer):
     def process_request_thread(
         self, request: socket.socket | tuple[bytes, socket.socket], client_address: object
     ) -> None:
-        """Give the thread back."""
+        """Handle the connection, then release its slot."""
         try:
             super().process_request_thread(request, client_address)
         finally:
             self.slots.leave(client_address)
 
     def finish_request(self, request: socket.socket | tuple[bytes, socket.socket], client_address: object) -> None:
-        """In TLS, if there is any."""
+        """Complete the TLS handshake, if TLS is configured, and handle the request."""
         assert isinstance(request, socket.socket)
         request.settimeout(IDLE_TIMEOUT_S)
         if self._context is None:
@@ -191,7 +191,7 @@ class _Server(ThreadingHTTPServer):
             _Handler(safe, client_address, self)
 
     def handle_error(self, request: object, client_address: object) -> None:
-        """Log a failed request, unless the client only left early or spoke no TLS."""
+        """Log a failed request, unless the client just disconnected early or failed the TLS handshake."""
         del request, client_address
         if not isinstance(sys.exc_info()[1], OSError):
             _LOG.exception("Cannot serve a metrics request: unexpected error.")
@@ -209,7 +209,7 @@ class _Handler(BaseHTTPRequestHandler):
         super().__init__(request, client_address, server)
 
     def do_GET(self) -> None:
-        """Answer, if whoever asks may know."""
+        """Check access, and send the response of the requested route."""
         answer = self._answer()
         self.send_response(answer.status)
         self.send_header("Content-Type", answer.kind)
@@ -225,7 +225,7 @@ class _Handler(BaseHTTPRequestHandler):
             for piece in answer.more:
                 self.wfile.write(piece)
 
-    do_HEAD = do_GET  # noqa: N815  # likewise
+    do_HEAD = do_GET  # noqa: N815 # the name is fixed by http.server
 
     def _answer(self) -> Response:
         if not self._access.knows_users():
@@ -236,46 +236,46 @@ class _Handler(BaseHTTPRequestHandler):
         route = self._routes.get(self.path.partition("?")[0])
         if route is None:
             there = " ".join(self._routes)
-            return Response(body=f"There is nothing here, but at {there}\n".encode(), status=HTTPStatus.NOT_FOUND)
+            return Response(body=f"Not found. Available paths: {there}\n".encode(), status=HTTPStatus.NOT_FOUND)
         return route(dict(self.headers.items()))
 
     def _too_early(self) -> Response:
-        """The reply while no password can be checked. `/livez` must not fail for that: a restart would not help."""
+        """Respond while the users are unconfirmed. `/livez` must not fail for that reason: a restart would not help."""
         path, status = self.path.partition("?")[0], HTTPStatus.SERVICE_UNAVAILABLE
         if path == "/livez" and path in self._routes:
             status = self._routes[path]({}).status
         return Response(body=b"This node has not confirmed the current users with a leader yet.\n", status=status)
 
     def _refusal(self) -> Response | None:
-        """What is answered to who may not look."""
+        """Return the error response for a request that is denied access; None if it is allowed."""
         guard = None if self._access.is_open() else self._access.guard
         if guard is None:
             if _is_ip_or_localhost(self.headers.get("Host", "")):
                 return None
-            return Response(body=b"Ask by address, or as localhost.\n", status=HTTPStatus.FORBIDDEN)
+            return Response(body=b"Invalid Host header: use an IP address or localhost.\n", status=HTTPStatus.FORBIDDEN)
         try:
             if guard.admits(self.headers.get("Authorization", "")):
                 return None
         except TooManyAttemptsError:
             return Response(
-                body=b"Too many wrong passwords are given at the moment.\n",
+                body=b"Too many failed logins; try again later.\n",
                 status=HTTPStatus.TOO_MANY_REQUESTS,
                 headers={"Retry-After": "1"},
             )
         return Response(
-            body=b"Give the name and password of a user of this cluster.\n",
+            body=b"Authentication required: log in as a user of this cluster.\n",
             status=HTTPStatus.UNAUTHORIZED,
             headers={"WWW-Authenticate": 'Basic realm="typed-raft", charset="UTF-8"'},
         )
 
     def log_message(self, format: str, *args: object) -> None:
-        """Nobody reads it."""
+        """Suppress the access log."""
 
 
 def _is_ip_or_localhost(host: str) -> bool:
-    """Whether a request names this machine as only its own users do.
+    """Return True if the `Host` header is an IP address or `localhost`.
 
-    A page from elsewhere can make a browser ask here, under a name of its own that it lets point to loopback.
+    This prevents DNS rebinding, where a foreign web page points its own host name at loopback to read this endpoint.
     """
     name = host.rpartition(":")[0] if host.rpartition(":")[2].isdigit() else host
     try:

@@ -1,4 +1,4 @@
-"""Which figures a node has, in numbers, each with a name in the manner of etcd's and a sentence of what it is."""
+"""The node's metrics: names (modelled on etcd's), help texts and current values."""
 
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
@@ -14,15 +14,17 @@ from server.monitoring.histogram import Histogram
 from server.monitoring.probes import CommitProbe, RequestProbe, TimedStorage
 
 PREFIX: Final = "typed_raft_"
-"""What the names begin with, where they meet those of other programs."""
+"""Prefix of all metric names in Prometheus; `INFO` omits it."""
 
 Value: TypeAlias = float | Histogram | Mapping[str, float] | Mapping[NodeId, float]
-"""One number, many durations, or a number for each of several things."""
+"""A metric's value: a number, a histogram, or one number per label value."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeMetric:
-    """One of them; a `counter` only grows while the process runs. `label` says what the names in a mapping are."""
+    """One metric with its current value. A `counter` never decreases within a process; `label` names a
+    mapping's keys.
+    """
 
     name: str
     help: str
@@ -32,18 +34,18 @@ class NodeMetric:
 
     @property
     def full_name(self) -> str:
-        """As Prometheus has it, behind the program's name."""
+        """The Prometheus name without `PREFIX`; counters end in `_total`."""
         return f"{self.name}_total" if self.kind == "counter" else self.name
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MetricSources:
-    """The parts of a running node that can be looked at, on the core's thread."""
+    """The components of a running node from which metrics are read. Access them only on the core thread."""
 
     serving: ServingActors
     standing: Callable[[], RaftStatus]
     linked: Callable[[], Mapping[NodeId, bool]]
-    """Of each other node, whether there is a connection to it."""
+    """Returns, for each peer, True if a connection to it is open."""
     commits: CommitProbe
     requests: RequestProbe
     storage: TimedStorage
@@ -53,7 +55,7 @@ class MetricSources:
 
 
 def collect_metrics(sources: MetricSources) -> tuple[NodeMetric, ...]:
-    """All of them, as they are now."""
+    """Read the current value of every metric. Must run on the core thread."""
     dropped = NodeMetric(
         name="server_log_lines_dropped",
         help="Log lines dropped because stderr was full or closed",
@@ -69,47 +71,47 @@ def _of_consensus(sources: MetricSources) -> tuple[NodeMetric, ...]:
     commits = sources.commits
     return (
         NodeMetric(
-            name="server_has_leader", help="1 while this node knows who leads", value=standing.leader is not None
+            name="server_has_leader", help="1 if this node knows the leader, else 0", value=standing.leader is not None
         ),
-        NodeMetric(name="server_is_leader", help="1 while this node leads", value=leads),
-        NodeMetric(name="server_term", help="The newest term that this node knows", value=standing.term),
+        NodeMetric(name="server_is_leader", help="1 if this node is the leader, else 0", value=leads),
+        NodeMetric(name="server_term", help="Current Raft term of this node", value=standing.term),
         NodeMetric(
             name="server_leader_changes_seen",
-            help="So often a node began to lead, as far as this one has heard",
+            help="Leader changes seen by this node",
             value=commits.leaders_seen,
             kind="counter",
         ),
         NodeMetric(
             name="server_proposals_committed",
-            help="Entries that this node has proposed as leader, and that were committed",
+            help="Entries proposed by this node as leader and committed",
             value=commits.durations.count,
             kind="counter",
         ),
         NodeMetric(
             name="server_proposals_pending",
-            help="Entries of the leader's log that are not committed yet; 0 elsewhere",
+            help="Uncommitted entries in the leader's log; 0 on followers",
             value=standing.last_index - standing.commit_index if leads else 0,
         ),
+        NodeMetric(name="server_commit_index", help="Index of the last committed entry", value=standing.commit_index),
         NodeMetric(
-            name="server_commit_index", help="The last entry known to be committed", value=standing.commit_index
-        ),
-        NodeMetric(
-            name="server_applied_index", help="The last entry applied", value=sources.serving.store.last_applied
+            name="server_applied_index",
+            help="Index of the last applied entry",
+            value=sources.serving.store.last_applied,
         ),
         NodeMetric(
             name="server_commit_duration_seconds",
-            help="From the proposal of an entry by this node until a majority had it on disk",
+            help="Time from proposing an entry until it is durable on a majority",
             value=commits.durations,
         ),
         NodeMetric(
             name="server_member_lag_entries",
-            help="So many entries each other member is not known to have; only the leader knows that",
+            help="Replication lag of each member in entries; reported by the leader only",
             value=standing.lags,
             label="member",
         ),
         NodeMetric(
             name="network_peer_connected",
-            help="1 while this node has a connection to that member",
+            help="1 if this node is connected to the member, else 0",
             value=sources.linked(),
             label="member",
         ),
@@ -119,31 +121,29 @@ def _of_consensus(sources: MetricSources) -> tuple[NodeMetric, ...]:
 def _of_clients(sources: MetricSources) -> tuple[NodeMetric, ...]:
     counts, requests = sources.serving.gateway.stats.counts(), sources.requests
     return (
-        NodeMetric(name="clients_connected", help="Clients of this node", value=counts.clients),
+        NodeMetric(name="clients_connected", help="Open client connections", value=counts.clients),
         NodeMetric(
             name="clients_connections",
-            help="Clients that have ever come here",
+            help="Client connections accepted",
             value=requests.connected,
             kind="counter",
         ),
-        NodeMetric(
-            name="clients_requests", help="Requests that this node has answered", value=counts.answered, kind="counter"
-        ),
+        NodeMetric(name="clients_requests", help="Client requests completed", value=counts.answered, kind="counter"),
         NodeMetric(
             name="clients_requests_pending",
-            help="Requests of this node's clients that wait for the leader",
+            help="Client requests waiting for a reply from the leader",
             value=counts.waiting,
         ),
         NodeMetric(
             name="clients_requests_failed",
-            help="Requests answered UNAVAILABLE (nothing was done) or UNKNOWN (nobody knows)",
+            help="Requests that failed with UNAVAILABLE (not executed) or UNKNOWN (outcome unknown)",
             value=counts.failed,
             kind="counter",
             label="error",
         ),
         NodeMetric(
             name="clients_request_duration_seconds",
-            help="From what a client sends until it is sent the first answer to it",
+            help="Time from receiving a request or pipeline until its first reply is sent",
             value=requests.durations,
         ),
     )
@@ -155,37 +155,39 @@ def _of_storage(sources: MetricSources) -> tuple[NodeMetric, ...]:
     return (
         NodeMetric(
             name="disk_sync_duration_seconds",
-            help="Transactions of the log, each with its wait for the disk",
+            help="Duration of log transactions, including fsync",
             value=sources.storage.durations,
         ),
         NodeMetric(
             name="disk_transactions",
-            help="Transactions of the log that had anything to write",
+            help="Log transactions that wrote data",
             value=sources.storage.commits,
             kind="counter",
         ),
         NodeMetric(
             name="disk_entries",
-            help="Entries that these have made durable: where they are many more, writes share the disk well",
+            help="Log entries made durable; divide by disk transactions for the mean batch size",
             value=sources.storage.entries_committed,
             kind="counter",
         ),
-        NodeMetric(name="disk_data_bytes", help="Files of the log and the snapshot", value=sources.space.data_bytes),
+        NodeMetric(name="disk_data_bytes", help="Size of the log and snapshot files", value=sources.space.data_bytes),
         NodeMetric(
             name="disk_free_bytes",
-            help="Room that is left on the file system of the data",
+            help="Free space on the file system of the data directory",
             value=sources.space.free_bytes,
         ),
-        NodeMetric(name="memory_records_bytes", help="What all records need in memory", value=keyspace.bytes),
+        NodeMetric(name="memory_records_bytes", help="Memory used by stored data", value=keyspace.bytes),
         NodeMetric(
-            name="memory_max_bytes", help="Beyond this, what grows is answered OOM (--memory)", value=sources.memory_max
+            name="memory_max_bytes",
+            help="Memory limit for data (--memory); above it, writes that add data fail with OOM",
+            value=sources.memory_max,
         ),
-        NodeMetric(name="keys", help="Keys of each database", value=counts, label="db"),
+        NodeMetric(name="keys", help="Number of keys per database", value=counts, label="db"),
     )
 
 
 def as_info(metrics: Iterable[NodeMetric]) -> Mapping[str, object]:
-    """The same as INFO has it: by name, a number, or several in the way of Redis (`0002=3,0003=0`)."""
+    """Format metrics as `INFO` fields: a number, or Redis-style pairs such as `0002=3,0003=0`."""
     return {metric.full_name: _as_text(metric.value) for metric in metrics}
 
 

@@ -1,4 +1,4 @@
-"""Brings together what there is to see of a node: for INFO, for Prometheus, and for who asks whether it is well."""
+"""The entry point of monitoring: provides the metrics for `INFO`, and the HTTP routes of `--metrics`."""
 
 import time
 from collections.abc import Callable, Iterable, Mapping
@@ -26,14 +26,14 @@ M = TypeVar("M")
 
 
 class MonitoredRuntime(ThreadRuntime):
-    """The runtime on threads, of whose core it can be seen where it stands."""
+    """A threaded runtime that keeps a reference to the Consensus actor, so that its Raft status can be read."""
 
     consensus: Consensus
 
     def spawn_core(
         self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
-        """Build the core, and keep it in sight."""
+        """Spawn the Consensus actor, and remember the instance."""
 
         def build(*args: P.args, **kwargs: P.kwargs) -> Receives[M]:
             built = actor(*args, **kwargs)
@@ -45,12 +45,15 @@ class MonitoredRuntime(ThreadRuntime):
         return super().spawn_core(name, build, *args, **kwargs)
 
     def standing(self) -> RaftStatus:
-        """Where it stands now; on its own thread."""
+        """Return the current Raft status. Must run on the core thread."""
         return raft_status(self.consensus, now())
 
 
 class Monitor:
-    """Looks at what is `sources`, which is only touched on the core's thread; `build` says what runs here."""
+    """Serves metrics, health checks and the dashboard. `build` has the version, cluster and node labels.
+
+    `sources` is read only on the core thread.
+    """
 
     def __init__(
         self,
@@ -68,11 +71,11 @@ class Monitor:
         self._exposition: Final = Exposition(lambda: core_query.run(lambda: collect_metrics(sources)), build)
 
     def info(self) -> Mapping[str, object]:
-        """The figures for INFO; on the core's thread."""
+        """Return the metrics as `INFO` fields. Must run on the core thread."""
         return as_info(collect_metrics(self._sources))
 
     def routes(self) -> Mapping[str, Route]:
-        """What there is to see by HTTP."""
+        """Return the HTTP handlers by path."""
         return {
             "/": self._page,
             "/live": self._live,

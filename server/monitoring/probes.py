@@ -1,8 +1,6 @@
-"""Measures what passes between the actors of a node, and between these and its clients.
+"""Instrumentation wrappers that measure commit latency, client request latency and disk sync time.
 
-As with recording, nobody who speaks or listens there knows of it. All of this runs on the core's thread.
-
-The storage of a node, with a look at the clock: how long its disk takes.
+The wrapped components are unaware of them. The first two run on the core thread.
 """
 
 from collections.abc import Callable
@@ -26,17 +24,17 @@ from storage.opening import OpenDirectory
 
 
 class CommitProbe:
-    """Stands between the store and Consensus: how long entries take from their proposal until they are committed."""
+    """Intercepts messages between the store and Consensus, to measure proposal-to-commit latency and count leaders."""
 
     def __init__(self, on_leadership: Callable[[Leadership], None] = lambda _: None) -> None:
         self.on_leadership: Final = on_leadership
         self.durations: Final = Histogram()
         self.leaders_seen = 0
-        """So often this node has heard of a new leader, itself included; one that was elected again counts again."""
+        """Number of leader changes seen, including this node's own elections and re-elections of the same node."""
         self._proposed: tuple[LogIndex, Term, Instant] | None = None
 
     def around(self, application: Application) -> Application:
-        """The same application, measured."""
+        """Wrap `application` so that the messages between its store and Consensus pass through this probe."""
 
         def build(runtime: Runtime, replica: Replica, to: Addresses) -> None:
             within = copy(to)
@@ -49,11 +47,13 @@ class CommitProbe:
         return build
 
     def proposed(self, message: Propose) -> None:
-        """A leader has one entry under way at a time."""
+        """Start timing a proposal. A leader has only one proposal in flight."""
         self._proposed = LogIndex(message.after + 1), message.term, now()
 
     def applies(self, message: Apply) -> None:
-        """These are committed; one that another leader has put in the place of the one proposed is not it."""
+        """Record the latency once the proposed index commits, unless another leader's entry has replaced the
+        proposal.
+        """
         if self._proposed is None:
             return
         index, term, since = self._proposed
@@ -64,28 +64,28 @@ class CommitProbe:
 
 
 class _ToConsensus:
-    """What the store says to Consensus."""
+    """Proxy for the messages from the store to Consensus; reports proposals to the probe."""
 
     def __init__(self, commits: CommitProbe, consensus: Address[ConsensusMessage]) -> None:
         self._commits: Final = commits
         self._consensus: Final = consensus
 
     def tell(self, message: ConsensusMessage, /) -> None:
-        """Pass on."""
+        """Start timing if `message` is a proposal, and forward it."""
         if type(message) is Propose:
             self._commits.proposed(message)
         self._consensus.tell(message)
 
 
 class _ToStore:
-    """What the store is told."""
+    """Proxy for the messages to the store; reports commits and leader changes to the probe."""
 
     def __init__(self, commits: CommitProbe, store: Address[StoreMessage]) -> None:
         self._commits: Final = commits
         self._store: Final = store
 
     def tell(self, message: StoreMessage, /) -> None:
-        """Pass on."""
+        """Report a commit or leader change to the probe, and forward the message."""
         if type(message) is Apply:
             self._commits.applies(message)
         elif type(message) is Leadership:
@@ -96,26 +96,26 @@ class _ToStore:
 
 
 class RequestProbe:
-    """Stands between clients and their gateway: how long each waits from what it sends until it is sent anything.
+    """Intercepts traffic between clients and the gateway, to measure the time from a request to its first reply bytes.
 
-    Whoever sends many requests at once waits for the first answer only, as far as this is concerned.
+    A pipeline counts as one observation, which ends with its first reply.
     """
 
     def __init__(self, connections: Connections) -> None:
         self.durations: Final = Histogram()
         self.connected = 0
-        """So many clients have ever come."""
+        """Total number of client connections accepted."""
         self._connections: Final = connections
         self._since: Final[dict[int, Instant]] = {}
         self._gateway: Address[Traffic]
 
     def to(self, gateway: Address[Traffic]) -> "RequestProbe":
-        """Tell that gateway what clients do."""
+        """Set the gateway to which client traffic is forwarded, and return this probe."""
         self._gateway = gateway
         return self
 
     def tell(self, traffic: Traffic, /) -> None:
-        """Pass on what clients do."""
+        """Note when requests arrive, and forward the traffic to the gateway."""
         since = self._since
         for event in traffic.events:
             if type(event) is Received:
@@ -128,31 +128,31 @@ class RequestProbe:
         self._gateway.tell(traffic)
 
     def send(self, connection: int, data: bytes, /) -> None:
-        """Pass on what a client is sent."""
+        """Record the latency of the connection's pending request, if any, and send `data` to the client."""
         since = self._since.pop(connection, None)
         if since is not None:
             self.durations.observe(now() - since)
         self._connections.send(connection, data)
 
     def close(self, connection: int, /) -> None:
-        """Pass on."""
+        """Discard the connection's pending measurement, and close it."""
         self._since.pop(connection, None)
         self._connections.close(connection)
 
     def set_paused(self, connection: int, paused: bool, /) -> None:
-        """Pass on."""
+        """Pause or resume reading from the connection (backpressure); nothing is measured."""
         self._connections.set_paused(connection, paused)
 
 
 class TimedStorage(SqliteStorage):
-    """Notes how long each transaction took that became durable."""
+    """SQLite storage that records the duration of each successful sync in a histogram."""
 
     def __init__(self, place: OpenDirectory) -> None:
         super().__init__(place)
         self.durations: Final = Histogram()
 
     def sync(self) -> None:
-        """Commit all that was written."""
+        """Commit the pending writes, and record how long that took."""
         begun = now()
         super().sync()
         self.durations.observe(now() - begun)

@@ -1,4 +1,4 @@
-"""The figures as Prometheus reads them."""
+"""Export of the node's metrics in the Prometheus exposition formats."""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Final
@@ -15,7 +15,9 @@ _BOUNDS: Final = (*map(str, BOUNDS_S), "+Inf")
 
 
 class Exposition:
-    """Writes what `take` gives, and what the system knows of this process; `build` says what runs here."""
+    """Encodes the metrics from `take`, the standard process metrics, and a build info metric with the labels
+    `build`.
+    """
 
     def __init__(self, take: Callable[[], Iterable[NodeMetric]], build: Mapping[str, str]) -> None:
         self._registry: Final = CollectorRegistry(auto_describe=False)
@@ -23,7 +25,7 @@ class Exposition:
         ProcessCollector(registry=self._registry)
 
     def written(self, accept: str) -> tuple[bytes, str]:
-        """All figures in the newest format that `accept` allows, and its name; raises what `take` does."""
+        """Return the encoded metrics and their content type, as negotiated by `accept`. Errors of `take` propagate."""
         encode, kind = choose_encoder(accept)
         return encode(self._registry), kind
 
@@ -34,8 +36,8 @@ class _NodeCollector(Collector):
         self._build: Final = dict(build)
 
     def collect(self) -> Iterator[Metric]:
-        """Look now."""
-        yield InfoMetricFamily(f"{PREFIX}build", "What runs here", self._build)
+        """Yield the build info and the current value of every metric."""
+        yield InfoMetricFamily(f"{PREFIX}build", "Version, cluster ID and node ID", self._build)
         yield from map(_family, self._take())
 
 

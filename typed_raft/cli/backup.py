@@ -1,4 +1,4 @@
-"""`typed-raft backup`: all that a running cluster holds, in one file."""
+"""`typed-raft backup`: download a consistent backup of a running cluster into one file."""
 
 import argparse
 import os
@@ -30,13 +30,13 @@ IDLE_TIMEOUT_S: Final = 30.0
 NICENESS: Final = 5
 
 SYNC_BYTES: Final = 1_000_000
-"""So much may wait for the disk: whoever else uses it waits until all of that is written."""
+"""Maximum unsynced bytes. A large fsync would stall other users of the disk, such as a node."""
 
 
 def main(arguments: list[str]) -> int:
-    """0 when the file is whole and durable, 2 with a sentence when there is none."""
+    """Run `backup`. Exit code 0 once the file is complete and durable; 2, with a message, on failure."""
     parsed = _parser().parse_args(arguments)
-    os.nice(NICENESS)  # whoever serves clients on this machine comes first
+    os.nice(NICENESS)  # a node on this machine has priority
 
     def do() -> int:
         head, keys, size = fetch(Address.parse(parsed.address), access_from(parsed), parsed.file)
@@ -49,39 +49,39 @@ def main(arguments: list[str]) -> int:
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog="typed-raft backup",
-        description="All that a running cluster holds, as it is at one moment, while clients go on. They notice least "
-        "where a node is asked that does not lead.",
-        epilog="'typed-raft restore' makes a new cluster of it.",
+        description="Write a point-in-time backup of a running cluster to a file. Clients are served meanwhile; back "
+        "up from a follower to affect them least.",
+        epilog="Use 'typed-raft restore' to create a new cluster from the backup.",
     )
-    parser.add_argument("address", metavar="HOST:PORT", help="the node that is to send it")
-    parser.add_argument("file", metavar="FILE", type=Path, help="a new file")
+    parser.add_argument("address", metavar="HOST:PORT", help="node to back up from")
+    parser.add_argument("file", metavar="FILE", type=Path, help="backup file to create; must not exist")
     add_access(parser)
     return parser
 
 
 def describe_backup(head: Head, keys: KeyCounter, size: int) -> str:
-    """What is in a backup, in a few words."""
+    """Summarize a backup in one line: keys, size, cluster, last entry and time."""
     return (
-        f"{keys}, {size / 1e6:,.1f} MB, of cluster {head.cluster[:8] or '(none)'} "
+        f"{keys}, {size / 1e6:,.1f} MB, from cluster {head.cluster[:8] or '(none)'} "
         f"up to entry {head.index}, taken at {head.taken_at}"
     )
 
 
 def fetch(address: Address, access: Access, path: Path) -> tuple[Head, KeyCounter, int]:
-    """Keep a backup under `path`; what it says of itself, its keys, and how many bytes it has.
+    """Download a backup to `path`, and return its header, key count and size in bytes.
 
-    It is checked as it comes, and there is no file of that name before it is whole. Raises ClusterError, BackupError.
+    The data is verified as it arrives, and gets its final name only when complete. Raises ClusterError or BackupError.
     """
     if path.exists():
-        raise BackupError(f"{path} is there already; name a new file.")
+        raise BackupError(f"{path} already exists; choose a new file name.")
     part = path.with_name(path.name + UNFINISHED)
-    with closing(NodeClient(address, access)) as client:  # all that was acknowledged by now will be in it
+    with closing(NodeClient(address, access)) as client:  # a read first, so that the backup has all acknowledged writes
         answer = client.ask("TIME")
     if isinstance(answer, hiredis.ReplyError) and not str(answer).startswith("NOPERM"):
-        raise ClusterError(f"{address} does not serve, so it cannot know whether it has everything: {answer}.")
+        raise ClusterError(f"Cannot back up from {address}: it cannot confirm that its data is current: {answer}.")
     try:
         with _request_backup(address, access) as stream, _create_private(part) as file:
-            reader = BackupReader(stream.makefile("rb"), f"What {address} sends", _SyncingWriter(file).write)
+            reader = BackupReader(stream.makefile("rb"), f"The backup from {address}", _SyncingWriter(file).write)
             keys = KeyCounter()
             deque(keys.among(reader.rows()), maxlen=0)
             file.flush()
@@ -89,12 +89,12 @@ def fetch(address: Address, access: Access, path: Path) -> tuple[Head, KeyCounte
         part.rename(path)
         sync(path.absolute().parent)
     except FileExistsError:
-        raise BackupError(f"{part} is there: another backup is being made, or was given up; remove it first.") from None
+        raise BackupError(f"{part} exists: another backup is running or was aborted; remove it first.") from None
     except OSError as error:
         if error.filename is not None:
-            raise BackupError(f"{error.filename} cannot be written: {(error.strerror or '').lower()}.") from None
+            raise BackupError(f"Cannot write {error.filename}: {(error.strerror or '').lower()}.") from None
         part.unlink(missing_ok=True)
-        raise BackupError(f"{path} could not be written, or {address} was lost: {error.strerror or error}.") from None
+        raise BackupError(f"Cannot copy the backup from {address} to {path}: {error.strerror or error}.") from None
     except BaseException:
         part.unlink(missing_ok=True)
         raise
@@ -102,14 +102,16 @@ def fetch(address: Address, access: Access, path: Path) -> tuple[Head, KeyCounte
 
 
 class _SyncingWriter:
-    """A file that is durable as it grows: all of it at once would let others wait who use the same disk."""
+    """A file writer that syncs every `SYNC_BYTES`, since one large sync at the end would stall other users of
+    the disk.
+    """
 
     def __init__(self, file: BinaryIO) -> None:
         self._file: Final = file
         self._waiting = 0
 
     def write(self, data: bytes) -> None:
-        """Behind all before."""
+        """Append `data`, and sync if enough has accumulated."""
         self._file.write(data)
         self._waiting += len(data)
         if self._waiting >= SYNC_BYTES:
@@ -118,13 +120,13 @@ class _SyncingWriter:
 
 
 def _create_private(path: Path) -> BinaryIO:
-    """A new file; nobody else on this machine may read what clients have stored."""
+    """Create a new file that only its owner can read, since it will contain client data."""
     return os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb")
 
 
 @contextmanager
 def _request_backup(address: Address, access: Access) -> Iterator[socket.socket]:
-    """A connection on which the backup comes; raises ClusterError."""
+    """Request a backup, and yield the connection on which it arrives. Raises ClusterError."""
     try:
         with connect_to(address) as plain:
             plain.settimeout(IDLE_TIMEOUT_S)
@@ -140,5 +142,5 @@ def _request_backup(address: Address, access: Access) -> Iterator[socket.socket]
                     yield stream
                     return
     except ssl.SSLError as error:
-        raise ClusterError(f"{address}: {describe_tls_error(error)}.") from None
-    raise ClusterError(f"{address} gives no backup: {reply.reason}.")
+        raise ClusterError(f"TLS connection to {address} failed: {describe_tls_error(error)}.") from None
+    raise ClusterError(f"{address} refused the backup: {reply.reason}.")

@@ -1,4 +1,4 @@
-"""A client of nodes, as small as the commands of this package need: one request, one answer."""
+"""A minimal blocking Redis client for the CLI: one request and one reply at a time."""
 
 import socket
 import ssl
@@ -16,11 +16,11 @@ from server.net.tls_handshake import ONLY_TLS
 
 TIMEOUT_S: Final = 5.0
 LOADING: Final = "LOADING "
-"""So begins what a node answers that belongs to no cluster yet."""
+"""Prefix of the error reply from a node that has not joined a cluster yet."""
 
 
 class UnconfirmedError(ClusterError):
-    """A node admits nobody, because it cannot confirm the users; `missing` names the unreachable nodes, if it knows."""
+    """A node rejects all logins until a leader confirms its users. `missing` describes the loss of quorum, if known."""
 
     def __init__(self, address: Address, missing: str) -> None:
         super().__init__(f"{address} cannot confirm the current users{': ' if missing else ' yet'}{missing}.")
@@ -29,7 +29,7 @@ class UnconfirmedError(ClusterError):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Access:
-    """What nodes want to see of a client: `authority` is the file that theirs are checked by, None without TLS."""
+    """Client credentials. `authority` is the CA certificate file that verifies the nodes; None without TLS."""
 
     user: str = DEFAULT
     password: str | None = None
@@ -37,7 +37,7 @@ class Access:
 
 
 class NodeClient:
-    """A connection to one node; raises ClusterError when it cannot be made, or breaks."""
+    """An authenticated connection to one node. Raises ClusterError if it cannot be opened, or breaks."""
 
     def __init__(self, address: Address, access: Access) -> None:
         self._address: Final = address
@@ -51,7 +51,7 @@ class NodeClient:
         except OSError as error:
             if hasattr(self, "_stream"):
                 self._stream.close()
-            raise ClusterError(f"{address} {_reason(error)}.") from None
+            raise ClusterError(_reason(address, error)) from None
         try:
             if access.password is not None or access.user != DEFAULT:
                 self.ask("AUTH", access.user, access.password or "")
@@ -60,56 +60,58 @@ class NodeClient:
             raise
 
     def ask(self, *words: str) -> object:
-        """The answer to one command; an error is one, too, unless it says that nobody can be asked so, or here."""
+        """Send a command and return its reply. Error replies are returned too, but login, TLS and startup
+        errors raise.
+        """
         parts = [word.encode() for word in words]
         request = b"*%d\r\n" % len(parts) + b"".join(b"$%d\r\n%b\r\n" % (len(part), part) for part in parts)
         try:
             self._stream.sendall(request)
             while (answer := self._reader.gets()) is False:
                 if not (data := self._stream.recv(65_536)):
-                    raise ClusterError(f"{self._address} has closed the connection.")
+                    raise ClusterError(f"{self._address} closed the connection.")
                 self._reader.feed(data)
         except OSError as error:
-            raise ClusterError(f"{self._address} does not answer: {error.strerror or error}.") from None
+            raise ClusterError(f"No reply from {self._address}: {error.strerror or error}.") from None
         except hiredis.ProtocolError:
             raise ClusterError(f"{self._address} does not speak the Redis protocol: is it a node's address?") from None
         if isinstance(answer, hiredis.ReplyError) and str(answer).startswith(("NOAUTH", "WRONGPASS")):
             raise ClusterError(self._locked_out())
         if isinstance(answer, hiredis.ReplyError) and str(answer).endswith(ONLY_TLS):
-            raise ClusterError(f"{self._address} speaks TLS only: give --tls its authority.pem.")
+            raise ClusterError(f"{self._address} requires TLS: use --tls with the cluster's authority.pem.")
         if isinstance(answer, hiredis.ReplyError) and str(answer).startswith(LOADING):
-            raise ClusterError(f"{self._address} cannot be asked yet: {str(answer).removeprefix(LOADING)}.")
+            raise ClusterError(f"{self._address} is not ready: {str(answer).removeprefix(LOADING)}.")
         if isinstance(answer, hiredis.ReplyError) and str(answer).startswith(UNCONFIRMED):
             raise UnconfirmedError(self._address, str(answer).removeprefix(UNCONFIRMED).removeprefix("; "))
         return answer
 
     def _locked_out(self) -> str:
-        """What is wrong with the password."""
+        """Build the message for a missing or wrong password."""
         user = self._access.user
         if self._access.password is not None:
-            return f"{self._address} knows no user {user} with that password: look into --password-file."
-        whose = "its password" if user == DEFAULT else f"the password of {user}"
-        return f"{self._address} wants {whose}: give --password-file."
+            return f"{self._address} rejected the login of user {user}: check --user and --password-file."
+        whose = "a password" if user == DEFAULT else f"the password of user {user}"
+        return f"{self._address} requires {whose}: use --password-file."
 
     def close(self) -> None:
-        """Leave."""
+        """Close the connection."""
         self._stream.close()
 
 
 def tls_context(authority: Path) -> ssl.SSLContext:
-    """TLS with nodes whose certificates are of that authority."""
+    """Create a client TLS context that trusts the CA certificate in the file `authority`."""
     try:
         return ssl.create_default_context(cafile=authority)
     except ssl.SSLError:
-        raise ClusterError(f"{authority} holds no certificate.") from None
+        raise ClusterError(f"{authority} contains no certificate.") from None
     except OSError as error:
-        raise ClusterError(f"{authority} cannot be read: {(error.strerror or str(error)).lower()}.") from None
+        raise ClusterError(f"Cannot read {authority}: {(error.strerror or str(error)).lower()}.") from None
 
 
-def _reason(error: OSError) -> str:
-    """Why a node cannot be asked, as a person would say it."""
+def _reason(address: Address, error: OSError) -> str:
+    """Explain a failed connection attempt in one sentence."""
     if isinstance(error, ssl.SSLError):
         if error.reason == "WRONG_VERSION_NUMBER":
-            return "speaks no TLS: ask it without --tls"
-        return f"cannot be trusted: {describe_tls_error(error)}"
-    return f"cannot be reached: {error.strerror or error}"
+            return f"{address} does not use TLS: omit --tls."
+        return f"TLS connection to {address} failed: {describe_tls_error(error)}."
+    return f"Cannot connect to {address}: {error.strerror or error}."

@@ -1,4 +1,4 @@
-"""`typed-raft demo`: three real nodes, clients that count, a leader that is killed, and nothing lost."""
+"""`typed-raft demo`: run a local cluster under load, kill its leader, and verify that no write is lost."""
 
 import argparse
 import contextlib
@@ -26,18 +26,18 @@ from util.installation import child_environment, python_command
 START: Final = (*python_command("typed_raft"), "start")
 NODES: Final = 3
 GROWN: Final = 6
-"""Five, and one that takes the place of another."""
+"""Number of addresses for `--grow`: five nodes and one replacement."""
 
 CLIENTS: Final = 4
 COUNTER: Final = "visits"
 STEP_TIMEOUT_S: Final = 120.0
-"""Maximum time for one step. It only ends a demo that hangs, so it allows for a slow machine."""
+"""Maximum seconds for one step. It only ends a demo that hangs, so it allows for a slow machine."""
 
 T = TypeVar("T")
 
 
 class Nodes:
-    """Three processes of this machine, each with a directory of its own."""
+    """The demo's local node processes, each with its own data directory and log file."""
 
     def __init__(self, directory: Path, addresses: tuple[Address, ...]) -> None:
         self.directory: Final = directory
@@ -45,7 +45,7 @@ class Nodes:
         self._processes: Final[dict[Address, subprocess.Popen[bytes]]] = {}
 
     def start(self, address: Address, *how: str) -> None:
-        """Begin, or go on where this node was; with all others, it founds a cluster, unless `how` says else."""
+        """Start or restart a node with the bootstrap options `how`; by default, `--cluster` with all addresses."""
         how = how or ("--cluster", ",".join(map(str, self.addresses)))
         place = self.directory / f"node{self.addresses.index(address) + 1}"
         with (self.directory / f"{place.name}.log").open("ab") as log:
@@ -58,25 +58,27 @@ class Nodes:
             )
 
     def one(self) -> Address:
-        """A node that runs."""
+        """Return the address of a running node."""
         return next(address for address, process in reversed(self._processes.items()) if process.poll() is None)
 
     def kill(self, address: Address) -> None:
-        """As a power cut does."""
+        """Kill a node with SIGKILL, so that it cannot shut down cleanly."""
         self._processes[address].kill()
         self._processes.pop(address).wait()
 
     def exit_code(self, address: Address) -> int | None:
-        """The exit code of a node that has stopped by itself; None while it runs."""
+        """Return the exit code of a node that has stopped by itself; None while it runs."""
         return self._processes[address].poll()
 
     def until(self, look: Callable[[], T | None], what: str) -> T:
-        """Like `until`, but raises ClusterError as soon as a node has failed."""
+        """Poll `look` until it returns a value, ignoring connection errors. Raises ClusterError if a node has
+        failed.
+        """
 
         def checked() -> T | None:
             for address in self._processes:
                 if code := self.exit_code(address):
-                    raise ClusterError(f"{address} has stopped with exit code {code}.")
+                    raise ClusterError(f"{address} stopped with exit code {code}.")
             with contextlib.suppress(ClusterError):
                 return look()
             return None
@@ -84,7 +86,7 @@ class Nodes:
         return until(checked, what)
 
     def stop(self) -> None:
-        """End all."""
+        """Stop all nodes with SIGTERM, and kill any that is still running after 5 seconds."""
         for process in self._processes.values():
             process.send_signal(signal.SIGTERM)
         for process in self._processes.values():
@@ -94,24 +96,24 @@ class Nodes:
 
 
 class CounterClient(threading.Thread):
-    """A client that adds one again and again, and keeps what it was told."""
+    """A client thread that sends `INCR` in a loop, and counts acknowledged increments and unknown outcomes."""
 
     def __init__(self, address: Address, is_over: threading.Event) -> None:
         super().__init__(daemon=True)
         self.address = address
-        """Where it goes when its connection is lost."""
+        """The node to use for the next connection."""
         self._is_over: Final = is_over
         self.acknowledged = 0
         self.unknown = 0
         self.longest_s = 0.0
 
     def run(self) -> None:
-        """Until the event is set."""
+        """Increment the counter until `is_over` is set, reconnecting after errors."""
         last = time.monotonic()
         while not self._is_over.is_set():
             with contextlib.suppress(ClusterError), contextlib.closing(NodeClient(self.address, Access())) as asking:
                 while not self._is_over.is_set():
-                    self.unknown += 1  # until it is known
+                    self.unknown += 1  # until a reply settles the outcome
                     answer = asking.ask("INCR", COUNTER)
                     now = time.monotonic()
                     self.longest_s, last = max(self.longest_s, now - last), now
@@ -123,16 +125,16 @@ class CounterClient(threading.Thread):
 
 
 def main(arguments: list[str]) -> int:
-    """The nodes stay up until Ctrl-C; with --once they end with the story. 0 when nothing was lost."""
+    """Run `demo`; the nodes stay up until Ctrl-C unless `--once` is given. Exit code 0 if no write was lost."""
     parser = argparse.ArgumentParser(
         prog="typed-raft demo",
-        description="Three real nodes on this machine, clients that count, a leader that is killed: nothing is lost.",
+        description="Run a local three-node cluster under load, kill the leader, and verify that no write is lost.",
     )
-    parser.add_argument("--once", action="store_true", help="end when the story is told, instead of serving on")
-    parser.add_argument("--grow", action="store_true", help="begin with one node: others join, leave, and are replaced")
+    parser.add_argument("--once", action="store_true", help="exit after the demo instead of leaving the nodes running")
+    parser.add_argument("--grow", action="store_true", help="start with one node, then add, remove and replace nodes")
     parsed = parser.parse_args(arguments)
     for ending in (signal.SIGTERM, signal.SIGHUP):
-        if signal.getsignal(ending) is not signal.SIG_IGN:  # as `nohup` has it
+        if signal.getsignal(ending) is not signal.SIG_IGN:  # respect `nohup`
             signal.signal(ending, _interrupt)
     directory = Path(tempfile.mkdtemp(prefix="typed-raft-demo-"))
     nodes = Nodes(directory, _free_addresses(GROWN if parsed.grow else NODES))
@@ -143,7 +145,7 @@ def main(arguments: list[str]) -> int:
         if not parsed.once:
             _keep_running(nodes)
     except ClusterError as error:
-        sys.stderr.write(f"{error} The nodes' own words are in {directory}.\n")
+        sys.stderr.write(f"{error} The node logs are in {directory}.\n")
         return 1
     except KeyboardInterrupt as interruption:
         held, code = True, sum(interruption.args) or code
@@ -155,12 +157,12 @@ def main(arguments: list[str]) -> int:
 
 
 def _interrupt(number: int, _: object) -> None:
-    """Like Ctrl-C, so that no node stays behind; but it ends with the code that shells give to this signal."""
+    """Handle a signal like Ctrl-C, so that the nodes are stopped, but exit with 128 plus the signal's number."""
     raise KeyboardInterrupt(128 + number)
 
 
 def _free_addresses(count: int) -> tuple[Address, ...]:
-    """Where nobody listens now."""
+    """Return `count` loopback addresses whose ports are currently free."""
     with contextlib.ExitStack() as held:
         sockets = [held.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)]
         return tuple(Address(host="127.0.0.1", port=each.getsockname()[1]) for each in sockets)
@@ -168,12 +170,12 @@ def _free_addresses(count: int) -> tuple[Address, ...]:
 
 def _failover_demo(nodes: Nodes) -> bool:
     first, *_ = nodes.addresses
-    _say(f"Three nodes start: {', '.join(map(str, nodes.addresses))}.")
+    _say(f"Starting three nodes: {', '.join(map(str, nodes.addresses))}.")
     for address in nodes.addresses:
         nodes.start(address)
     nodes.until(lambda: _highest_applied(first), "all nodes to start")
     leader = nodes.until(lambda: _leader(nodes, first), "a leader")
-    _say(f"{leader} was elected. {CLIENTS} clients count, each at a node that does not lead.")
+    _say(f"{leader} was elected leader. {CLIENTS} clients are incrementing a counter through the followers.")
     ends = threading.Event()
     clients = [CounterClient(leader, ends) for _ in range(CLIENTS)]
     _direct(clients, [address for address in nodes.addresses if address != leader])
@@ -184,22 +186,22 @@ def _failover_demo(nodes: Nodes) -> bool:
     others = [address for address in nodes.addresses if address != leader]
     _direct(clients, others)
     nodes.kill(leader)
-    _say(f"{leader} is killed, as by a power cut, after {_counted(clients)} increments.")
+    _say(f"Killed the leader {leader} with SIGKILL after {_counted(clients)} increments.")
     successor = nodes.until(lambda: _leader(nodes, others[0], but=leader), "a new leader")
-    _say(f"{successor} leads now.")
+    _say(f"{successor} is the new leader.")
     _count_on(nodes, clients, 1)
     nodes.start(leader)
     _catch_up(nodes, leader, others[0])
-    _say(f"{leader} is back, and has caught up.")
+    _say(f"Restarted {leader}; it has caught up.")
     return _conclude(nodes, clients, ends, leader)
 
 
 def _growth_demo(nodes: Nodes) -> bool:
-    """One node becomes five; the first is removed, and one that is lost is replaced."""
+    """Grow one node to five, remove the first, and replace a lost one. Return True if no write was lost."""
     first, second, third, *others, last = nodes.addresses
     nodes.start(first, "--cluster", str(first))
     nodes.until(lambda: _leader(nodes, first), "a leader")
-    _say(f"One node starts, and is a cluster: {first}. {CLIENTS} clients count.")
+    _say(f"Started a one-node cluster on {first}. {CLIENTS} clients are incrementing a counter.")
     ends = threading.Event()
     clients = [CounterClient(first, ends) for _ in range(CLIENTS)]
     for client in clients:
@@ -207,19 +209,19 @@ def _growth_demo(nodes: Nodes) -> bool:
     for address in (second, third, *others):
         nodes.start(address, "--join", str(first))
     nodes.until(lambda: _has_voters(first, GROWN - 1), "four nodes to join")
-    _say(f"Four more have joined, caught up, and vote, after {_counted(clients)} increments.")
+    _say(f"Four more nodes joined, caught up and became voters after {_counted(clients)} increments.")
     _direct(clients, [second, second, *others])
     has_led = _current_leader(nodes, second, first) == first
     nodes.until(lambda: _remove(first, second), f"the removal of {first}")
     nodes.until(lambda: nodes.exit_code(first), f"{first} to stop")
     successor = nodes.until(lambda: _leader(nodes, second, but=first), "a leader")
-    _say(f"{first}{', which led,' if has_led else ''} was removed, and has ended by itself. {successor} leads.")
-    name = nodes.until(lambda: _name(third, second), f"the name of {third}")
+    _say(f"Removed {'the leader ' if has_led else ''}{first}; it shut down by itself. {successor} is the leader.")
+    name = nodes.until(lambda: _name(third, second), f"the node ID of {third}")
     nodes.kill(third)
-    _say(f"{third} is killed, and its disk is lost. A new node takes its place.")
+    _say(f"Killed {third}, as if its disk were lost. Starting a replacement node.")
     nodes.start(last, "--join", str(second), "--replace", name)
     nodes.until(lambda: _has_voters(second, GROWN - 2, but=third), f"{last} to vote")
-    _say(f"{last} has caught up, and votes; {third} belongs to the cluster no more.")
+    _say(f"{last} has caught up and is a voter; {third} is no longer a member.")
     _count_on(nodes, clients, 0)
     return _conclude(nodes, clients, ends, last)
 
@@ -231,22 +233,22 @@ def _direct(clients: list[CounterClient], addresses: list[Address]) -> None:
 
 
 def _count_on(nodes: Nodes, clients: list[CounterClient], seconds: float) -> None:
-    """Let the clients count for at least so long, and until each has had another increment acknowledged."""
+    """Wait for at least `seconds`, and until each client has had another increment acknowledged."""
     before = [(client, client.acknowledged) for client in clients]
     time.sleep(seconds)
     nodes.until(lambda: all(client.acknowledged > count for client, count in before) or None, "increments")
 
 
 def _current_leader(nodes: Nodes, asked: Address, earlier: Address) -> Address:
-    """The leader now; on an overloaded machine it may have changed, and then the user is told."""
+    """Return the current leader, and report it if it is no longer `earlier`, as can happen on an overloaded machine."""
     leader = nodes.until(lambda: _leader(nodes, asked), "a leader")
     if leader != earlier:
-        _say(f"Meanwhile there was an election, and {leader} leads.")
+        _say(f"There was an election in the meantime; {leader} is the leader.")
     return leader
 
 
 def _catch_up(nodes: Nodes, node: Address, asked: Address) -> None:
-    """Wait until all nodes reply, and then until `node` has applied all that any had applied by then."""
+    """Wait until all nodes reply, and then until `node` has reached the highest applied index of that moment."""
     target = nodes.until(lambda: _highest_applied(asked), f"{node} to start")
 
     def has_reached() -> bool | None:
@@ -257,7 +259,7 @@ def _catch_up(nodes: Nodes, node: Address, asked: Address) -> None:
 
 
 def _highest_applied(asked: Address) -> int | None:
-    """The highest applied index of the cluster; None unless it serves, and every member replies."""
+    """Return the cluster's highest applied index; None unless the cluster is available and every member replies."""
     status = status_of(asked, Access())
     if not status.serves or any(node.trouble for node in status.nodes):
         return None
@@ -265,7 +267,7 @@ def _highest_applied(asked: Address) -> int | None:
 
 
 def _has_voters(asked: Address, count: int, but: Address | None = None) -> Address | None:
-    """Whether so many vote, and one does not belong any more."""
+    """Return `asked` if the cluster has exactly `count` members, all voters, and `but` is not among them; else None."""
     known = members_of(asked, Access())["members"]
     voting = {each["address"] for each in known if each["standing"] == "voter"}
     return asked if len(voting) == len(known) == count and str(but) not in voting else None
@@ -277,13 +279,15 @@ def _name(address: Address, asked: Address) -> str | None:
 
 
 def _remove(address: Address, asked: Address) -> bool | None:
-    """Request the removal of a member; True once it is done. A refusal may be temporary, so it is None."""
+    """Request the removal of a member, and return True once it is done. A refusal may be temporary, so it gives
+    None.
+    """
     name = _name(address, asked)
     return name is None or request_change("remove", name, asked, Access()) is None or None
 
 
 def _conclude(nodes: Nodes, clients: list[CounterClient], ends: threading.Event, asked: Address) -> bool:
-    """Stop the clients, and compare what they were told with the counter. An error reply says nothing about it."""
+    """Stop the clients, and check the counter against their acknowledged increments. A failed read is retried."""
     ends.set()
     nodes.until(lambda: not any(client.is_alive() for client in clients) or None, "the clients to stop")
 
@@ -299,9 +303,9 @@ def _check_counter(clients: list[CounterClient], value: object) -> bool:
     acknowledged, unknown = _counted(clients), sum(client.unknown for client in clients)
     held = isinstance(value, str) and acknowledged <= int(value) <= acknowledged + unknown
     longest_ms = 1000 * max(client.longest_s for client in clients)
-    of_unknown = f", and {unknown} others may have been done or not" if unknown else ""
-    _say(f"{acknowledged} increments were acknowledged{of_unknown}; the counter says {value}.")
-    _say(f"The longest that any client waited was {longest_ms:.0f} ms. {'Nothing was lost.' if held else 'WRONG.'}")
+    of_unknown = f", and {unknown} had an unknown outcome" if unknown else ""
+    _say(f"{acknowledged} increments were acknowledged{of_unknown}; the counter is {value}.")
+    _say(f"The longest client wait was {longest_ms:.0f} ms. {'Nothing was lost.' if held else 'WRONG counter value.'}")
     return held
 
 
@@ -317,7 +321,7 @@ def _keep_running(nodes: Nodes) -> None:
 
 
 def _leader(nodes: Nodes, asked: Address, but: Address | None = None) -> Address | None:
-    """Who leads, once it serves."""
+    """Return the leader's address once the cluster is available and the leader is not `but`; else None."""
     with contextlib.suppress(ClusterError):
         status = status_of(asked, Access())
         leading = [Address.parse(node.address) for node in status.nodes if node.node == status.leader]
@@ -327,7 +331,7 @@ def _leader(nodes: Nodes, asked: Address, but: Address | None = None) -> Address
 
 
 def until(look: Callable[[], T | None], what: str = "the cluster") -> T:
-    """The first result of `look` that is not None; raises ClusterError, naming `what`, when that takes too long."""
+    """Poll `look` until its result is not None. On timeout, raise ClusterError with `what` in the message."""
     deadline = time.monotonic() + STEP_TIMEOUT_S
     while (found := look()) is None:
         if time.monotonic() > deadline:

@@ -1,4 +1,4 @@
-"""`typed-raft invite`: one line that lets a new machine join."""
+"""`typed-raft invite`: print a single-use command with which a new node joins a secured cluster."""
 
 import argparse
 import sys
@@ -13,8 +13,8 @@ from typed_raft.cli.status import access_from, add_access
 from util.program_name import COMMAND
 
 EPILOG: Final = """\
-The line is on standard output, all else on standard error. Who has it can become a member by it, until somebody has,
-or the hour is over. All users of a machine can see the commands that run there; to let them see nothing, use a file
+The command goes to standard output, and everything else to standard error. Keep it secret: it lets any machine join,
+once, within an hour. Command lines are visible to all users of a machine; to hide the invitation, pass it in a file
 that only you can read:
 
   umask 077
@@ -24,14 +24,14 @@ that only you can read:
 
 
 def main(arguments: list[str]) -> int:
-    """0 when there is an invitation, 1 when this cluster gives none, 2 when the node cannot be asked."""
+    """Run `invite`. Exit code 0 on success, 1 if the cluster issues no invitation, 2 if the node cannot be queried."""
     parser = argparse.ArgumentParser(
         prog="typed-raft invite",
-        description="Print one line to run on a new machine, which joins the cluster by it.",
+        description="Print a single-use command that joins a new machine to a cluster started with --secure.",
         epilog=EPILOG,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
-    parser.add_argument("address", metavar="HOST:PORT", help="any member; the new machine must reach it")
+    parser.add_argument("address", metavar="HOST:PORT", help="any member that the new machine can reach")
     add_access(parser)
     parsed = parser.parse_args(arguments)
     try:
@@ -40,9 +40,9 @@ def main(arguments: list[str]) -> int:
         sys.stderr.write(f"{error}\n")
         return 2
     if not found["invitation"]:
-        sys.stderr.write(f"{parsed.address} invites nobody: {found['reason']}.\n")
+        sys.stderr.write(f"{parsed.address} cannot issue an invitation: {found['reason']}.\n")
         return 1
-    sys.stderr.write("Run this on the new machine, within an hour; it is good once:\n")
+    sys.stderr.write("Run this on the new machine. It is valid for one hour and one use:\n")
     if trouble := loopback_warning(Invitation.parse(found["invitation"]).address):
         sys.stderr.write(f"{trouble}\n")
     sys.stderr.flush()

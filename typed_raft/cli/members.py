@@ -1,4 +1,4 @@
-"""`typed-raft members`, `remove`, `promote` and `transfer`: who belongs to a cluster, and who is to."""
+"""The membership subcommands: `members`, `remove`, `promote`, `transfer` and `upgrade`."""
 
 import argparse
 import json
@@ -20,50 +20,50 @@ from typed_raft.cli.status import access_from, add_access, aligned
 from util.exit_codes import exit_code_of
 
 CHANGE_TIMEOUT_S: Final = 30.0
-"""So long a change may wait; it goes on all the same, if the leader has begun with it."""
+"""Maximum wait in seconds for a change. One that the leader has started still continues after the timeout."""
 
 RETRY_S: Final = 0.02
 UNREACHABLE_MS: Final = 1000
-"""Who was not heard for so long is called silent."""
+"""Milliseconds without contact after which the table shows a member's last contact."""
 
-_TITLES: Final = ("node", "address", "standing", "behind", "silent for", "release", "knows")
-_ROLES: Final = {"voter": "votes", "newcomer": "catches up", "learner": "learns"}
+_TITLES: Final = ("node", "address", "role", "lag", "last contact", "release", "max data version")
+_ROLES: Final = {"voter": "voter", "newcomer": "joining", "learner": "learner"}
 _DONE: Final = {
-    "remove": "Node {} belongs to the cluster no more.",
-    "promote": "Node {} votes, or will as soon as it has kept up for a moment.",
-    "transfer": "Node {} leads.",
-    "upgrade": "All that is new in this release may be used, and no node can go back to an older one.",
+    "remove": "Node {} was removed from the cluster.",
+    "promote": "Node {} was promoted; it votes as soon as it has caught up.",
+    "transfer": "Node {} is the leader.",
+    "upgrade": "All features of this release are enabled; nodes can no longer be downgraded.",
 }
 
 
 def members(arguments: list[str]) -> int:
-    """0 when somebody leads, 1 when nobody does, 2 when the node cannot be asked."""
-    parser = _parser("members", "Who votes, who learns, how far behind each is, and for how long it has been silent.")
-    parser.add_argument("--json", action="store_true", help="one line, for programs")
+    """Run `members`. Exit code 0 if there is a leader, 1 if there is none, 2 if the node cannot be queried."""
+    parser = _parser("members", "List the members with their role, replication lag in entries, and last contact.")
+    parser.add_argument("--json", action="store_true", help="print one line of JSON")
     parsed = parser.parse_args(arguments)
     return exit_code_of(lambda: _members(parsed, access_from(parsed)), ClusterError)
 
 
 def remove(arguments: list[str]) -> int:
-    """0 when it is done, 1 when it is refused or takes too long, 2 when the node cannot be asked."""
-    return _change("remove", "Take a node out of its cluster, for good; its process ends by itself.", arguments)
+    """Run `remove`. Exit code 0 when done, 1 if refused or timed out, 2 if the node cannot be queried."""
+    return _change("remove", "Remove a node from the cluster permanently; its process then exits.", arguments)
 
 
 def promote(arguments: list[str]) -> int:
-    """Likewise."""
-    return _change("promote", "Let a node vote that was started with --learner.", arguments)
+    """Run `promote`, which makes a learner a voter. The exit codes are those of `remove`."""
+    return _change("promote", "Promote a node that joined with --learner to a voter.", arguments)
 
 
 def transfer(arguments: list[str]) -> int:
-    """Likewise."""
-    return _change("transfer", "Let another node lead.", arguments)
+    """Run `transfer`, which moves leadership to another voter. The exit codes are those of `remove`."""
+    return _change("transfer", "Transfer leadership to another voter.", arguments)
 
 
 def upgrade(arguments: list[str]) -> int:
-    """Likewise."""
+    """Run `upgrade`, which raises the cluster's data version. The exit codes are those of `remove`."""
     description = (
-        "Use all that a new release brings, once every node runs it. Without this, that begins when somebody asks for "
-        "something new; from then on, no node can go back to an older release."
+        "Enable the features of a new release once every node runs it. Otherwise they are enabled when a client first "
+        "uses one. Afterwards, no node can be downgraded to an older release."
     )
     parsed = _parser("upgrade", description).parse_args(arguments)
     return exit_code_of(
@@ -73,14 +73,14 @@ def upgrade(arguments: list[str]) -> int:
 
 def _parser(name: str, description: str) -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog=f"typed-raft {name}", description=description)
-    parser.add_argument("address", metavar="HOST:PORT", help="any node")
+    parser.add_argument("address", metavar="HOST:PORT", help="address of any node")
     add_access(parser)
     return parser
 
 
 def _change(verb: str, description: str, arguments: list[str]) -> int:
     parser = _parser(verb, description)
-    parser.add_argument("node", metavar="NODE", help="such as 0003; `typed-raft members` names them")
+    parser.add_argument("node", metavar="NODE", help="node ID, such as 0003 (see 'typed-raft members')")
     parsed = parser.parse_args(arguments)
     return exit_code_of(
         lambda: _run_change(verb, _name(parsed.node), Address.parse(parsed.address), access_from(parsed)), ClusterError
@@ -90,24 +90,24 @@ def _change(verb: str, description: str, arguments: list[str]) -> int:
 def _name(text: str) -> str:
     name = text.upper()
     if len(name) != len(NOBODY) or not HEXADECIMAL.issuperset(name):
-        raise ClusterError(f"{text!a} is no name of a node; `typed-raft members` shows them, such as 0003.")
+        raise ClusterError(f"{text!a} is not a node ID, such as 0003; 'typed-raft members' lists them.")
     return name
 
 
 def raft_command(address: Address, access: Access, *words: str) -> Mapping[str, Any]:
-    """What a node answers to RAFT; raises ClusterError."""
+    """Send a `RAFT` subcommand to a node, and return its parsed JSON reply. Raises ClusterError."""
     with closing(NodeClient(address, access)) as client:
         reply = client.ask("RAFT", *words)
     if str(reply).startswith("NOPERM"):
-        raise ClusterError(f"{address} refuses: {access.user} may not use RAFT {words[0].upper()}.")
+        raise ClusterError(f"Permission denied by {address}: user {access.user} may not run RAFT {words[0].upper()}.")
     if not isinstance(reply, str):
-        raise ClusterError(f"{address} is no node whose members can be asked for: {reply}.")
+        raise ClusterError(f"{address} rejected the RAFT command: {reply}.")
     found: Mapping[str, Any] = json.loads(reply)
     return found
 
 
 def members_of(address: Address, access: Access) -> Mapping[str, Any]:
-    """What the leader knows of all members, or, where nobody leads, what this node knows; raises ClusterError."""
+    """Return the member list from the leader, or from the given node if no leader is reachable. Raises ClusterError."""
     found = raft_command(address, access, "MEMBERS")
     if found["leader_address"] and found["leader_address"] != str(address):
         try:
@@ -123,22 +123,21 @@ def members_of(address: Address, access: Access) -> Mapping[str, Any]:
 def request_change(
     verb: str, node: str, address: Address, access: Access, say: Callable[[str], object] = lambda _: None
 ) -> str | None:
-    """Ask until it is done, the leader where somebody says who that is; `say` is told what is waited for.
+    """Poll a membership change until it is decided, following redirects to the leader. `say` receives progress lines.
 
-    Why it was not done, where it was not; raises ClusterError when the node cannot be asked.
+    Return None on success, or else the message of the refusal or timeout. Raises ClusterError if the node cannot be
+    queried.
     """
     request_id, until, told = secrets.token_hex(4), time.monotonic() + CHANGE_TIMEOUT_S, ""
     place, places = address, None
-    known = _member_addresses(
-        address, access
-    )  # before the change: the node that is asked may be the one that is removed
+    known = _member_addresses(address, access)  # before the change, which may remove the queried node
     while time.monotonic() < until:
         try:
             found = raft_command(place, access, verb, *filter(None, (node, request_id)))
         except ClusterError:
             if places is None:
                 raise
-            place = next(places)  # the other one may have been the leader, or the node that is removed
+            place = next(places)  # the failed node may be the old leader or the removed node
             time.sleep(RETRY_S)
             continue
         if found["ruling"] == "done":
@@ -153,11 +152,11 @@ def request_change(
             say(f"Waiting: {told}.\n")
         time.sleep(RETRY_S)
     why = f": {told}" if told else ""
-    return f"Nothing was decided within {CHANGE_TIMEOUT_S:.0f} s{why}. `typed-raft members` shows how it is."
+    return f"Timed out after {CHANGE_TIMEOUT_S:.0f} s{why}. Check the state with 'typed-raft members'."
 
 
 def _member_addresses(address: Address, access: Access) -> list[Address]:
-    """Where the members are, `address` first."""
+    """Return the addresses of all members, with `address` first; only `address` if the query fails."""
     with suppress(ClusterError):
         known = [Address.parse(each["address"]) for each in raft_command(address, access, "MEMBERS")["members"]]
         return [address, *(each for each in known if each != address)]
@@ -168,7 +167,7 @@ def _run_change(verb: str, node: str, address: Address, access: Access) -> int:
     try:
         refusal = request_change(verb, node, address, access, sys.stdout.write)
     except KeyboardInterrupt:
-        sys.stderr.write("Not waited for any longer: it may still be done. `typed-raft members` shows how it is.\n")
+        sys.stderr.write("Interrupted; the change may still complete. Check the state with 'typed-raft members'.\n")
         raise
     if refusal is not None:
         sys.stderr.write(f"{refusal}\n")
@@ -188,17 +187,15 @@ def _members(parsed: argparse.Namespace, access: Access) -> int:
 
 def _table(found: Mapping[str, Any]) -> str:
     rows = [_TITLES, *(_row(found["leader"], each) for each in found["members"])]
-    reply = f"{found['leader']} leads" if found["leader"] else "nobody leads, as far as this node knows"
+    summary = f"leader {found['leader']}" if found["leader"] else "no leader known to this node"
     if missing := found.get("missing"):
-        reply += f"{', but' if found['leader'] else ':'} {missing}"
-    version = found.get("data_version", FIRST)  # older nodes do not say it, nor what they know
-    return "\n".join(
-        (f"cluster {found['cluster'][:8]}: {reply}", *aligned(rows), f"The data are of version {version}.", "")
-    )
+        summary += f"{', but' if found['leader'] else ','} {missing}"
+    version = found.get("data_version", FIRST)  # older releases omit this, and `knows`
+    return "\n".join((f"cluster {found['cluster'][:8]}: {summary}", *aligned(rows), f"Data version: {version}", ""))
 
 
 def _row(leader: str, each: Mapping[str, Any]) -> tuple[str, ...]:
-    standing = "leads" if each["node"] == leader else _ROLES[each["standing"]]
+    standing = "leader" if each["node"] == leader else _ROLES[each["standing"]]
     if each["replaces"]:
         standing += f", replaces {each['replaces']}"
     behind = "" if each["behind"] is None else str(each["behind"])
@@ -206,5 +203,6 @@ def _row(leader: str, each: Mapping[str, Any]) -> tuple[str, ...]:
     knows = each.get("release", ""), str(each.get("knows") or "")
     if silent_ms is None or silent_ms < UNREACHABLE_MS:
         return each["node"], each["address"], standing, behind, "", *knows
-    behind = f"up to {behind}" if behind not in {"", "0"} else behind  # it may have more than it could say
-    return each["node"], each["address"], standing, behind, f"{silent_ms / 1000:.0f} s", *knows
+    if behind not in {"", "0"}:  # it may have entries that it could not acknowledge
+        behind = f"up to {behind}"
+    return each["node"], each["address"], standing, behind, f"{silent_ms / 1000:.0f} s ago", *knows

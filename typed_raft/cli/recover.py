@@ -1,4 +1,4 @@
-"""`typed-raft recover`: a majority is lost for good, and one directory begins a new cluster with what it has."""
+"""`typed-raft recover`: turn a surviving node into a new one-node cluster after a permanent loss of quorum."""
 
 import argparse
 import secrets
@@ -20,31 +20,32 @@ from typed_raft.cli.start import check_stopped
 from util.exit_codes import exit_code_of
 
 _WARNING: Final = """\
-{directory} holds the log of node {node} up to entry {last}. What the others have acknowledged since would be lost for
-good, and so would be the cluster {cluster}: only do this when a majority of its nodes will never come back, and of
-those that are left, choose the one with the highest entry. Then say so: typed-raft recover {directory} --yes
+{directory} holds the log of node {node} up to entry {last}. Nothing was changed.
+Recovery abandons cluster {cluster} and permanently loses all writes after that entry. Use it only if a majority of
+the nodes is lost for good, and on the surviving node with the highest entry.
+To proceed, run: typed-raft recover {directory} --yes
 """
 
 
 def main(arguments: list[str]) -> int:
-    """0 when the directory is a cluster of its own, 1 when that was not asked for, 2 when it cannot be."""
+    """Run `recover`. Exit code 0 when done, 1 after a dry run (no `--yes`), 2 if the directory cannot be recovered."""
     parser = argparse.ArgumentParser(
         prog="typed-raft recover",
-        description="When a majority is lost for good: begin a new cluster of one with what this directory has.",
+        description="Create a new one-node cluster from a surviving node, after a majority is permanently lost.",
     )
-    parser.add_argument("directory", metavar="DIR", type=Path, help="that of a node, which must not be running")
-    parser.add_argument("--yes", action="store_true", help="do it; without this, it only says what would be lost")
+    parser.add_argument("directory", metavar="DIR", type=Path, help="data directory of a stopped node")
+    parser.add_argument("--yes", action="store_true", help="recover; without it, only show what would be lost")
     parsed = parser.parse_args(arguments)
     return exit_code_of(lambda: _recover(parsed.directory, is_sure=parsed.yes), ClusterError, StorageError)
 
 
 def _recover(directory: Path, *, is_sure: bool) -> int:
     if not directory.is_dir():
-        raise ClusterError(f"{directory} is no directory of a node.")
+        raise ClusterError(f"{directory} is not a node's data directory.")
     papers = IdentityFile(directory)
     who = papers.identity()
     if who is None or not data_files(directory / who.node):
-        raise ClusterError(f"{directory} holds nothing that a cluster could begin with.")
+        raise ClusterError(f"{directory} contains no node data to recover.")
     check_stopped(directory / who.node, who.node)
     with closing(
         SqliteStorage.open(directory, me=who.node, cluster=who.members, version=VERSION_OF_CLUSTERS)
@@ -55,18 +56,18 @@ def _recover(directory: Path, *, is_sure: bool) -> int:
             sys.stdout.write(told)
             return 1
         alone = _single_node_identity(who, storage)
-        papers.save(alone)  # first: whoever crashes in between belongs to no cluster that others know
+        papers.save(alone)  # first, so that a crash in between cannot rejoin the old cluster
         _append_configuration(storage, alone)
     sys.stdout.write(
-        f"Node {who.node} is the cluster {alone.cluster[:8]} now, with the log up to entry {last}. Start it as before: "
-        f"typed-raft start {directory}\nThe directories of the others are of no use any more: remove them, and let new "
-        "ones join.\n"
+        f"Node {who.node} is now the only member of the new cluster {alone.cluster[:8]}, with the log up to entry "
+        f"{last}.\nStart it with: typed-raft start {directory}\n"
+        "Delete the data directories of the other nodes, and add new nodes with --join or an invitation.\n"
     )
     return 0
 
 
 def _single_node_identity(who: Identity, storage: SqliteStorage) -> Identity:
-    """The same node, in a cluster of another name that has nobody else; no name is given again there, either."""
+    """Return this node's identity as the only member of a cluster with a new ID. Old node IDs are still not reused."""
     known = [who.last_configuration]
     for part in storage.restored():
         if isinstance(part, Restored):
@@ -86,7 +87,7 @@ def _single_node_identity(who: Identity, storage: SqliteStorage) -> Identity:
 
 
 def _append_configuration(storage: SqliteStorage, alone: Identity) -> None:
-    """Behind all that is there: so all of it is committed when this node leads, which needs nobody else."""
+    """Append the one-node configuration in a new term, so that the node commits its whole log once it elects itself."""
     assert alone.configuration is not None
     term = Term(max(part.term for part in storage.restored() if isinstance(part, Restored)) + 1)
     storage.save_hard_state(term, alone.node)

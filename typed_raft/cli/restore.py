@@ -1,4 +1,4 @@
-"""`typed-raft restore`: directories for the nodes of a new cluster, which begins with what an old one held."""
+"""`typed-raft restore`: create a data directory for a new cluster, from a backup or from stopped replicas."""
 
 import argparse
 import sys
@@ -19,8 +19,8 @@ from typed_raft.cli.backup import describe_backup
 from util.exit_codes import exit_code_of
 
 EPILOG: Final = """\
-The new cluster has an ID of its own, and as many nodes as you start. For several, restore the same file once for each,
-into a directory of its own, and start them with --cluster as new ones:
+The new cluster gets a new ID, and can have any number of nodes. For several nodes, restore the same file into each
+node's directory, and start them with --cluster. For one node:
 
   typed-raft restore monday.backup data1
   typed-raft start data1
@@ -28,11 +28,11 @@ into a directory of its own, and start them with --cluster as new ones:
 
 
 def main(arguments: list[str]) -> int:
-    """0 when the directory can be started, 2 with a sentence when there is none."""
+    """Run `restore`. Exit code 0 once a node can start from the directory; 2, with a message, on failure."""
     parser = _parser()
     parsed = parser.parse_args(arguments)
     if (parsed.file is None) != bool(parsed.old):
-        parser.error("name a backup, or old directories with --from")
+        parser.error("give either a backup FILE or --from")
 
     def do() -> int:
         sys.stdout.write(f"{_restore(parsed)}\n")
@@ -44,12 +44,12 @@ def main(arguments: list[str]) -> int:
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog="typed-raft restore",
-        description="A directory for a node of a new cluster, which begins with what an old one held.",
+        description="Create a data directory for a node of a new cluster, from a backup or from stopped nodes.",
         epilog=EPILOG,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
-    parser.add_argument("file", metavar="FILE", type=Path, nargs="?", help="what 'typed-raft backup' has made")
-    parser.add_argument("directory", metavar="DIR", type=Path, help="a new directory, for 'typed-raft start'")
+    parser.add_argument("file", metavar="FILE", type=Path, nargs="?", help="file written by 'typed-raft backup'")
+    parser.add_argument("directory", metavar="DIR", type=Path, help="new or empty directory, for 'typed-raft start'")
     parser.add_argument(
         "--from",
         dest="old",
@@ -57,13 +57,13 @@ def _parser() -> argparse.ArgumentParser:
         type=Path,
         action="append",
         default=[],
-        help="instead of a backup, what replicas have stored that are stopped: RAFT_DATA of node.py, or the directory "
-        "of a node; name those of a majority",
+        help="instead of FILE, the data directory of a stopped node (or RAFT_DATA of node.py); repeat it for a "
+        "majority of the nodes",
     )
     parser.add_argument(
         "--incomplete",
         action="store_true",
-        help="with --from, do without a majority: what only the others had acknowledged is lost",
+        help="with --from, accept fewer than a majority; acknowledged writes may be lost",
     )
     return parser
 
@@ -71,26 +71,26 @@ def _parser() -> argparse.ArgumentParser:
 def _restore(parsed: argparse.Namespace) -> str:
     directory: Path = parsed.directory
     if (directory / FILE).exists():
-        raise ClusterError(f"{directory} belongs to a node already; name a new directory.")
+        raise ClusterError(f"{directory} already belongs to a node; use a new directory.")
     if directory.exists() and (not directory.is_dir() or any(path.name != RESTORED for path in directory.iterdir())):
-        raise ClusterError(f"{directory} is not empty; name a new directory.")
+        raise ClusterError(f"{directory} is not empty; use a new directory.")
     keys = KeyCounter()
     if parsed.file is None:
         with open_newest_image(parsed.old, incomplete=parsed.incomplete) as image:
             restore_into(directory, image.last, keys.among(image.rows), image.version)
-        return f"{directory} begins with {keys} of {image.identity.replica}: typed-raft start {directory}"
+        return f"Restored {keys} from node {image.identity.replica}. Start the node with: typed-raft start {directory}"
     try:
         with parsed.file.open("rb") as file:
             reader = BackupReader(file, str(parsed.file))
             head = reader.head
             if head.version > NEWEST:
                 raise BackupError(
-                    f"{parsed.file} was made by version {head.release}: restore it with that, or a newer."
+                    f"{parsed.file} was written by release {head.release}; restore it with that release or a newer one."
                 )
             last = LogPosition(index=LogIndex(head.index), term=Term(head.term))
             restore_into(directory, last, keys.among(reader.rows()), head.version)
     except OSError as error:
         if isinstance(error, StorageError):
             raise
-        raise BackupError(f"{parsed.file} cannot be read: {(error.strerror or str(error)).lower()}.") from None
-    return f"{directory} begins with {describe_backup(head, keys, reader.bytes)}: typed-raft start {directory}"
+        raise BackupError(f"Cannot read {parsed.file}: {(error.strerror or str(error)).lower()}.") from None
+    return f"Restored {describe_backup(head, keys, reader.bytes)}. Start the node with: typed-raft start {directory}"

@@ -1,4 +1,4 @@
-"""`typed-raft start`: one node, for the first time or again."""
+"""`typed-raft start`: start or restart one node."""
 
 import contextlib
 import os
@@ -39,7 +39,9 @@ from util.version import VERSION
 
 
 def main(arguments: list[str]) -> int:
-    """Run one node; the exit code is 2 when it cannot begin, with a sentence that says why."""
+    """Run `start`. Returns only if the node did not start: 2 for a logged startup error, 1 for a bug, 130 for
+    Ctrl-C.
+    """
     open_standard_streams()
     parsed = parser().parse_args(arguments)
     with process_log(parsed.log_format) as log:
@@ -56,7 +58,7 @@ def main(arguments: list[str]) -> int:
 
 
 def _start(parsed: Namespace, log: Log) -> Never:
-    """Check all, open the doors, belong to a cluster, and serve."""
+    """Validate the options, bind the ports, bootstrap or join a cluster if necessary, and serve."""
     plan = plan_of(parsed)
     if plan.before is not None:
         check_stopped(plan.directory / plan.before.node, plan.before.node)
@@ -79,7 +81,7 @@ def _start(parsed: Namespace, log: Log) -> Never:
 
 
 def _starting(plan: StartPlan) -> LogMessage:
-    """The first line of the log, which tells a first start from a restart."""
+    """Build the first log line, which distinguishes a first start from a restart."""
     if plan.before is not None:
         what = f"restart of node {plan.before.node} from {plan.directory}"
     else:
@@ -103,7 +105,7 @@ def _make_private(directory: Path, node: NodeId, log: Log) -> None:
 
 
 def _bootstrap(plan: StartPlan, listener: socket.socket, log: Log) -> Identity:
-    """Who the node is, once it belongs to a cluster."""
+    """Return the node's identity; on a first start, bootstrap or join a cluster to obtain it."""
     protection = plan.protection
     protection.begin()
     who = bootstrap_node(
@@ -140,12 +142,12 @@ def _serve(process: NodeProcess, who: Identity, plan: StartPlan, listener: socke
     papers.save(who)
 
     def keep(who: Identity) -> None:
-        """Others have moved."""
+        """Persist and publish the identity after member addresses have changed."""
         papers.save(who)
         process.moved(who)
 
     def network(clock: LogicalClock, process: NodeProcess) -> Network:
-        """What speaks for this node."""
+        """Build the node's network transport."""
         return Network(
             identity=who,
             address=plan.address,
@@ -164,7 +166,7 @@ def _serve(process: NodeProcess, who: Identity, plan: StartPlan, listener: socke
 
 
 def check_stopped(data: Path, node: NodeId) -> None:
-    """Raise ClusterError where the node runs already: otherwise its own port would seem to be taken by a stranger."""
+    """Raise ClusterError if the node is already running, which would otherwise show as a confusing "address in use"."""
     with contextlib.suppress(OSError):
         try:
             Lock(data, node).release()
@@ -173,37 +175,37 @@ def check_stopped(data: Path, node: NodeId) -> None:
 
 
 def option_warnings(plan: StartPlan) -> Iterator[str]:
-    """What somebody may have meant otherwise."""
+    """Yield warnings about options that have no effect, or may not do what the operator intended."""
     ignored = sorted(name for name in os.environ if name.startswith("RAFT_"))
     if ignored:
-        yield f"No effect here: {', '.join(ignored)}. Those are settings of `typed-raft node`."
+        yield f"Ignoring {', '.join(ignored)}: RAFT_* variables apply only to 'typed-raft node'."
     before = plan.before
     if before is None:
         return
     size = len(before.members)
     if plan.is_to_join and size == 1:
-        yield f"{plan.directory} is a cluster of its own, and joins no other: for that, name a new directory."
+        yield f"{plan.directory} is already a one-node cluster and will not join another; to join, use a new directory."
     elif plan.is_to_join and plan.cluster and not set(plan.cluster) & set(before.members.values()):
         yield (
-            f"{plan.directory} belongs to a cluster of {size} already, and stays there: --join only says where to look "
-            "for its nodes."
+            f"{plan.directory} already belongs to a cluster of {size} and stays in it; --join is only used to locate "
+            "its members."
         )
     elif not plan.is_to_join and plan.cluster and len(plan.cluster) != size:
         yield (
-            f"{plan.directory} belongs to a cluster of {'one' if size == 1 else size} already: --cluster only says "
-            "where to look for its nodes. New nodes join it with --join."
+            f"{plan.directory} already belongs to a cluster of {'one' if size == 1 else size}; --cluster is only used "
+            "to locate its members. Add new nodes with --join."
         )
     if isinstance(plan.joining, JoinByAddress) and plan.joining.replaces in before.members:
         yield (
-            f"This node is a member already, and --replace takes out nobody: `typed-raft remove {plan.address} "
-            f"{plan.joining.replaces}` does."
+            f"Ignoring --replace: this node is already a member. To remove the other node, run: typed-raft remove "
+            f"{plan.address} {plan.joining.replaces}"
         )
     if before.members[before.node] != plan.address:
         yield f"Node {before.node} has moved from {before.members[before.node]} to {plan.address}."
 
 
 def _ready_messages(who: Identity, plan: StartPlan, *, is_secure: bool) -> Iterator[LogMessage]:
-    """The node's addresses, and the commands to type next."""
+    """Yield the log lines with the node's addresses and the commands to run next."""
     count = len(who.members)
     of = "a cluster of one" if count == 1 else f"a cluster of {count}"
     client = _client_command(plan.address, plan.protection.folder, plan.protection.password_file)
@@ -223,7 +225,7 @@ def _ready_messages(who: Identity, plan: StartPlan, *, is_secure: bool) -> Itera
 
 
 def _client_command(address: Address, tls: Path | None, password_file: Path | None) -> str:
-    """What to type in a shell of this machine, to speak with the node."""
+    """Build the `redis-cli` command line that connects to this node from the same machine."""
     host = "" if address.host in {"127.0.0.1", "localhost"} else f"-h {address.host} "
     safely = "" if tls is None else f" --tls --cacert {shlex.quote(str(tls / CA_CERTIFICATE))}"
     known = "" if password_file is None else f"REDISCLI_AUTH=$(cat {shlex.quote(str(password_file))}) "
@@ -231,7 +233,7 @@ def _client_command(address: Address, tls: Path | None, password_file: Path | No
 
 
 def raise_file_limit() -> None:
-    """As many open files as the system allows: each client is one."""
+    """Raise the soft limit on open files to the hard limit, since each client needs a descriptor."""
     _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
 

@@ -1,7 +1,4 @@
-"""The command line of `typed-raft start`.
-
-What `typed-raft start` is to do: understood and checked as a whole, before anything is made.
-"""
+"""Options of `typed-raft start`: the argument parser, and validation into a `StartPlan` before anything is created."""
 
 import argparse
 import sys
@@ -29,106 +26,117 @@ DEFAULT: Final = Address(host="127.0.0.1", port=7001)
 
 MEGABYTES_MAX: Final = 1_000_000_000
 LIFETIME_S: Final = (10, 825 * 86_400)
-"""From - to: browsers and some systems take no certificate for longer."""
+"""Minimum and maximum certificate lifetime in seconds. Browsers and some systems reject longer-lived certificates."""
 
 EPILOG: Final = """\
-The same command serves the first start and every other one. A new directory founds a cluster with all nodes that
---cluster names, or a cluster of one; with --join or --invitation, it becomes a member of a cluster that there is.
-Afterwards the directory knows who belongs to it: --cluster and --join only say where to look for nodes that have moved,
-and an invitation has done its work.
+Use the same command for the first start and for restarts. With a new directory, the node bootstraps a cluster of the
+nodes in --cluster (default: only itself), or joins an existing one with --join or --invitation. After that, the
+membership is stored in the directory: --cluster and --join only help to locate members that have moved, and an
+invitation is ignored.
 
-  typed-raft start data1                                                  founds a cluster of one
-  typed-raft start data2 --address 127.0.0.1:7002 --join 127.0.0.1:7001   grows it
+  typed-raft start data1                                                  bootstrap a one-node cluster
+  typed-raft start data2 --address 127.0.0.1:7002 --join 127.0.0.1:7001   add a node
   typed-raft start data4 --address 127.0.0.1:7004 --join 127.0.0.1:7001 --replace 0002
 
-  typed-raft start data --address db1:7001 --secure                       begins one of several machines
-  typed-raft invite db1:7001 --tls data/secure                            prints what to run on the next
+  typed-raft start data --address db1:7001 --secure                       bootstrap a cluster with TLS
+  typed-raft invite db1:7001 --tls data/secure                            print the next machine's join command
 """
 
 
 def parser() -> argparse.ArgumentParser:
-    """What it takes."""
+    """Build the argument parser of `typed-raft start`."""
     parser = argparse.ArgumentParser(
         prog="typed-raft start",
-        description="One node of a replicated store, for clients of the Redis protocol; its data are always on disk.",
+        description="Start or restart one node of a replicated, durable key-value store for Redis clients.",
         epilog=EPILOG,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
-    parser.add_argument("directory", metavar="DIR", type=Path, help="where this node keeps its data, and its name")
-    parser.add_argument("--address", metavar="HOST:PORT", help=f"where clients and the others reach it ({DEFAULT})")
     parser.add_argument(
-        "--listen", metavar="HOST:PORT", help="where it listens, if something stands between that and --address"
+        "directory", metavar="DIR", type=Path, help="data directory; holds the node's data and identity"
+    )
+    parser.add_argument(
+        "--address",
+        metavar="HOST:PORT",
+        help=f"address at which clients and peers reach this node (default: {DEFAULT})",
+    )
+    parser.add_argument(
+        "--listen", metavar="HOST:PORT", help="address to bind, if it differs from --address (NAT, proxy)"
     )
     _add_bootstrap_options(parser)
     _add_security_options(parser)
     parser.add_argument(
-        "--memory", metavar="MB", type=megabytes, help="records take so much at most (two fifths of what there is)"
+        "--memory",
+        metavar="MB",
+        type=megabytes,
+        help="memory limit for data (default: 40%% of the container's or machine's memory)",
     )
     parser.add_argument(
         "--metrics",
         metavar="HOST:PORT",
-        help="serve figures for Prometheus there, at /metrics, and whether the node is well, at /livez and /readyz",
+        help="serve Prometheus metrics (/metrics), health checks (/livez, /readyz) and a dashboard (/) on this address",
     )
     parser.add_argument(
         "--reads",
         choices=("majority", "lease"),
         default="majority",
-        help="how this node confirms reads while it leads: with a round trip to a majority (the default), or by a "
+        help="how this node confirms reads as leader: with a round trip to a majority (the default), or by a "
         "lease, which is faster but can return stale data if the clock stops, as it may while a VM is paused",
     )
     parser.add_argument(
         "--trail",
         choices=("off", "events", "full"),
         default="events",
-        help="what is written to DIR/trail: nothing, changes of state, or everything, for `typed-raft audit`",
+        help="audit trail in DIR/trail: none, state changes (the default), or every message, for 'typed-raft audit'",
     )
     parser.add_argument(
         "--log-format",
         choices=("text", "json"),
         default="text",
-        help="format of the log on stderr: text, or one JSON object per line with an event name and fields (text)",
+        help="format of the log on stderr: text (the default), or one JSON object per line",
     )
     return parser
 
 
 def _add_bootstrap_options(parser: argparse.ArgumentParser) -> None:
-    """How a new directory comes to belong to a cluster."""
-    parser.add_argument("--cluster", metavar="A,B,C", default="", help="the addresses of all nodes, this one included")
-    parser.add_argument("--join", metavar="A,B", default="", help="nodes of the cluster to join, any of them")
-    parser.add_argument("--invitation", metavar="TEXT", help="what `typed-raft invite` has printed: join by that")
-    parser.add_argument("--invitation-file", metavar="FILE", help="the same, in a file; - is standard input")
-    parser.add_argument("--learner", action="store_true", help="when it joins: never vote, unless it is promoted")
-    parser.add_argument("--replace", metavar="NODE", help="when it joins: the member that is gone for good, like 0003")
+    """Add the options that determine how a new node bootstraps or joins a cluster."""
+    parser.add_argument(
+        "--cluster", metavar="A,B,C", default="", help="addresses of all initial nodes, including this one"
+    )
+    parser.add_argument("--join", metavar="A,B", default="", help="join an existing cluster through any of these nodes")
+    parser.add_argument("--invitation", metavar="TEXT", help="join with an invitation from 'typed-raft invite'")
+    parser.add_argument("--invitation-file", metavar="FILE", help="read the invitation from FILE (- for stdin)")
+    parser.add_argument("--learner", action="store_true", help="join as a learner, which does not vote until promoted")
+    parser.add_argument("--replace", metavar="NODE", help="join in place of a permanently lost member, such as 0003")
 
 
 def _add_security_options(parser: argparse.ArgumentParser) -> None:
-    """What an address beyond loopback needs."""
+    """Add the TLS and password options, which any address other than loopback requires."""
     parser.add_argument(
-        "--secure", action="store_true", help="begin a cluster that makes its certificates itself, in DIR/secure"
+        "--secure", action="store_true", help="bootstrap a cluster that issues its own TLS certificates (in DIR/secure)"
     )
     parser.add_argument(
         "--names",
         metavar="A,B",
         default="",
-        help="more names and IP addresses for its certificate, as clients use them",
+        help="additional host names and IP addresses for this node's self-issued certificate",
     )
     parser.add_argument(
         "--certificate-lifetime",
         metavar="TIME",
         type=_lifetime,
         default="30d",
-        help="certificates last for so long, and are renewed in time (30d)",
+        help="lifetime of self-issued certificates, which are renewed automatically (default: 30d)",
     )
     parser.add_argument(
-        "--tls", metavar="DIR", type=Path, help="authority.pem, node.pem and node.key of an authority of your own"
+        "--tls", metavar="DIR", type=Path, help="directory with authority.pem, node.pem and node.key from your own CA"
     )
-    parser.add_argument("--password-file", metavar="FILE", type=Path, help="clients must give what stands in it")
+    parser.add_argument("--password-file", metavar="FILE", type=Path, help="file that contains the client password")
 
 
 def megabytes(text: str) -> int:
-    """An amount of memory from the command line, in bytes; raises what argparse expects."""
+    """Parse a whole number of megabytes, and return bytes. Raises `argparse.ArgumentTypeError`."""
     if not (text.isascii() and text.isdigit() and len(text) < len(str(MEGABYTES_MAX)) and int(text) > 0):
-        raise argparse.ArgumentTypeError(f"{text!r} is no amount: a whole number of megabytes, such as 500")
+        raise argparse.ArgumentTypeError(f"{text!r} is not a positive whole number of megabytes, such as 500")
     return int(text) * 1_000_000
 
 
@@ -136,25 +144,25 @@ def _lifetime(text: str) -> int:
     seconds, (least, most) = seconds_of(text), LIFETIME_S
     if seconds is None or not least <= seconds <= most:
         raise argparse.ArgumentTypeError(
-            f"{text!r} must be a time from {least}s to {most // 86_400}d, such as 12h or 30d"
+            f"{text!r} must be a duration from {least}s to {most // 86_400}d, such as 12h or 30d"
         )
     return seconds
 
 
 def addresses(text: str) -> tuple[Address, ...]:
-    """The addresses of all nodes; who names one twice has mistyped another."""
+    """Parse a comma-separated address list. A duplicate raises ClusterError, since it is probably a typo."""
     found = tuple(Address.parse(each) for each in text.split(",") if each.strip())
     for address, count in Counter(found).items():
         if count > 1:
-            raise ClusterError(f"{address} is in --cluster {count} times: each node has an address of its own.")
+            raise ClusterError(f"{address} is listed {count} times; each node needs its own address.")
     return found
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StartPlan:
-    """`before` is who the node of `directory` was, if it ever was one; `joining` how it joins, if it has to.
+    """Validated start options. `before` is the stored identity, None on a first start; `joining` is the join method.
 
-    `is_to_join` says that the command line names a cluster to join, also where the node belongs to one already.
+    `is_to_join` is True if the command line names a cluster to join, even if the node already belongs to one.
     """
 
     directory: Path
@@ -169,12 +177,12 @@ class StartPlan:
 
 
 def plan_of(parsed: argparse.Namespace) -> StartPlan:
-    """What the command line asks for; raises ClusterError when that cannot be."""
+    """Validate the parsed arguments against each other and against the data directory. Raises ClusterError."""
     try:
         return _plan_of(parsed)
-    except PermissionError as error:  # mostly, somebody else has started the node before
+    except PermissionError as error:  # usually another user has started the node before
         raise ClusterError(
-            f"{error.filename} cannot be read: permission denied; start the node as the user who owns its directory."
+            f"Cannot read {error.filename}: permission denied; start the node as the owner of its directory."
         ) from None
 
 
@@ -198,8 +206,8 @@ def _plan_of(parsed: argparse.Namespace) -> StartPlan:
             files.check(each)
     if before is None and joining is not None and set(joining.places) == {address}:
         raise ClusterError(
-            f"{address} would be this node's own address, so it cannot join there: give it another --address, or name "
-            "another node to join."
+            f"Cannot join {address}: that is this node's own address. Use a different --address, or join through "
+            "another node."
         )
     return StartPlan(
         directory=directory,
@@ -215,23 +223,23 @@ def _plan_of(parsed: argparse.Namespace) -> StartPlan:
 
 
 def _check_directory(directory: Path) -> None:
-    """Raise ClusterError for what is no node's directory, and is not to become one."""
+    """Raise ClusterError if `directory` is a file, or the storage subdirectory of a node's data directory."""
     if directory.is_file():
-        raise ClusterError(f"{directory} is a file; name a directory.")
+        raise ClusterError(f"{directory} is a file, not a directory.")
     above = directory.resolve().parent
     if not (directory / FILE).exists() and (directory / DATABASE).exists() and (above / FILE).exists():
-        raise ClusterError(f"{directory} is only a part of a node's directory; name {above} to start that node.")
+        raise ClusterError(f"{directory} is inside a node's data directory; use {above} to start that node.")
 
 
 def _stored_identity(directory: Path) -> Identity | None:
-    """Who the node of a directory is; raises ClusterError where what it has promised is gone."""
+    """Load the stored identity. Raises ClusterError if the node has run before but its log and vote are gone."""
     papers = IdentityFile(directory)
     who = papers.identity()
     if who is not None and papers.has_begun and not data_files(directory / who.node):
         way = "--invitation" if (directory / CREDENTIALS_DIR).is_dir() else "--join"
         raise ClusterError(
-            f"{directory / who.node} is missing, with all that node {who.node} had promised, so it must not go on; "
-            f"remove {directory}, and start it with {way} and --replace {who.node}."
+            f"{directory / who.node} is missing. Node {who.node} has lost its log and vote, and cannot restart safely; "
+            f"delete {directory} and start the node with {way} and --replace {who.node}."
         )
     return who
 
@@ -239,7 +247,7 @@ def _stored_identity(directory: Path) -> Identity | None:
 def _address(
     parsed: argparse.Namespace, cluster: tuple[Address, ...], known: Identity | None, invitation: Invitation | None
 ) -> Address:
-    """What was said, or what the directory knows, or where the machine is for who has invited it, or the default."""
+    """Choose the node's address: `--address`, the stored one, the route to the inviter, `--cluster`, or the default."""
     if parsed.address:
         return Address.parse(parsed.address)
     if known is not None:
@@ -247,30 +255,31 @@ def _address(
     if invitation is not None:
         return local_address_towards(invitation.address, DEFAULT.port)
     if len(cluster) > 1:
-        raise ClusterError("Several nodes need an --address each, so that it is known which of --cluster this one is.")
+        raise ClusterError("--address is required when --cluster lists several nodes, to identify this one.")
     return cluster[0] if cluster else DEFAULT
 
 
-# --- how it comes to belong to a cluster ------------------------------------------------------------------------------
+# --- bootstrap and join options ---------------------------------------------------------------------------------------
 
 
 def _check_bootstrap_options(parsed: argparse.Namespace, cluster: tuple[Address, ...]) -> None:
-    """Raise ClusterError for ways that exclude one another."""
+    """Raise ClusterError if the bootstrap and join options conflict."""
     is_invited = _is_invited(parsed)
     if not (parsed.join or is_invited) and (parsed.learner or parsed.replace):
-        raise ClusterError("--learner and --replace say how to join a cluster: give --join or an invitation, too.")
+        raise ClusterError("--learner and --replace require --join or an invitation.")
     if parsed.join and cluster:
-        raise ClusterError("--cluster founds a cluster, and --join becomes a member of one; give one of them.")
+        raise ClusterError("--cluster (bootstrap a new cluster) cannot be combined with --join (join an existing one).")
     if is_invited and (parsed.join or cluster or parsed.secure or parsed.tls):
-        raise ClusterError("An invitation says whom to join, and brings certificates: give no other way besides.")
+        raise ClusterError("An invitation cannot be combined with --join, --cluster, --secure or --tls.")
     if parsed.secure and (parsed.join or parsed.tls or len(cluster) > 1):
         raise ClusterError(
-            "--secure begins a cluster with one node, and makes its certificates: leave --cluster, --join and --tls "
-            "out, and let the others join by what `typed-raft invite` prints."
+            "--secure bootstraps a one-node cluster with its own certificates, and cannot be combined with --cluster, "
+            "--join or --tls. Add nodes with 'typed-raft invite'."
         )
     if (parsed.join or is_invited) and restored_fingerprint(parsed.directory):
         raise ClusterError(
-            f"{parsed.directory} begins with a backup, and so founds a cluster: join with a new directory."
+            f"{parsed.directory} contains a restored backup, which can only start a new cluster; to join, use a new "
+            "directory."
         )
 
 
@@ -285,7 +294,7 @@ def _replaced(parsed: argparse.Namespace) -> NodeId | None:
         return None
     node = parsed.replace.upper()
     if not (len(node) == len(NOBODY) and HEXADECIMAL.issuperset(node)):
-        raise ClusterError(f"{parsed.replace!a} is no node; `typed-raft members` names them, such as 0003.")
+        raise ClusterError(f"{parsed.replace!a} is not a node ID, such as 0003; 'typed-raft members' lists them.")
     return NodeId(node)
 
 
@@ -301,28 +310,28 @@ def _invitation(parsed: argparse.Namespace) -> Invitation | None:
         return Invitation.parse(text_of(sys.stdin.buffer.read() if path == "-" else Path(path).read_bytes()))
     except (OSError, UnicodeDecodeError) as error:
         reason = error.strerror if isinstance(error, OSError) else None
-        raise ClusterError(f"{path} cannot be read: {(reason or str(error)).lower()}.") from None
+        raise ClusterError(f"Cannot read {path}: {(reason or str(error)).lower()}.") from None
 
 
 def _secured(
     parsed: argparse.Namespace, before: Identity | None, address: Address, invitation: Invitation | None
 ) -> tuple[CredentialProvider, JoinMethod | None]:
-    """Where the cluster makes its certificates itself; what that takes is imported only here."""
-    from server.security.credentials import Credentials  # noqa: PLC0415  # it takes long, and few starts need it
+    """Set up self-managed certificates, and return their provider and the join method, if any."""
+    from server.security.credentials import Credentials  # noqa: PLC0415 # slow to import, and often not needed
     from server.security.invite_client import JoinByInvitation  # noqa: PLC0415  # the same
     from server.security.managed_provider import ManagedProvider  # noqa: PLC0415  # the same
 
     folder = parsed.directory / CREDENTIALS_DIR
     if parsed.tls:
-        raise ClusterError(f"{folder} has the certificates of this node's cluster: leave --tls out.")
+        raise ClusterError(f"Cannot use --tls: this node uses its cluster's own certificates in {folder}.")
     if before is not None and not folder.is_dir():
         raise ClusterError(
-            f"{parsed.directory} belongs to a cluster that was begun without --secure, and stays so: to change that, "
-            "make a backup, and restore it to a new directory."
+            f"{parsed.directory} belongs to a cluster that was created without --secure. To enable it, take a backup "
+            "and restore it into a new directory."
         )
     if before is None and invitation is None and not parsed.secure:
         raise ClusterError(
-            f"{parsed.directory} belongs to no cluster yet: give an invitation to join one, or --secure to begin one."
+            f"{parsed.directory} belongs to no cluster yet; use an invitation to join one, or --secure to create one."
         )
     names = tuple(each.strip() for each in parsed.names.split(",") if each.strip())
     credentials = Credentials(folder, timedelta(seconds=parsed.certificate_lifetime), names)

@@ -1,4 +1,4 @@
-"""`typed-raft status`: who leads, how far each node is, and whether the cluster serves."""
+"""`typed-raft status`: show the leader, each node's progress, and whether the cluster is available."""
 
 import argparse
 import sys
@@ -20,12 +20,12 @@ from typed_raft.cli.client import Access, NodeClient, UnconfirmedError
 from util.exit_codes import exit_code_of
 from util.text_files import text_of
 
-_TITLES: Final = ("node", "address", "role", "term", "applied", "behind", "release", "knows")
+_TITLES: Final = ("node", "address", "role", "term", "applied", "lag", "release", "max data version")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeStatus:
-    """What one node says of itself; `trouble` is why it says nothing."""
+    """One node's status from its `INFO`. `trouble` is the error message if the node could not be queried."""
 
     node: str
     address: str
@@ -34,28 +34,28 @@ class NodeStatus:
     applied_index: int = 0
     version: str = ""
     knows: int | None = None
-    """The newest version of the data that it can read; None where it does not say."""
+    """The newest data version that the node can read; None if it does not report one."""
     trouble: str = ""
     is_unconfirmed: bool = False
-    """Whether it runs, but admits nobody until a leader has confirmed its users."""
+    """True if the node is running, but rejects logins until a leader has confirmed its users."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterStatus:
-    """All nodes, and whether the one that was asked has answered a read that only a majority allows."""
+    """The status of all nodes. `serves` is True if the queried node completed a read, which requires a quorum."""
 
     cluster: str
     leader: str
     serves: bool
     nodes: tuple[NodeStatus, ...]
     missing: str = ""
-    """Why nobody can lead, if that is because too few nodes are heard by the one that was asked."""
+    """Description of the loss of quorum as seen by the queried node; empty if it can reach a majority."""
     clocks_ahead_ms: Mapping[str, int] = field(default_factory=dict)
-    """By how much the clocks of others are ahead of that one's, where they differ by more than a second."""
+    """Milliseconds by which other nodes' clocks are ahead of the queried node's; only offsets above one second."""
 
 
 def main(arguments: list[str]) -> int:
-    """0 when the cluster serves at this node, 1 when it does not, 2 when the node cannot be asked."""
+    """Run `status`. Exit code 0 if the cluster is available through this node, 1 if not, 2 if it cannot be queried."""
     parsed = _parser().parse_args(arguments)
 
     def do() -> int:
@@ -69,25 +69,29 @@ def main(arguments: list[str]) -> int:
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog="typed-raft status",
-        description="Who leads, how far each node is, and whether the cluster serves: exit code 0 when it does.",
+        description="Show the leader, each node's progress, and whether the cluster is available.",
+        epilog="Exit code: 0 if the cluster is available through this node, 1 if not, 2 if the node cannot be queried.",
     )
-    parser.add_argument("address", metavar="HOST:PORT", help="any node")
-    parser.add_argument("--json", action="store_true", help="one line, for programs")
+    parser.add_argument("address", metavar="HOST:PORT", help="address of any node")
+    parser.add_argument("--json", action="store_true", help="print one line of JSON")
     add_access(parser)
     return parser
 
 
 def add_access(parser: argparse.ArgumentParser) -> None:
-    """What any client of a protected node needs."""
+    """Add the TLS and login options that all client subcommands share."""
     parser.add_argument(
-        "--tls", metavar="FILE", type=Path, help="the nodes' authority.pem, where they speak TLS, or its directory"
+        "--tls",
+        metavar="FILE",
+        type=Path,
+        help="connect with TLS, trusting this CA certificate (authority.pem, or the directory that contains it)",
     )
-    parser.add_argument("--user", metavar="NAME", default="default", help="whose password it is (default)")
-    parser.add_argument("--password-file", metavar="FILE", type=Path, help="holds the password")
+    parser.add_argument("--user", metavar="NAME", default="default", help="user to log in as (default: 'default')")
+    parser.add_argument("--password-file", metavar="FILE", type=Path, help="file that contains the user's password")
 
 
 def access_from(parsed: argparse.Namespace) -> Access:
-    """The same, as it was said; raises ClusterError."""
+    """Build the credentials from the options of `add_access`, reading the password file. Raises ClusterError."""
     authority, file = parsed.tls, parsed.password_file
     if authority is not None and authority.is_dir():
         beside = authority / PASSWORD_FILE
@@ -95,18 +99,20 @@ def access_from(parsed: argparse.Namespace) -> Access:
     try:
         password = None if file is None else text_of(file.read_bytes()).rstrip("\r\n")
     except OSError as error:
-        raise ClusterError(f"{file} cannot be read: {(error.strerror or str(error)).lower()}.") from None
+        raise ClusterError(f"Cannot read {file}: {(error.strerror or str(error)).lower()}.") from None
     except UnicodeDecodeError as error:
-        raise ClusterError(f"{file} is no text in {error.encoding.upper()}.") from None
+        raise ClusterError(f"{file} is not valid {error.encoding.upper()} text.") from None
     return Access(user=parsed.user, password=password, authority=authority)
 
 
 def status_of(address: Address, access: Access) -> ClusterStatus:
-    """Ask one node for the others, and then all of them; raises ClusterError when that one cannot be asked."""
+    """Get the member list from one node, then query every member. Raises ClusterError if the first cannot be
+    queried.
+    """
     try:
         with closing(NodeClient(address, access)) as client:
             size = client.ask("DBSIZE")
-            facts = node_info(client)  # by now, a leader that was lost has been missed
+            facts = node_info(client)  # after the read, so that a lost leader has been detected
     except UnconfirmedError as error:
         only = NodeStatus(node="", address=str(address), trouble=str(error), is_unconfirmed=True)
         return ClusterStatus(cluster="", leader="", serves=False, nodes=(only,), missing=error.missing)
@@ -130,14 +136,14 @@ def _clocks(reply: str) -> Mapping[str, int]:
 
 
 def node_info(client: NodeClient) -> dict[str, str]:
-    """What a node says of itself and its cluster; raises ClusterError when it is none of ours."""
+    """Return the `server` and `raft` fields of a node's `INFO`. Raises ClusterError if it is not a typed-raft node."""
     reply = client.ask("INFO", "server", RAFT)
     if isinstance(reply, hiredis.ReplyError):
-        raise ClusterError(f"This node does not say who it is: {reply}.")
+        raise ClusterError(f"The node rejected INFO: {reply}.")
     lines = reply.splitlines() if isinstance(reply, str) else []
     facts = dict(line.split(":", 1) for line in lines if ":" in line)
     if "cluster" not in facts:
-        raise ClusterError("This is no node of Typed Raft: it does not say to which cluster it belongs.")
+        raise ClusterError("The server is not a typed-raft node: its INFO has no cluster ID.")
     return facts
 
 
@@ -163,18 +169,16 @@ def _node(node: str, place: str, access: Access) -> NodeStatus:
 def _table(status: ClusterStatus) -> str:
     last = max(node.applied_index for node in status.nodes)
     rows = [_TITLES, *(_row(status, node, last) for node in status.nodes)]
-    reply = f"{status.leader} leads" if status.leader else "nobody leads"
-    serves = "it serves" if status.serves else ": ".join(filter(None, ("it does not serve", status.missing)))
+    leader = f"leader {status.leader}" if status.leader else "no leader"
+    serves = "available" if status.serves else ": ".join(filter(None, ("unavailable", status.missing)))
     if not status.cluster:
-        return f"{serves}\n{status.nodes[0].address} shows more when a leader has confirmed its users.\n"
-    clocks = (
-        f"{describe_skew(node, ms)} that of the node that was asked." for node, ms in status.clocks_ahead_ms.items()
-    )
-    return "\n".join((f"cluster {status.cluster[:8]}: {reply}, and {serves}", *aligned(rows), *clocks, ""))
+        return f"{serves}\n{status.nodes[0].address} cannot show details until a leader has confirmed its users.\n"
+    clocks = (f"{describe_skew(node, ms)} that of the queried node." for node, ms in status.clocks_ahead_ms.items())
+    return "\n".join((f"cluster {status.cluster[:8]}: {leader}, {serves}", *aligned(rows), *clocks, ""))
 
 
 def aligned(rows: Sequence[Sequence[str]]) -> Iterator[str]:
-    """Rows in columns."""
+    """Yield the rows of a table as lines with left-aligned columns."""
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     for row in rows:
         yield "  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip()
@@ -182,7 +186,12 @@ def aligned(rows: Sequence[Sequence[str]]) -> Iterator[str]:
 
 def _row(status: ClusterStatus, node: NodeStatus, last: int) -> tuple[str, ...]:
     if node.trouble:
-        return (node.node, node.address, "waiting" if node.is_unconfirmed else "away", *[""] * (len(_TITLES) - 3))
+        return (
+            node.node,
+            node.address,
+            "waiting" if node.is_unconfirmed else "unreachable",
+            *[""] * (len(_TITLES) - 3),
+        )
     role = "leader" if node.node == status.leader else "follower"
     behind = str(last - node.applied_index)
     return (

@@ -19,7 +19,7 @@ from typed_raft.cli.status import access_from, add_access, node_info
 from util.exit_codes import exit_code_of
 
 BLOCK_MS: Final = CURSOR_BLOCK_MS_MAX
-"""Maximum wait for a change: the empty reply shows that the node is alive."""
+"""Maximum wait for a change in milliseconds; the empty reply after it shows that the node is alive."""
 RETRY_S: Final = 0.2
 MEMBERS_EVERY_S: Final = 0.25
 """Interval at which the member list is read while changes keep arriving."""
@@ -33,26 +33,26 @@ _NO_CURSORS: Final = ("ERR syntax error", "ERR value is not an integer")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Change:
-    """What the entry `index` of the log has made of a key; None: of all keys of the database, which are gone."""
+    """A change to one key, made by the log entry `index`. A `key` of None means that the database was flushed."""
 
     index: int
     key: str | None
     type: str
-    """As TYPE has it; `none` when there is no such key any more."""
+    """The key's type as `TYPE` reports it; `none` if the key was deleted."""
     ends_ms: int
-    """When it ends, in milliseconds since 1970; -1 when it does not."""
+    """Expiry time in Unix milliseconds; -1 without a TTL."""
     what: object
-    """A text, or the fields, members or elements that have changed, each with what it holds now."""
+    """The new string value, or the changed fields, members or elements with their new values."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Checkpoint:
-    """All changes up to `index` were reported, and `cursor` resumes after them."""
+    """A resume point: all changes up to `index` were reported, and `cursor` continues after them."""
 
     index: int
     cursor: str
     complete: bool
-    """Whether no key or member is still to be sent in pages, so that a copy equals the state at `index`."""
+    """True if no page of keys or members is outstanding, so that a copy equals the state at `index`."""
 
 
 class NotKeptError(ClusterError):
@@ -82,7 +82,7 @@ class Watcher:
         cursor: str | None = None,
         initial: bool = False,
     ) -> None:
-        """Raises ClusterError when that node cannot be asked."""
+        """Connect, and resolve the start position. Raises ClusterError if the node cannot be queried."""
         self._address: Final = address
         self._access: Final = access
         self._prefix: Final = prefix
@@ -107,17 +107,17 @@ class Watcher:
         client = NodeClient(address, self._access)
         try:
             if self._db and isinstance(refusal := client.ask("SELECT", str(self._db)), hiredis.ReplyError):
-                raise ClusterError(f"Database {self._db} cannot be watched: {refusal}.")  # noqa: TRY301 - closes, too
+                raise ClusterError(f"Cannot watch database {self._db}: {refusal}.")  # noqa: TRY301 - closes, too
         except ClusterError:
             client.close()
             raise
         return client
 
     def _start(self, client: NodeClient, *, is_now: bool) -> None:
-        """Check that the prefix may be followed, and find out which index "now" is."""
+        """Check that the user may watch the prefix; if `is_now`, start from the node's current position."""
         reply = client.ask("CHANGES", "$", "PREFIX", self._prefix)
         if not isinstance(reply, list):
-            raise ClusterError(f"This node tells no changes: {reply}.")
+            raise ClusterError(f"The node rejected CHANGES: {reply}.")
         if is_now:
             self.since = int(reply[0])
             if isinstance(reply := client.ask("CHANGES", "$", "PREFIX", self._prefix, "WITHCURSOR"), list):
@@ -133,7 +133,7 @@ class Watcher:
         self._cluster, self._is_complete = parsed[1].cluster, not parsed[1].pending
 
     def _facts(self, client: NodeClient) -> dict[str, str]:
-        """The node's `INFO`; empty if the user may not run it."""
+        """Return the node's `INFO` fields; empty if the user may not run `INFO`."""
         self._members_at = time.monotonic()
         try:
             return node_info(client)
@@ -150,11 +150,11 @@ class Watcher:
             self._places = [*dict.fromkeys((*(place for place in self._places if place in wanted), *wanted))]
 
     def changes(self) -> Iterator[Change]:
-        """All changes from the position on; raises NotKeptError."""
+        """Yield all changes from the current position on. Raises NotKeptError."""
         return (event for event in self.events() if isinstance(event, Change))
 
     def events(self) -> Iterator[Change | Checkpoint]:
-        """The changes, and a checkpoint after each reply that has moved the cursor; raises NotKeptError."""
+        """Yield the changes, and a checkpoint after each reply that has moved the cursor. Raises NotKeptError."""
         refused: dict[Address, NotKeptError] = {}
         failures: dict[Address, int] = {}
         while True:
@@ -170,14 +170,14 @@ class Watcher:
             except ClusterError as error:
                 failures[address] = failures.get(address, 0) + 1
                 if not refused and all(place in failures for place in self._places):
-                    self._tell(f"no node can be asked: {error}".removesuffix("."))
+                    self._tell(f"no node is available: {error}".removesuffix("."))
                 time.sleep(RETRY_S)
             if refused and all(place in refused or failures.get(place, 0) >= ROUNDS_MAX for place in self._places):
                 raise next(reversed(refused.values()))
             self._places.append(self._places.pop(0))
 
     def _replies(self, client: NodeClient) -> Iterator[Iterator[Change | Checkpoint]]:
-        """The events of each reply of one node, until it fails, or is missing a majority."""
+        """Yield the events of each reply from one node, until that node fails or loses its quorum."""
         cluster = self._facts(client).get("cluster", "")[:CLUSTER_DIGITS]
         if cluster and self._cluster and cluster != self._cluster:
             raise NotKeptError(
@@ -204,7 +204,9 @@ class Watcher:
                 return
 
     def _next(self, client: NodeClient, *, has_cursors: bool) -> tuple[int | str, list[Change]]:
-        """The next position, and the changes up to it. An index is exchanged for a cursor without waiting."""
+        """Fetch the next position and the changes up to it. A plain index is first exchanged for a cursor, without
+        blocking.
+        """
         block = ("BLOCK", str(BLOCK_MS))
         if not has_cursors:
             reply = client.ask("CHANGES", str(self.since), "PREFIX", self._prefix, *block)
@@ -228,7 +230,7 @@ class Watcher:
         raise NotKeptError(f"{text[:1].upper()}{text[1:]}.")
 
     def _deliver(self, position: int | str, found: list[Change]) -> Iterator[Change | Checkpoint]:
-        """The position moves only after all changes before it were consumed."""
+        """Yield the changes, and only then advance the position and yield its checkpoint."""
         yield from found
         before = self.cursor
         self._move_to(position)
@@ -236,14 +238,14 @@ class Watcher:
             yield Checkpoint(index=self.since, cursor=self.cursor, complete=self._is_complete)
 
     def _tell(self, why: str) -> None:
-        """Report why the feed stalls, once; empty when it runs again."""
+        """Report the reason for a stall, once per stall. An empty `why` marks the feed as running again."""
         if why and not self._said:
             self._say(why)
         self._said = why
 
 
 def main(arguments: list[str]) -> int:
-    """1 when the position is refused, 2 when the node cannot be asked, 130 after Ctrl-C, 141 without reader."""
+    """Run `watch`. Exit code 1 if the position is refused, 2 if the node is unusable, 130 on Ctrl-C, 141 on SIGPIPE."""
     parsed = _parser().parse_args(arguments)
 
     def do() -> int:
@@ -274,7 +276,7 @@ def main(arguments: list[str]) -> int:
 def _printed(
     events: Iterator[Change | Checkpoint], *, initial: bool, checkpoints: bool
 ) -> Iterator[Change | Checkpoint]:
-    """All changes, and the checkpoints that were asked for: all, or the one that ends the initial state."""
+    """Filter the events to print: all changes, and either all checkpoints or the one that ends the initial state."""
     for event in events:
         if isinstance(event, Change) or checkpoints:
             yield event
@@ -298,12 +300,12 @@ def _position(text: str) -> int | str:
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog="typed-raft watch",
-        description="Every change of the keys that begin with PREFIX, once, in the order of the log.",
+        description="Print every change to the keys that start with PREFIX, exactly once and in log order.",
         epilog="Each line begins with the index of its log entry, which may have several lines. Exit code: 1 when the "
-        "position is no longer kept or belongs to another cluster, 2 when the node cannot be asked.",
+        "position is no longer kept or belongs to another cluster, 2 when the node cannot be queried.",
     )
     parser.add_argument("address", metavar="HOST:PORT", help="any node; the other members are discovered from it")
-    parser.add_argument("prefix", metavar="PREFIX", nargs="?", default="", help="default: all keys")
+    parser.add_argument("prefix", metavar="PREFIX", nargs="?", default="", help="key prefix (default: all keys)")
     start = parser.add_mutually_exclusive_group()
     start.add_argument(
         "--since",
@@ -315,8 +317,8 @@ def _parser() -> argparse.ArgumentParser:
         "--initial", action="store_true", help="first print the current state, and a checkpoint when it is complete"
     )
     parser.add_argument("--checkpoints", action="store_true", help="print a cursor for --since after each batch")
-    parser.add_argument("--db", metavar="N", type=int, default=0, help="the database (default: 0)")
-    parser.add_argument("--json", action="store_true", help="a line of JSON for each change, for programs")
+    parser.add_argument("--db", metavar="N", type=int, default=0, help="database number (default: 0)")
+    parser.add_argument("--json", action="store_true", help="print one line of JSON per change")
     add_access(parser)
     return parser
 
@@ -326,7 +328,7 @@ def _say(why: str) -> None:
 
 
 def _line(change: Change | Checkpoint) -> str:
-    """`1478 "greeting" string "hello"`, or `1478 (complete) 1478-3-9f2c01ab`."""
+    """Format an event, such as `1478 "greeting" string "hello"` or `1478 (complete) 1478-3-9f2c01ab`."""
     if isinstance(change, Checkpoint):
         return f"{change.index} ({'complete' if change.complete else 'incomplete'}) {change.cursor}"
     key = "(all keys)" if change.key is None else _quoted(change.key)
