@@ -78,7 +78,7 @@ from actors.wiring import Replica, wire
 from messages.consensus import Restored, RestoredChunk
 from messages.ids import NOBODY, NodeId
 from recording import Recorder, source_digest, wire_recorded
-from storage import ClockBound, SqliteStorage, StorageError
+from storage import ClockBound, SqliteStorage, StorageError, WrongDirectoryError
 from trail import LEVELS, Level, Opening, Trail, TrailError, audit_log, level_from, rotation_from, run_directory
 from trail.format import DISK, MEMORY
 from util.log_stream import DRAIN_S, LogStream, open_standard_streams
@@ -300,7 +300,7 @@ def main(argv: list[str]) -> Never:
         try:
             process = Process(parsed.me, tuple(parsed.peers), settings_from(os.environ), os.environ)
         except (SettingsError, StorageError, TrailError) as error:
-            sys.stderr.write(f"{error}\n")
+            sys.stderr.write(f"{error.explain(DATA) if isinstance(error, WrongDirectoryError) else error}\n")
             drain_stderr(DRAIN_S)
             sys.exit(2)
         try:

@@ -236,7 +236,7 @@ class _Scenario:
         three.run()
         if (
             three.wait(EXIT_TIMEOUT_S) != 0
-            or three.output.count("Node 0003 was removed from its cluster, and ends.") != 2
+            or three.output.count("Node 0003 was removed from the cluster and is shutting down.") != 2
         ):
             raise RuntimeError(f"The removed node was not rejected: {three.output}")
 

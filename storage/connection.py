@@ -15,7 +15,7 @@ from typing import Final
 
 from messages.versions import NEWEST
 from storage import migrate_v1
-from storage.errors import StorageError, is_locked
+from storage.errors import StorageError, WrongDirectoryError, is_locked
 from storage.permissions import PRIVATE_FILE
 from storage.rows import EntryRow, Identity, IdentityRow, RecordRow, State, StateRow, identity_from, state_from
 from storage.schema import APPLICATION_ID, DATABASE, SHARED, VERSION, VERSIONS_OF_CLUSTERS, WAL
@@ -142,7 +142,7 @@ def check_version(connection: sqlite3.Connection, directory: Path) -> None:
     (application,) = connection.execute("PRAGMA application_id").fetchone()
     version = version_of(connection)
     if application != APPLICATION_ID:
-        raise StorageError(f"{directory / DATABASE} is the database of another program; name another RAFT_DATA.")
+        raise WrongDirectoryError(f"{directory / DATABASE} is the database of another program")
     if version not in {migrate_v1.VERSION_1, VERSION, *VERSIONS_OF_CLUSTERS}:
         raise StorageError(
             f"{directory / DATABASE} has tables of version {version}, and this program knows only versions 1 to "

@@ -21,6 +21,20 @@ class StorageError(OSError):
     """The data directory is unusable. The message is one sentence with the reason."""
 
 
+class WrongDirectoryError(StorageError):
+    """The data directory is unsuitable, and choosing another one is a remedy."""
+
+    def __init__(self, problem: str, remedy: str = "use another {}") -> None:
+        """In `remedy`, `{}` stands for the word by which the user knows the directory."""
+        self.problem: Final = problem
+        self._remedy: Final = remedy
+        super().__init__(self.explain("directory"))
+
+    def explain(self, word: str) -> str:
+        """Return the message with `word` for the directory, such as the name of the setting that selects it."""
+        return f"{self.problem}; {self._remedy.format(word)}."
+
+
 class DamageError(StorageError):
     """Stored data is corrupt: it differs from what was written."""
 

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Final
 
 from messages.ids import NodeId
-from storage.errors import StorageError
+from storage.errors import WrongDirectoryError
 from storage.permissions import PRIVATE_FILE
 from storage.schema import LOCK
 
@@ -26,8 +26,8 @@ class Lock:
         except BlockingIOError:
             holder = os.pread(self._descriptor, _CONTENT_BYTES_MAX, 0).decode("utf-8", "replace").strip()
             os.close(self._descriptor)
-            raise StorageError(
-                f"{directory} is in use by {holder or 'another process'}; end that first, or name another RAFT_DATA."
+            raise WrongDirectoryError(
+                f"{directory} is in use by {holder or 'another process'}", "end that first, or use another {}"
             ) from None
         self._write_owner(me)
 

@@ -20,7 +20,7 @@ from storage.connection import (
     version_of,
 )
 from storage.disk_space import WAL_BYTES_MAX, DiskFullDetector
-from storage.errors import DamageError, StorageError, is_damage, is_locked
+from storage.errors import DamageError, StorageError, WrongDirectoryError, is_damage, is_locked
 from storage.integrity import faults, owner_mismatch
 from storage.lock import Lock
 from storage.migrate_v1 import VERSION_1, insert_state, migrate
@@ -123,9 +123,7 @@ def open_directory(
         raise StorageError(f"{directory / schema.DATABASE} cannot be opened: {error}.") from None
     except (FileExistsError, NotADirectoryError) as error:
         where = error.filename or directory
-        raise StorageError(
-            f"{where} is no directory, so no replica can keep anything there; name another RAFT_DATA, or move it away."
-        ) from None
+        raise WrongDirectoryError(f"{where} is not a directory", "use another {}, or move the file away") from None
     except OSError as error:
         reason = (error.strerror or "unknown reason").lower()
         where = error.filename or directory
@@ -221,9 +219,9 @@ def _identity(directory: Path, me: NodeId, members: tuple[NodeId, ...] | None) -
     if (whose := owner_mismatch(found, me)) is not None:
         raise StorageError(f"{directory} {whose}.")
     if members is not None and found.members != members:
-        raise StorageError(
-            f"{directory} belongs to the cluster {_listed(found.members)}, not to {_listed(members)}; "
-            "start this replica with the others of that cluster, or name another RAFT_DATA."
+        raise WrongDirectoryError(
+            f"{directory} belongs to the cluster {_listed(found.members)}, not to {_listed(members)}",
+            "start this replica with the others of that cluster, or use another {}",
         )
     return found
 

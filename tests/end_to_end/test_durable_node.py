@@ -52,6 +52,7 @@ def test_a_second_process_is_refused_by_the_name_of_the_first(tmp_path: Path) ->
         second = run("8000", *US, environment=durable(tmp_path))
         assert second.returncode == 2
         assert f"is in use by process {node.process.pid}, replica 0000" in second.stderr
+        assert "or use another RAFT_DATA." in second.stderr
         assert len(second.stderr.splitlines()) == 1
 
 

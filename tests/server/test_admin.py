@@ -34,13 +34,13 @@ class Known:
     [
         ((), (), ""),
         ((B,), (), ""),
-        ((C, B), (), "a majority is missing (3 of 4 voting nodes are needed): nothing is heard of 0002 and 0003"),
+        ((C, B), (), "no quorum (3 of 4 voters needed): cannot reach 0002 and 0003"),
         ((B,), (B,), ""),
         ((B, C), (B,), ""),
         (
             (B, C, D),
             (D,),
-            "a majority is missing (2 of 3 voting nodes are needed): nothing is heard of 0002 and 0003",
+            "no quorum (2 of 3 voters needed): cannot reach 0002 and 0003",
         ),
     ],
 )
@@ -53,8 +53,8 @@ def test_only_those_who_vote_are_missed_and_only_when_too_few_are_left(silent, l
 def test_who_wants_a_change_hears_that_nobody_can_decide_it(verb) -> None:
     said = Known(leader=B, silent=(B, C, D)).ask(verb, "0003", "a wish")
     assert (said["ruling"] in {"waits", "elsewhere"}, said["leader"]) == (True, "")
-    needed = "3 of 4 voting nodes are needed"
-    assert said["reason"] == f"a majority is missing ({needed}): nothing is heard of 0002 and 0003 and 0004"
+    needed = "3 of 4 voters needed"
+    assert said["reason"] == f"no quorum ({needed}): cannot reach 0002 and 0003 and 0004"
 
 
 def test_what_was_refused_is_asked_anew_by_who_comes_again() -> None:
@@ -74,7 +74,7 @@ def test_what_was_refused_is_asked_anew_by_who_comes_again() -> None:
 
 def test_nobody_is_to_lead_of_whom_nothing_is_heard() -> None:
     said = Known(silent=(B,)).ask("transfer", "0002", "a wish")
-    assert (said["ruling"], said["reason"]) == ("refused", "nothing is heard of node 0002")
+    assert (said["ruling"], said["reason"]) == ("refused", "node 0002 is unreachable")
 
 
 def test_a_leader_that_is_not_heard_any_more_is_not_named() -> None:

@@ -28,9 +28,7 @@ def test_a_restarted_node_admits_nobody_until_a_leader_has_confirmed_its_users(t
         first.start("--metrics", f"127.0.0.1:{metrics}")
         until(lambda: accepts(metrics) and http_status(metrics, "/livez") == 200, "it does not live")
         assert [http_status(metrics, path) for path in ("/metrics", "/live", "/readyz")] == [503] * 3
-        until(
-            lambda: status.main([first.name]) == 1 and "a majority is missing" in capsys.readouterr().out, "no reason"
-        )
+        until(lambda: status.main([first.name]) == 1 and "no quorum" in capsys.readouterr().out, "no reason")
 
         with socket.create_connection(("127.0.0.1", first.endpoint.port), timeout=60) as stranger:
             replies = stranger.makefile("rb")

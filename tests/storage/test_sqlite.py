@@ -308,8 +308,7 @@ def test_a_place_that_is_no_directory_is_refused(place: Path) -> None:
         with pytest.raises(StorageError) as refused:
             opened(directory)
         assert str(refused.value) == (
-            f"{place / file} is no directory, so no replica can keep anything there; "
-            "name another RAFT_DATA, or move it away."
+            f"{place / file} is not a directory; use another directory, or move the file away."
         )
 
 

@@ -28,7 +28,7 @@ from server.peers.identity import FILE, Identity, IdentityFile
 from server.peers.transport import Network
 from server.process import SETTINGS, STOP_SIGNALS, NodeOptions, NodeProcess
 from server.resources import memory_limit
-from storage import StorageError
+from storage import StorageError, WrongDirectoryError
 from storage.lock import Lock
 from storage.permissions import make_private
 from trail import TrailError
@@ -48,7 +48,7 @@ def main(arguments: list[str]) -> int:
         try:
             _start(parsed, log)
         except (ClusterError, StorageError, TrailError) as error:
-            log.say(LogMessage("error", "start.failed", str(error).replace("another RAFT_DATA", "another directory")))
+            log.say(LogMessage("error", "start.failed", str(error)))
         except KeyboardInterrupt:
             return 130
         except Exception as error:  # noqa: BLE001  # Python's own report would block on a full stderr
@@ -170,8 +170,8 @@ def check_stopped(data: Path, node: NodeId) -> None:
     with contextlib.suppress(OSError):
         try:
             Lock(data, node).release()
-        except StorageError as error:
-            raise ClusterError(f"{str(error).partition(';')[0]}: the node runs already.") from None
+        except WrongDirectoryError as error:
+            raise ClusterError(f"{error.problem}: the node is already running.") from None
 
 
 def option_warnings(plan: StartPlan) -> Iterator[str]:

@@ -41,7 +41,7 @@ def test_no_byte_can_change_and_none_can_be_missing() -> None:
             read(data[:place])
         with pytest.raises(BackupError, match="monday "):
             read(data[:place] + bytes([data[place] ^ 1]) + data[place + 1 :])
-    with pytest.raises(BackupError, match="is damaged behind byte"):
+    with pytest.raises(BackupError, match="is damaged after byte"):
         read(data + b"\n")
 
 
@@ -56,13 +56,13 @@ def test_blocks_keep_their_order() -> None:
 @pytest.mark.parametrize(
     ("data", "sentence"),
     [
-        (b"", "monday is no backup of Typed Raft: it is empty."),
-        (b"REDIS0011", "monday is no backup of Typed Raft."),
+        (b"", "monday is not a typed-raft backup: it is empty."),
+        (b"REDIS0011", "monday is not a typed-raft backup."),
         (
             MAGIC + b"%d\n" % (FORMAT + 1),
-            "monday has format '2', and this program knows only format 1: use a newer one.",
+            "monday has format '2', but this release reads only format 1; use a newer release.",
         ),
-        (b"".join(encode_backup(HEAD, ROWS))[:60], "monday is not whole: it ends in the middle, behind 20 good bytes."),
+        (b"".join(encode_backup(HEAD, ROWS))[:60], "monday is truncated after 20 valid bytes."),
         (b"".join(encode_error(BackupError("The disk is full."))), "The disk is full."),
     ],
 )

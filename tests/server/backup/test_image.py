@@ -75,18 +75,18 @@ def test_an_entry_that_was_not_committed_is_waited_for_to_go(storage, tmp_path, 
     assert seen(tmp_path, LogPosition(index=6, term=3))["a"] == "new"
     assert looks == [1]
     monkeypatch.setattr(image, "ENTRY_TIMEOUT_S", -1)
-    with pytest.raises(BackupError, match="lacks entry 9: its disk is full, or too slow"):
+    with pytest.raises(BackupError, match=r"Entry 9 has not reached .*: the disk is full or too slow"):
         seen(tmp_path, LogPosition(index=9, term=3))
 
 
 @pytest.mark.parametrize(
     ("damage", "fault"),
     [
-        ("UPDATE records SET content = '4' WHERE name = 'c'", 'the checksum of record "c" does not fit'),
-        ("DELETE FROM records WHERE name = 'c'", "it has 4 records, and had 5"),
-        ("UPDATE entries SET term = 9 WHERE log_index = 5", "entry 5 is missing, or not as it was written"),
+        ("UPDATE records SET content = '4' WHERE name = 'c'", 'checksum mismatch in record "c"'),
+        ("DELETE FROM records WHERE name = 'c'", "found 4 records, expected 5"),
+        ("UPDATE entries SET term = 9 WHERE log_index = 5", "entry 5 is missing or corrupt"),
         ("DELETE FROM entries WHERE log_index = 4", "entry 4 is missing"),
-        ("DELETE FROM state", "it does not say where its log ends"),
+        ("DELETE FROM state", "the log state is missing"),
     ],
 )
 def test_nothing_damaged_is_passed_on(storage, damage, fault, tmp_path) -> None:

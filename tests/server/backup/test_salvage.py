@@ -37,14 +37,14 @@ def test_the_log_that_could_lead_a_majority_is_taken(tmp_path, capsys) -> None:
     wrote(tmp_path / "old", "0001", 2, "a", "b", "c", "d")
     wrote(tmp_path / "old", "0002", 3, "a", "é")
     assert main(["--from", str(tmp_path / "old"), str(tmp_path / "new")]) == 0
-    assert "new begins with 1 key of 0002" in capsys.readouterr().out
+    assert "Restored 1 key from node 0002" in capsys.readouterr().out
     assert ask(began(tmp_path / "new"), "GET", "k") == "$2\r\nÃ©\r\n"
 
 
 def test_less_than_a_majority_is_taken_only_by_who_says_so(tmp_path, capsys) -> None:
     wrote(tmp_path / "old", "0001", 2, "a")
     assert main(["--from", str(tmp_path / "old"), str(tmp_path / "new")]) == 2
-    assert "Only 0001 of the cluster 0001, 0002, 0003 can be found there" in capsys.readouterr().err
+    assert "Found only 0001 of the voters 0001, 0002, 0003," in capsys.readouterr().err
     assert main(["--incomplete", "--from", str(tmp_path / "old"), str(tmp_path / "new")]) == 0
 
 
@@ -62,7 +62,7 @@ def test_a_majority_is_one_of_the_latest_members_and_the_new_cluster_has_its_own
     changed(tmp_path / "1", "0001", ("0001",), "voter", "voter", "voter", "learner")
     arguments = ["--from", str(tmp_path / "1"), str(tmp_path / "new")]
     assert main(arguments) == 2
-    assert "Only 0001 of the cluster 0001, 0002, 0003 can be found there" in capsys.readouterr().err
+    assert "Found only 0001 of the voters 0001, 0002, 0003," in capsys.readouterr().err
     changed(tmp_path / "4", "0004", ("0001", "0004"), "voter", "voter", "voter", "learner")
     assert main(["--from", str(tmp_path / "4"), *arguments]) == 2
     changed(tmp_path / "2", "0002", ("0001", "0002"), "voter", "voter", "voter", "learner")
@@ -95,11 +95,11 @@ def test_replicas_of_two_clusters_are_refused(tmp_path, capsys) -> None:
 @pytest.mark.parametrize(
     ("arguments", "sentence"),
     [
-        (["nothing", "new"], "nothing cannot be read: no such file or directory."),
-        (["--from", "nothing", "new"], "nothing holds nothing that a replica has stored."),
-        (["a file", "new"], "a file is no backup of Typed Raft."),
-        (["a file", "a file"], "a file is not empty; name a new directory."),
-        (["a file", "a node"], "a node belongs to a node already; name a new directory."),
+        (["nothing", "new"], "Cannot read nothing: no such file or directory."),
+        (["--from", "nothing", "new"], "nothing contains no replica data."),
+        (["a file", "new"], "a file is not a typed-raft backup."),
+        (["a file", "a file"], "a file is not empty; use a new directory."),
+        (["a file", "a node"], "a node already belongs to a node; use a new directory."),
     ],
 )
 def test_what_cannot_be_restored_is_refused_by_name(arguments, sentence, tmp_path, monkeypatch, capsys) -> None:

@@ -30,9 +30,9 @@ FOLLOWS = ReadinessState(
 
 def test_a_follower_that_hears_its_leader_is_ready() -> None:
     assert as_text(readiness(FOLLOWS)).splitlines() == [
-        "[+] leader: 0002 leads term 3",
-        "[+] log: 0 committed entries are not applied",
-        "[+] disk: it takes what is written",
+        "[+] leader: 0002 is leader in term 3",
+        "[+] log: 0 committed entries not yet applied",
+        "[+] disk: accepting writes",
         "ok",
     ]
 
@@ -40,11 +40,11 @@ def test_a_follower_that_hears_its_leader_is_ready() -> None:
 @pytest.mark.parametrize(
     ("condition", "standing", "reason"),
     [
-        ({}, {"leader": None}, "[-] leader: nobody is known to lead term 3"),
-        ({"at": 101.0}, {}, "[-] leader: 0002 was not heard for 1.5 s"),
-        ({"serves": 2}, {}, "[-] log: what older leaders have committed is not all applied"),
-        ({}, {"commit_index": 10 + BEHIND_MAX}, f"[-] log: {BEHIND_MAX + 1} committed entries are not applied"),
-        ({}, {"disk_stands_still": True}, "[-] disk: nothing becomes durable: it is full, or hangs"),
+        ({}, {"leader": None}, "[-] leader: no known leader in term 3"),
+        ({"at": 101.0}, {}, "[-] leader: no contact with leader 0002 for 1.5 s"),
+        ({"serves": 2}, {}, "[-] log: entries from earlier terms are not applied yet"),
+        ({}, {"commit_index": 10 + BEHIND_MAX}, f"[-] log: {BEHIND_MAX + 1} committed entries not yet applied"),
+        ({}, {"disk_stands_still": True}, "[-] disk: writes are stalled: the disk is full or hung"),
     ],
 )
 def test_what_keeps_clients_waiting_is_named(condition, standing, reason) -> None:
@@ -62,7 +62,7 @@ def test_a_core_that_stands_still_is_not_alive(monkeypatch) -> None:
         CoreQuery(asked.append).run(lambda: None)
         return time.monotonic() - begun
 
-    assert as_text(liveness(ask)) == "[-] core: the core has not answered for 0 s\nnot ok\n"
+    assert as_text(liveness(ask)) == "[-] core: the core thread did not respond within 0 s\nnot ok\n"
     assert len(asked) == 1
 
 

@@ -60,7 +60,7 @@ def test_what_is_there_can_be_looked_at_and_not_changed(serve) -> None:
     assert served.ask() == (200, b"seen")
     assert served.ask(method="HEAD") == (200, b"")
     assert served.ask("/page?since=1") == (200, b"seen")
-    assert served.ask("/etc/passwd") == (404, b"There is nothing here, but at /page\n")
+    assert served.ask("/etc/passwd") == (404, b"Not found. Available paths: /page\n")
     assert served.ask(method="POST")[0] == 501
 
 

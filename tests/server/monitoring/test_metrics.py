@@ -102,7 +102,7 @@ def test_a_killed_leader_is_missed_followed_by_another_and_falls_behind(nodes) -
     assert http_get(metrics_of(alone), "/readyz")[0] == 503
     assert http_get(metrics_of(alone), "/livez")[0] == 200, "to start it again would help nobody"
     with alone.endpoint.connect() as client:
-        assert client.info("raft")["missing"].startswith("a majority is missing (2 of 3 voting nodes are needed)")
+        assert client.info("raft")["missing"].startswith("no quorum (2 of 3 voters needed)")
     for node in (leader, new):
         node.start()
     for node in nodes.all:

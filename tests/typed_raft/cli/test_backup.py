@@ -72,14 +72,14 @@ def test_a_backup_has_all_that_was_acknowledged_and_transactions_as_a_whole(node
     assert (tmp_path / "backup").stat().st_mode & 0o777 == 0o600
 
     code, said = run("backup", node.name, tmp_path / "other", *files, node.directory.parent / "wrong")
-    assert (code, "knows no user default with that password: look into --password-file." in said) == (2, True)
+    assert (code, "rejected the login of user default: check --user and --password-file." in said) == (2, True)
     code, said = run("backup", node.name, tmp_path / "other", "--user", "ann", *files[:2])
-    assert (code, "wants the password of ann: give --password-file." in said) == (2, True)
+    assert (code, "requires the password of user ann: use --password-file." in said) == (2, True)
     code, said = run("backup", node.name, tmp_path / "no" / "backup", *files, node.directory.parent / "password")
-    assert (code, "cannot be written: no such file or directory." in said) == (2, True)
+    assert (code, said.startswith("Cannot write ") and ": no such file or directory." in said) == (2, True)
     assert run("backup", node.name, tmp_path / "backup", *files, node.directory.parent / "password") == (
         2,
-        f"{tmp_path / 'backup'} is there already; name a new file.\n",
+        f"{tmp_path / 'backup'} already exists; choose a new file name.\n",
     )
     assert [path.name for path in tmp_path.iterdir()] == ["backup"]
 
@@ -94,7 +94,7 @@ def test_a_new_cluster_of_three_begins_with_it(node: Node, tmp_path) -> None:
     places = [Endpoint(port=port) for port in free_ports(3)]
     for number in (1, 2, 3):
         code, said = run("restore", tmp_path / "backup", tmp_path / f"node{number}")
-        assert (code, f"begins with {count} keys, " in said) == (0, True), said
+        assert (code, f"Restored {count} keys, " in said) == (0, True), said
     with Nodes(tmp_path, places) as nodes:
         for each in nodes.all:
             with each.endpoint.connect() as client:
@@ -145,6 +145,6 @@ def test_users_have_passwords_and_rights_of_their_own(node: Node, tmp_path) -> N
     (tmp_path / "password").write_text("schlüssel", encoding="utf-8")
     files = ("--tls", node.directory.parent / "tls" / "authority.pem", "--password-file", tmp_path / "password")
     code, said = run("backup", node.name, tmp_path / "backup", "--user", "ann", *files)
-    assert (code, "ann may not read everything" in said) == (2, True), said
+    assert (code, "user ann does not have access to all data" in said) == (2, True), said
     with node.endpoint.connect() as client:
         assert client.acl_deluser("ann") == 1

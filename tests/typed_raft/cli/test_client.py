@@ -41,7 +41,7 @@ def test_who_speaks_in_clear_with_a_node_that_has_tls_is_told_what_to_give() -> 
     with (
         answering(b"-ERR this node speaks TLS only\r\n") as address,
         closing(NodeClient(address, Access())) as asking,
-        pytest.raises(ClusterError, match=r"speaks TLS only: give --tls its authority\.pem\."),
+        pytest.raises(ClusterError, match=r"requires TLS: use --tls with the cluster's authority\.pem\."),
     ):
         asking.ask("INFO")
 
@@ -60,21 +60,21 @@ def test_a_node_that_waits_for_its_cluster_says_so() -> None:
     with (
         answering(LOADING) as address,
         closing(NodeClient(address, Access())) as asking,
-        pytest.raises(ClusterError, match=r"cannot be asked yet: this node belongs to no cluster yet\.$"),
+        pytest.raises(ClusterError, match=r"is not ready: this node belongs to no cluster yet\.$"),
     ):
         asking.ask("DBSIZE")
 
 
 def test_a_user_who_may_not_change_members_is_told_so() -> None:
     refusal = b"-NOPERM this user has no permissions to run the 'raft|remove' command\r\n"
-    sentence = r":\d+ refuses: default may not use RAFT REMOVE\.$"
+    sentence = r"Permission denied by .*:\d+: user default may not run RAFT REMOVE\.$"
     with answering(refusal) as address, pytest.raises(ClusterError, match=sentence):
         raft_command(address, Access(), "remove", "0002")
 
 
 def test_who_speaks_tls_with_a_node_that_has_none_is_told_so(tmp_path) -> None:
     access = Access(authority=Authority().directory(tmp_path / "a") / "authority.pem")
-    sentence = "speaks no TLS: ask it without --tls"
+    sentence = "does not use TLS: omit --tls"
     with answering(b"-ERR unknown command\r\n") as address, pytest.raises(ClusterError, match=sentence):
         NodeClient(address, access)
 
@@ -98,7 +98,7 @@ def test_a_certificate_of_another_machine_is_told_in_a_sentence(dialled, tmp_pat
     assert describe_tls_error(refused.value) == "its certificate does not match the host name or address"
 
 
-@pytest.mark.parametrize(("name", "sentence"), [("no", "no cannot be read: no such file"), ("x", "x holds no certif")])
+@pytest.mark.parametrize(("name", "sentence"), [("no", "Cannot read .*no: no such"), ("x", "x contains no cert")])
 def test_a_file_that_is_of_no_use_is_named(name, sentence, tmp_path) -> None:
     (tmp_path / "x").write_text("x")
     with pytest.raises(ClusterError, match=sentence):

@@ -28,8 +28,8 @@ def test_the_leader_is_killed_and_nothing_is_lost(capfd) -> None:
     assert demo.main(["--once"]) == 0
     said = capfd.readouterr().out
     assert "is killed" in said
-    assert "is back, and has caught up" in said
-    acknowledged, value = re.search(r"(\d+) increments were acknowledged.*; the counter says (\d+)", said).groups()
+    assert "; it has caught up" in said
+    acknowledged, value = re.search(r"(\d+) increments were acknowledged.*; the counter is (\d+)", said).groups()
     assert 0 < int(acknowledged) <= int(value)
 
 
@@ -70,7 +70,7 @@ def test_a_node_that_fails_ends_the_wait_at_once(tmp_path) -> None:
     with subprocess.Popen(["/bin/false"]) as failed:
         failed.wait()
         nodes._processes[ADDRESSES[0]] = failed
-        with pytest.raises(ClusterError, match="has stopped with exit code 1"):
+        with pytest.raises(ClusterError, match="stopped with exit code 1"):
             nodes.until(lambda: None, "nothing")
 
 

@@ -35,7 +35,7 @@ def test_another_node_leads_when_it_is_told_to_and_clients_hear_no_error(nodes, 
         assert said(capfd, members.transfer, second.name, "0003")[1].endswith("Node 0003 leads.\n")
         clients.wait_for_replies(50)
     assert (clients.errors, list(clients.violations())) == ({}, [])
-    assert "0003 leads\nnode " in said(capfd, members.members, first.name)[1]
+    assert "leader 0003\nnode " in said(capfd, members.members, first.name)[1]
 
 
 def test_a_node_that_is_lost_is_replaced_and_ends_when_it_comes_back(nodes) -> None:
@@ -46,7 +46,7 @@ def test_a_node_that_is_lost_is_replaced_and_ends_when_it_comes_back(nodes) -> N
     assert list(nodes.standing(fourth).values()) == ["voter"] * 3
     second.start()
     assert second.wait() == 0
-    assert "Node 0002 was removed from its cluster, and ends." in second.output
+    assert "Node 0002 was removed from the cluster and is shutting down." in second.output
 
 
 def test_one_is_removed_with_a_sentence_and_its_process_ends(nodes, capfd) -> None:
@@ -54,8 +54,8 @@ def test_one_is_removed_with_a_sentence_and_its_process_ends(nodes, capfd) -> No
     assert said(capfd, members.transfer, first.name, "0003")[0] == 0
     assert said(capfd, members.remove, third.name, "0003")[0] == 0, "the one that leads was asked, and has gone"
     assert third.wait() == 0
-    assert "Node 0003 was removed from its cluster, and ends." in third.output
-    assert said(capfd, members.remove, first.name, "0003") == (0, "Node 0003 belongs to the cluster no more.\n")
+    assert "Node 0003 was removed from the cluster and is shutting down." in third.output
+    assert said(capfd, members.remove, first.name, "0003") == (0, "Node 0003 was removed from the cluster.\n")
     assert said(capfd, members.remove, first.name, "0009") == (1, "Refused: there is no node 0009.\n")
     assert said(capfd, members.remove, first.name, "ü")[0] == 2
 
@@ -66,7 +66,7 @@ def test_who_stops_waiting_hears_that_it_may_still_be_done(monkeypatch, capfd) -
 
     monkeypatch.setattr(members, "raft_command", interrupted)
     assert members.remove(["127.0.0.1:7001", "0003"]) == 130
-    assert "it may still be done. `typed-raft members` shows" in capfd.readouterr().err
+    assert "the change may still complete. Check the state with 'typed-raft members'" in capfd.readouterr().err
 
 
 def test_a_learner_with_a_mistyped_address_is_seen_and_taken_back(nodes, capfd, tmp_path) -> None:
@@ -100,7 +100,7 @@ def test_all_move_at_once_and_find_one_another_by_way_of_one(nodes) -> None:
 
 def test_when_a_majority_is_lost_one_directory_begins_a_new_cluster(nodes, capfd) -> None:
     lost, left = nodes.all[0], nodes.all[3]
-    assert said(capfd, recover.main, str(left.directory))[1].endswith(": the node runs already.\n")
+    assert said(capfd, recover.main, str(left.directory))[1].endswith(": the node is already running.\n")
     for node in (lost, left):
         node.kill()
     assert said(capfd, recover.main, str(left.directory))[0] == 1, "it only says what would be lost"

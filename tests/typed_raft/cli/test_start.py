@@ -28,7 +28,7 @@ def test_an_amount_of_memory_is_a_whole_number_above_none(amount, tmp_path, caps
     with pytest.raises(SystemExit) as refused:
         main([str(tmp_path / "new"), f"--memory={amount}"])
     assert refused.value.code == 2
-    assert "is no amount: a whole number of megabytes, such as 500" in capsys.readouterr().err
+    assert "is not a positive whole number of megabytes, such as 500" in capsys.readouterr().err
     assert not (tmp_path / "new").exists()
 
 
@@ -36,8 +36,8 @@ def test_an_amount_of_memory_is_a_whole_number_above_none(amount, tmp_path, caps
     ("arguments", "sentence"),
     [
         (["--address", "nowhere"], "'nowhere' is no address"),
-        (["--cluster", "a:1,b:2"], "Several nodes need an --address each"),
-        (["--cluster", "a:1,b:2,a:1"], "a:1 is in --cluster 2 times: each node has an address of its own."),
+        (["--cluster", "a:1,b:2"], "--address is required when --cluster lists several nodes"),
+        (["--cluster", "a:1,b:2,a:1"], "a:1 is listed 2 times; each node needs its own address."),
         (["--address", "10.0.0.1:7001"], "all would be said in clear there"),
         (
             ["--listen", "0.0.0.0:7001"],
@@ -45,20 +45,20 @@ def test_an_amount_of_memory_is_a_whole_number_above_none(amount, tmp_path, caps
         ),
         (["--tls", "no such directory"], "cannot be read: no such file or directory"),
         (["--password-file", "no such file"], "no such file cannot be read"),
-        (["--secure", "--tls", "files"], "--secure begins a cluster with one node, and makes its certificates: leave"),
-        (["--secure", "--join", "a:1"], "--secure begins a cluster with one node, and makes its certificates: leave"),
-        (["--secure", "--cluster", "a:1,b:2"], "let the others join by what `typed-raft invite` prints."),
+        (["--secure", "--tls", "files"], "one-node cluster with its own certificates, and cannot be combined with"),
+        (["--secure", "--join", "a:1"], "one-node cluster with its own certificates, and cannot be combined with"),
+        (["--secure", "--cluster", "a:1,b:2"], "Add nodes with 'typed-raft invite'."),
         (
             ["--invitation", "db1:7001"],
             "Invalid invitation: pass the whole line that `typed-raft invite` has printed.",
         ),
         (
             ["--invitation", INVITATION, "--join", "a:1"],
-            "An invitation says whom to join, and brings certificates: give",
+            "An invitation cannot be combined with --join, --cluster, --secure or --tls.",
         ),
-        (["--invitation-file", "no such file"], "no such file cannot be read: no such file or directory."),
-        (["--join", "127.0.0.1:7001"], "127.0.0.1:7001 would be this node's own address, so it cannot join there"),
-        (["--learner"], "--learner and --replace say how to join a cluster: give --join or an invitation, too."),
+        (["--invitation-file", "no such file"], "Cannot read no such file: no such file or directory."),
+        (["--join", "127.0.0.1:7001"], "Cannot join 127.0.0.1:7001: that is this node's own address"),
+        (["--learner"], "--learner and --replace require --join or an invitation."),
     ],
 )
 def test_a_start_that_cannot_be_is_refused_with_the_reason(arguments, sentence, tmp_path, capfd) -> None:
@@ -73,7 +73,7 @@ def test_the_folder_of_a_nodes_database_becomes_no_cluster_of_its_own(tmp_path) 
     inner = IdentityFile(tmp_path / "data").directory / "0001"
     inner.mkdir()
     (inner / DATABASE).touch()
-    with pytest.raises(ClusterError, match=r"only a part of a node's directory; name .*/data to start that node"):
+    with pytest.raises(ClusterError, match=r"inside a node's data directory; use .*/data to start that node"):
         plan_of(parser().parse_args([str(inner)]))
 
 
@@ -85,13 +85,13 @@ def test_a_cluster_that_was_begun_without_certificates_of_its_own_stays_so(tmp_p
     )
     for way in (["--secure"], ["--invitation", INVITATION]):
         main([str(papers.directory), *way])
-    assert capfd.readouterr().err.count("belongs to a cluster that was begun without --secure, and stays so: to") == 2
+    assert capfd.readouterr().err.count("belongs to a cluster that was created without --secure. To enable") == 2
 
 
 @pytest.mark.parametrize(
     ("way", "sentence"),
     [
-        ([], "data belongs to no cluster yet: give an invitation to join one, or --secure to begin one."),
+        ([], "data belongs to no cluster yet; use an invitation to join one, or --secure to create one."),
         (["--tls", "x"], "leave --tls out."),
     ],
 )
@@ -117,7 +117,7 @@ def test_whoever_has_lost_a_log_hears_how_its_cluster_takes_another_node_in(way,
 def test_a_certificate_lasts_for_a_time_that_clients_accept(time, tmp_path, capsys) -> None:
     with pytest.raises(SystemExit):
         main([str(tmp_path / "new"), f"--certificate-lifetime={time}"])
-    assert f"'{time}' must be a time from 10s to 825d, such as 12h or 30d" in capsys.readouterr().err
+    assert f"'{time}' must be a duration from 10s to 825d, such as 12h or 30d" in capsys.readouterr().err
 
 
 def test_a_password_is_read_as_editors_save_it(tmp_path) -> None:
@@ -138,7 +138,7 @@ def test_a_file_is_no_directory(tmp_path, capfd) -> None:
     file = tmp_path / "app.py"
     file.touch()
     assert main([str(file)]) == 2
-    assert capfd.readouterr().err.endswith(f"Z ERROR   {file} is a file; name a directory.\n")
+    assert capfd.readouterr().err.endswith(f"Z ERROR   {file} is a file, not a directory.\n")
 
 
 def test_what_was_meant_otherwise_is_told(tmp_path, monkeypatch) -> None:
@@ -152,22 +152,22 @@ def test_what_was_meant_otherwise_is_told(tmp_path, monkeypatch) -> None:
     papers.save(alone, has_begun=False)
     assert told("--cluster", str(here)) == []
     grows, moves = told("--cluster", f"{here},{there}", "--address", str(there))
-    assert "belongs to a cluster of one already" in grows
+    assert "already belongs to a cluster of one" in grows
     assert moves == "Node 0001 has moved from 127.0.0.1:7001 to 127.0.0.1:7002."
     assert told("--join", str(there)) == [
-        f"{tmp_path} is a cluster of its own, and joins no other: for that, name a new directory."
+        f"{tmp_path} is already a one-node cluster and will not join another; to join, use a new directory."
     ]
     two = replace(alone, members={"0001": here, "0002": there}, disks={**alone.disks, "0002": "e"})
     papers.save(two, has_begun=False)
     assert told("--join", str(there)) == []
     assert told("--join", "127.0.0.1:7009") == [
-        f"{tmp_path} belongs to a cluster of 2 already, and stays there: --join only says where to look for its nodes."
+        f"{tmp_path} already belongs to a cluster of 2 and stays in it; --join is only used to locate its members."
     ]
     assert told("--join", str(there), "--replace", "0003") == [], "it was replaced when this one joined"
     (still_there,) = told("--join", str(there), "--replace", "0002")
-    assert still_there.endswith("--replace takes out nobody: `typed-raft remove 127.0.0.1:7001 0002` does.")
+    assert still_there.endswith("To remove the other node, run: typed-raft remove 127.0.0.1:7001 0002")
     monkeypatch.setenv("RAFT_HARTBEAT_MS", "1")
-    assert told()[0].startswith("No effect here: RAFT_HARTBEAT_MS.")
+    assert told()[0].startswith("Ignoring RAFT_HARTBEAT_MS:")
 
 
 def test_a_directory_of_another_user_is_named(tmp_path, monkeypatch, capfd) -> None:
@@ -179,8 +179,7 @@ def test_a_directory_of_another_user_is_named(tmp_path, monkeypatch, capfd) -> N
     monkeypatch.setattr("typed_raft.cli.start_options.Path.exists", denied)
     assert main([str(tmp_path)]) == 2
     assert capfd.readouterr().err.split(maxsplit=2)[2] == (
-        f"{tmp_path / 'node.json'} cannot be read: permission denied; "
-        "start the node as the user who owns its directory.\n"
+        f"Cannot read {tmp_path / 'node.json'}: permission denied; start the node as the owner of its directory.\n"
     )
 
 
@@ -197,7 +196,7 @@ def test_a_port_for_figures_that_is_taken_is_told_with_its_option(tmp_path, capf
 def test_a_node_that_runs_already_is_named_before_its_own_port_is(tmp_path) -> None:
     check_stopped(tmp_path / "0001", NodeId("0001"))
     held = Lock(tmp_path, NodeId("0001"))
-    with pytest.raises(ClusterError, match=r"is in use by process \d+, replica 0001: the node runs already\.$"):
+    with pytest.raises(ClusterError, match=r"is in use by process \d+, replica 0001: the node is already running\.$"):
         check_stopped(tmp_path, NodeId("0001"))
     held.release()
     check_stopped(tmp_path, NodeId("0001"))

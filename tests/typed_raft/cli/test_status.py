@@ -51,27 +51,27 @@ def said(monkeypatch, capsys):
 
 
 def test_a_leader_that_was_killed_is_not_named(said) -> None:
-    assert said()[1][0] == "cluster c1c1c1c1: 0003 leads, and it serves"
+    assert said()[1][0] == "cluster c1c1c1c1: leader 0003, available"
     code, lines = said(killed="0003")
-    assert (code, lines[0]) == (0, "cluster c1c1c1c1: 0001 leads, and it serves")
-    assert lines[-1].split() == ["0003", NODES["0003"], "away"]
+    assert (code, lines[0]) == (0, "cluster c1c1c1c1: leader 0001, available")
+    assert lines[-1].split() == ["0003", NODES["0003"], "unreachable"]
 
 
 def test_where_nobody_can_lead_the_reason_is_told(said) -> None:
-    how = {"killed": "0003", "serves": False, "more": "missing:nothing is heard of 0003\r\n"}
-    assert said(**how)[1][0] == "cluster c1c1c1c1: nobody leads, and it does not serve: nothing is heard of 0003"
+    how = {"killed": "0003", "serves": False, "more": "missing:cannot reach 0003\r\n"}
+    assert said(**how)[1][0] == "cluster c1c1c1c1: no leader, unavailable: cannot reach 0003"
     how["more"] = ""
-    assert said(**how) == (1, ["cluster c1c1c1c1: nobody leads, and it does not serve", *said(**how)[1][1:]])
+    assert said(**how) == (1, ["cluster c1c1c1c1: no leader, unavailable", *said(**how)[1][1:]])
 
 
 def test_a_user_who_may_not_know_is_told_so(said) -> None:
     code, (sentence,) = said(refuses=True)
-    assert (code, sentence[:38]) == (2, "This node does not say who it is: NOPE")
+    assert (code, sentence[:30]) == (2, "The node rejected INFO: NOPERM")
 
 
 def test_clocks_that_differ_are_told_of(said) -> None:
     _, lines = said(more="clocks_ahead_ms:0002=3100,0003=-1500\r\n")
     assert lines[-2:] == [
-        "The clock of node 0002 is 3.1 s ahead of that of the node that was asked.",
-        "The clock of node 0003 is 1.5 s behind that of the node that was asked.",
+        "The clock of node 0002 is 3.1 s ahead of that of the queried node.",
+        "The clock of node 0003 is 1.5 s behind that of the queried node.",
     ]

@@ -88,7 +88,7 @@ def test_that_no_node_is_left_is_said_once(monkeypatch: pytest.MonkeyPatch) -> N
     monkeypatch.setattr(watching, "NodeClient", gone := Gone())
     with pytest.raises(KeyboardInterrupt):
         next(changes)
-    assert (said, gone.left) == (["no node can be asked: gone"], 0)
+    assert (said, gone.left) == (["no node is available: gone"], 0)
 
 
 class Gone:
@@ -105,7 +105,7 @@ def test_a_database_that_is_not_there_is_refused(monkeypatch: pytest.MonkeyPatch
     """Instead of showing what happens in another one."""
     monkeypatch.setattr(watching, "NodeClient", lambda *_: Node(1, 5))
     assert Watcher(PLACES[0], Access(), db=15).since == 5
-    with pytest.raises(ClusterError, match=r"^Database 77 cannot be watched: ERR DB index is out of range"):
+    with pytest.raises(ClusterError, match=r"^Cannot watch database 77: ERR DB index is out of range"):
         Watcher(PLACES[0], Access(), db=77)
 
 
