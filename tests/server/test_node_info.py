@@ -19,7 +19,7 @@ def test_info_tells_of_keys_in_each_database_and_of_other_nodes() -> None:
     facts = NodeInfo(identity, address, None)
     store = SimpleNamespace(records=records, leads=(1, me), last_applied=1)
     counts = ClientStats({}, PendingRequests(), StaleReads()).counts()
-    facts.serving = SimpleNamespace(store=store, gateway=SimpleNamespace(tally=SimpleNamespace(counts=lambda: counts)))
+    facts.serving = SimpleNamespace(store=store, gateway=SimpleNamespace(stats=SimpleNamespace(counts=lambda: counts)))
     facts.monitor = SimpleNamespace(info=dict)
     facts.administration = SimpleNamespace(missing=lambda: "too few")
     facts.network = SimpleNamespace(clocks=SimpleNamespace(ahead_ms={me: -2000, "0009": 5000}))

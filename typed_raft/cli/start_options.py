@@ -323,7 +323,7 @@ def _secured(
 
     folder = parsed.directory / CREDENTIALS_DIR
     if parsed.tls:
-        raise ClusterError(f"Cannot use --tls: this node uses its cluster's own certificates in {folder}.")
+        raise ClusterError(f"This node uses its cluster's own certificates in {folder}; do not use --tls.")
     if before is not None and not folder.is_dir():
         raise ClusterError(
             f"{parsed.directory} belongs to a cluster that was created without --secure. To enable it, take a backup "

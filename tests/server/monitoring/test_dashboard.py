@@ -52,7 +52,7 @@ def test_the_page_follows_a_killed_leader_and_shows_nothing_that_was_stored(node
         f"[...document.querySelectorAll('#members tr')].find(row => row.innerText.includes('{leader.name}')).innerText"
     )
     leader.kill()
-    assert until(chrome, f"{role}.includes('away')") <= REFRESHES_MAX
+    assert until(chrome, f"{role}.includes('unreachable')") <= REFRESHES_MAX
     new = nodes.leader()
     found = f"document.querySelector('td.leader')?.parentNode.innerText.includes('{new.name}')"
     assert until(chrome, found) <= REFRESHES_MAX

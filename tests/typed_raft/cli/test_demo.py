@@ -27,7 +27,7 @@ def free_port() -> int:
 def test_the_leader_is_killed_and_nothing_is_lost(capfd) -> None:
     assert demo.main(["--once"]) == 0
     said = capfd.readouterr().out
-    assert "is killed" in said
+    assert "Killed the leader" in said
     assert "; it has caught up" in said
     acknowledged, value = re.search(r"(\d+) increments were acknowledged.*; the counter is (\d+)", said).groups()
     assert 0 < int(acknowledged) <= int(value)

@@ -32,7 +32,7 @@ def test_another_node_leads_when_it_is_told_to_and_clients_hear_no_error(nodes, 
     first, second, third = nodes.all
     with CheckedClients([first, third], each=2, seed=1) as clients:
         clients.wait_for_replies(50)
-        assert said(capfd, members.transfer, second.name, "0003")[1].endswith("Node 0003 leads.\n")
+        assert said(capfd, members.transfer, second.name, "0003")[1].endswith("Node 0003 is the leader.\n")
         clients.wait_for_replies(50)
     assert (clients.errors, list(clients.violations())) == ({}, [])
     assert "leader 0003\nnode " in said(capfd, members.members, first.name)[1]

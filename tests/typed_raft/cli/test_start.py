@@ -92,7 +92,7 @@ def test_a_cluster_that_was_begun_without_certificates_of_its_own_stays_so(tmp_p
     ("way", "sentence"),
     [
         ([], "data belongs to no cluster yet; use an invitation to join one, or --secure to create one."),
-        (["--tls", "x"], "leave --tls out."),
+        (["--tls", "x"], "do not use --tls."),
     ],
 )
 def test_keys_that_belong_to_no_cluster_found_none_by_themselves(way, sentence, tmp_path, capfd) -> None:
@@ -110,7 +110,7 @@ def test_whoever_has_lost_a_log_hears_how_its_cluster_takes_another_node_in(way,
     if way == "--invitation":
         credentials(papers.directory / CREDENTIALS_DIR)
     assert main([str(papers.directory)]) == 2
-    assert capfd.readouterr().err.endswith(f"start it with {way} and --replace 0001.\n")
+    assert capfd.readouterr().err.endswith(f"start the node with {way} and --replace 0001.\n")
 
 
 @pytest.mark.parametrize("time", ["5s", "826d", "1y", "-1d", "soon"])
