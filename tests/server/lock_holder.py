@@ -22,7 +22,7 @@ TOO_LONG = 0.1
 def recipe(port: int) -> dict:
     """What the page defines, without its example."""
     page = (ROOT / "docs" / "clients.md").read_text("utf-8")
-    (code,) = (each for each in re.findall(r"```python\n(.*?)```", page, re.DOTALL) if "number_of" in each)
+    (code,) = (each for each in re.findall(r"```python\n(.*?)```", page, re.DOTALL) if "next_token" in each)
     names = {"store": redis.Redis(port=port, decode_responses=True, retry=None, socket_timeout=6)}
     exec(code.partition("\nwith store.lock")[0], names)
     return names
@@ -46,7 +46,7 @@ def main(port: int, path: str, seed: str, how: str) -> None:
         lock = names["store"].lock("file", timeout=LASTS_S, sleep=0.002)
         try:
             with lock:
-                number = names["holder"](lock)
+                number = names["fencing_token"](lock)
                 rounds = int(guarded(path, number) or 0)
                 if random.random() < TOO_LONG:
                     time.sleep(LASTS_S * random.uniform(0.5, 2))

@@ -17,11 +17,11 @@ from messages.entry import Entry
 from messages.gateway import CommitIndexNeeded, Followed
 from messages.state_machine import Apply
 from messages.store import Follow, Identified
+from tests.documents import DOCS
 from tests.kvstore.alone import call, store_of
 from tests.kvstore.store.test_change_buffer import read
-from tools import command_reference
 
-(SNIPPET,) = re.findall(r"def mirror.*?(?=\n\n\n)", command_reference.text(), re.DOTALL)
+(SNIPPET,) = re.findall(r"def mirror.*?(?=\n\n\n)", (DOCS / "clients.md").read_text("utf-8"), re.DOTALL)
 PREFIX = "in:"
 COLLIDING = ["in:plumless", "in:buckeroo"]
 """Keys with the same CRC-32, and so with the same place in the scan order."""
