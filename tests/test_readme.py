@@ -55,9 +55,9 @@ def test_every_place_that_a_page_links_to_is_there(page: str) -> None:
 
 @pytest.mark.parametrize("page", ALL)
 def test_no_line_of_a_page_is_longer_than_one_of_the_source(page: str) -> None:
-    """What a program prints is as long as it is."""
+    """Code blocks and table rows cannot be wrapped."""
     text = re.sub(r"^```.*?^```$", "", (ROOT / page).read_text(encoding="utf-8"), flags=re.MULTILINE | re.DOTALL)
-    assert [line for line in text.splitlines() if len(line) > 120] == []
+    assert [line for line in text.splitlines() if len(line) > 120 and not line.startswith("|")] == []
 
 
 def anchors(text: str) -> set[str]:

@@ -28,7 +28,7 @@ from simulator.virtual.redis.transcript import Transcript
 from simulator.virtual.world.node import Node
 from simulator.virtual.world.world import World
 
-IN_TIME: Final = "a client whose node runs hears something within 4 s, whatever has happened (docs/cluster.md)"
+IN_TIME: Final = "a client whose node runs hears something within 4 s, whatever has happened (docs/clients.md)"
 
 _SUBSCRIBERS: Final = 2
 _CLIENTS_FACTOR_MAX: Final = 5

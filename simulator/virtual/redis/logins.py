@@ -13,7 +13,7 @@ from simulator.virtual.redis.client import GIVES_UP_S, ClientEnvironment
 from simulator.virtual.redis.connections import Connection
 from simulator.virtual.world.world import World
 
-CURRENT_USERS: Final = "a login gives access with the current password, and not with a retired one (docs/operations.md)"
+CURRENT_USERS: Final = "a login gives access with the current password, and not with a retired one (docs/cluster.md)"
 
 _REPLACE_EVERY_S: Final = 0.5
 

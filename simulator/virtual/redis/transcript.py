@@ -16,7 +16,7 @@ from simulator.virtual.redis.random_commands import Command
 from simulator.virtual.redis.random_ordered import waits_s
 
 IN_ORDER: Final = "a connection is answered in the order of its requests, once each, and as the protocol has it"
-EXPLAINED: Final = "a request that can be done is answered no error but that nobody leads, or knows (docs/clients.md)"
+EXPLAINED: Final = "a request that can be done is answered no error but that nobody leads, or knows (docs/errors.md)"
 
 STAYS_KNOWN: Final = "a script that was run, or loaded, stays known, whoever leads (docs/clients.md)"
 
