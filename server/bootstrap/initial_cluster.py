@@ -209,9 +209,7 @@ class InitialClusterBootstrap:
             self._log(LogMessage(level, "bootstrap.waiting", text))
 
     def _joined(self, other: Address, founded: ClusterInfo) -> Identity:
-        """Adopt the identity from a cluster that is already formed; raises ClusterError if this node is not a
-        member.
-        """
+        """Adopt the identity from an already formed cluster; raises ClusterError if this node is not a member."""
         if wrong := protocol_mismatch(founded.protocol, str(other), self._me.address):
             raise ClusterError(f"{wrong}.")
         identity = identity_of(founded.cluster, self._me.disk, founded.members, founded.configuration)

@@ -100,9 +100,7 @@ class _JoinLoop:
             time.sleep(random.uniform(*RETRY_DELAY_S))
 
     def _ask(self, address: Address) -> HelloReply | None:
-        """Send the join request to one node; returns None after a temporary failure, and raises ClusterError if
-        refused.
-        """
+        """Send the join request to one node; returns None on a temporary failure, raises ClusterError if refused."""
         try:
             stream, reply = dial(address, self._joiner, self._tls)
         except RefusedError as error:

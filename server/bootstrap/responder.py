@@ -61,9 +61,7 @@ class BootstrapResponder:
         return self._link_request
 
     def reply(self, hello: Hello, owner: str | None = None) -> HelloReply:
-        """Reply to a bootstrap request, and refuse all others. A link request may come from a node that
-        finished first.
-        """
+        """Reply to a bootstrap request, and refuse all others. A link request may come from a faster node."""
         del owner
         if isinstance(hello, BootstrapRequest):
             return self._me

@@ -71,9 +71,7 @@ class Acceptor:
             self._poller.modify(self._listener.fileno(), READ)
 
     def _pause(self, error: OSError) -> None:
-        """Stop polling the listening socket. The usual cause is too many open files, so an immediate retry
-        would fail.
-        """
+        """Stop polling the listening socket. The usual cause is too many open files, so a retry now would fail."""
         self._is_paused = True
         self._poller.modify(self._listener.fileno(), 0)
         self._audit.warning("door.shut", error=error.strerror)

@@ -24,6 +24,20 @@ UNIDENTIFIED_MAX: Final = 64
 RESERVED_FILES: Final = UNIDENTIFIED_MAX + 128
 """File descriptors that clients cannot use up: they are reserved for the node's own files and for peer connections."""
 
+RECEIVE_BYTES: Final = 64 * 1024
+CLIENTS_PER_POLL: Final = 512
+"""Maximum number of clients served in one poll, before peer connections get their turn again."""
+
+LINGER_S: Final = 5.0
+"""Maximum time in seconds that a closing connection stays open for an inactive client to read its last replies."""
+
+NON_CLIENT_FIRST_BYTES: Final = (MAGIC[0], TLS_FIRST_BYTE)
+"""First bytes that no Redis client sends: those of a peer's hello and of a TLS handshake."""
+
+TOO_MANY_CLIENTS: Final = b"-ERR max number of clients reached\r\n"
+
+Event: TypeAlias = Connected | Received | Disconnected
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClientLimits:
@@ -49,21 +63,6 @@ class ClientLimits:
         if files_max == resource.RLIM_INFINITY:
             return self.clients_max
         return max(1, min(self.clients_max, files_max - RESERVED_FILES))
-
-
-RECEIVE_BYTES: Final = 64 * 1024
-CLIENTS_PER_POLL: Final = 512
-"""Maximum number of clients served in one poll, before peer connections get their turn again."""
-
-LINGER_S: Final = 5.0
-"""Maximum time in seconds that a closing connection stays open for an inactive client to read its last replies."""
-
-NON_CLIENT_FIRST_BYTES: Final = (MAGIC[0], TLS_FIRST_BYTE)
-"""First bytes that no Redis client sends: those of a peer's hello and of a TLS handshake."""
-
-TOO_MANY_CLIENTS: Final = b"-ERR max number of clients reached\r\n"
-
-Event: TypeAlias = Connected | Received | Disconnected
 
 
 class ClientConnection:
@@ -225,9 +224,7 @@ class ClientConnections:
             self.events.append(Disconnected(connection=client.number, half_closed=True))
 
     def _count_input(self, client: ClientConnection, size: int) -> None:
-        """Count received bytes against the total input limit; above it, drop the client with the most
-        unanswered input.
-        """
+        """Count received bytes against the total input limit; above it, drop the client with the most input."""
         client.unanswered += size
         self._unanswered_bytes += size
         if self._unanswered_bytes > self._limits.unanswered_total_bytes_max:
@@ -240,9 +237,7 @@ class ClientConnections:
             self.events.append(Received(connection=client.number, data=b""))
 
     def _identify(self, client: ClientConnection, data: bytes, at: Instant) -> None:
-        """Decide from a connection's first bytes whether it is a client or another node, and register or hand
-        it over.
-        """
+        """Register a client, or hand over another node's connection, depending on the first bytes received."""
         fd = client.stream.fileno()
         del self._unidentified[fd]
         if data[0] in NON_CLIENT_FIRST_BYTES:

@@ -218,18 +218,14 @@ def protocol_mismatch(protocol: tuple[int, int], other: str, me: str) -> str | N
 
 
 class HelloReader:
-    """Incremental parser for a connection's hello. The sender must send nothing more until it has received the
-    reply.
-    """
+    """Incremental parser for a connection's hello. The sender must send nothing more before the reply."""
 
     def __init__(self) -> None:
         self._begin = b""
         self._frames: Final = FrameReader(HELLO_BYTES_MAX)
 
     def receive(self, data: bytes) -> bytes | None:
-        """Return the hello's payload once it is complete, or else None; raises ClusterError if the bytes are no
-        hello.
-        """
+        """Return the hello's payload once complete, or else None; raises ClusterError if the bytes are no hello."""
         if len(self._begin) < len(MAGIC):
             lacking = len(MAGIC) - len(self._begin)
             self._begin += data[:lacking]

@@ -34,9 +34,7 @@ class FrameError(Exception):
 
 
 class FrameReader:
-    """Splits a byte stream into length-prefixed frames. Memory is used only for bytes received, not for
-    announced ones.
-    """
+    """Splits a byte stream into length-prefixed frames. Only received bytes use memory, not announced ones."""
 
     def __init__(self, bytes_max: int) -> None:
         self._bytes_max: Final = bytes_max

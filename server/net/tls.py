@@ -81,9 +81,7 @@ class Tls:
         self._newest = _contexts(self._directory)
 
     def _use_newest(self, stream: ssl.SSLObject, _name: str | None, _context: ssl.SSLContext) -> None:
-        """Switch an inbound handshake to the latest certificate. OpenSSL calls this SNI callback even without a
-        name.
-        """
+        """Switch an inbound handshake to the latest certificate. OpenSSL calls this even without an SNI name."""
         stream.context = self._newest[1]
 
     def dial(self, stream: socket.socket) -> ssl.SSLSocket:

@@ -1,6 +1,4 @@
-"""Server-side TLS handshakes for accepted connections, on their own thread so that they cannot delay the core
-thread.
-"""
+"""Server-side TLS handshakes for accepted connections, on their own thread to avoid delaying the core thread."""
 
 import contextlib
 import queue
@@ -143,9 +141,7 @@ class TlsHandshaker:
         return self._context.wrap_socket(stream, server_side=True, do_handshake_on_connect=False)
 
     def _refuse(self, fd: int, begin: bytes) -> None:
-        """Reply to a plaintext connection with a plaintext error. Its input is read first, or a reset would lose the
-        reply.
-        """
+        """Send a plaintext error to a non-TLS connection. Input is read first, or a reset would lose the reply."""
         stream = self._open[fd].stream
         stream.recv(SLICE_BYTES)
         is_node = begin[0] == MAGIC[0]

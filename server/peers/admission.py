@@ -64,9 +64,7 @@ class MembershipVerifier:
         return node is not None and not identity.has_removed(node)
 
     def membership_of(self, disk: str) -> Membership:
-        """Classify a disk id without blocking. An unknown one starts a background query, whose result later
-        calls see.
-        """
+        """Classify a disk id without blocking. An unknown one starts a background query, for later calls."""
         if self.trusts(disk):
             return "member"
         if self._querying.acquire(blocking=False):
@@ -189,9 +187,7 @@ class Admission:
         return outdated(other.address, other.knows, version_of(self._registry.identity.last_configuration))
 
     def objection(self, other: PeerInfo, owner: str | None = None) -> str | None:
-        """Return the reason to reject the peer `other`, or None. `owner` is the disk id derived from its
-        certificate.
-        """
+        """Return the reason to reject the peer `other`, or None. `owner` is the disk id from its certificate."""
         me, identity = self.me, self._registry.identity
         if wrong := protocol_mismatch(other.protocol, other.address, me.address):
             return wrong

@@ -16,9 +16,7 @@ from util.log_message import LogMessage
 
 SKEW_WARNING_MS: Final = 1000
 SAMPLES: Final = 30
-"""Number of clock reports per skew estimate. The largest offset counts, since delay makes a peer's clock seem
-behind.
-"""
+"""Clock reports per skew estimate. The largest offset counts, since delay makes a peer's clock seem behind."""
 
 
 def wall_ms() -> int:
@@ -96,9 +94,7 @@ class ClockSkewDetector:
         self._log: Final = log
         self._samples: Final[dict[NodeId, list[int]]] = {}
         self.ahead_ms: Final[dict[NodeId, int]] = {}
-        """Milliseconds by which each peer's clock is ahead (negative: behind), for peers with a skew above one
-        second.
-        """
+        """Milliseconds by which each peer's clock is ahead (negative: behind), if by more than one second."""
 
     def sample(self, node: NodeId, theirs_ms: int, ours_ms: int) -> None:
         """Record the wall clock `theirs_ms` that `node` reported, received at local time `ours_ms`; 0 is ignored."""

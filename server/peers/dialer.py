@@ -53,9 +53,7 @@ def _set_ack_timeout(seconds: float, stream: socket.socket) -> None:
 
 
 class RefusedError(ClusterError):
-    """The remote node has replied with a `Refusal`. With `is_final`, this node was removed, and all members
-    refuse it.
-    """
+    """The remote node sent a `Refusal`. With `is_final`, this node was removed, and all members refuse it."""
 
     def __init__(self, message: str, *, is_final: bool = False) -> None:
         super().__init__(message)
@@ -182,9 +180,7 @@ class Dialer:
         return None if self._tls is None else self._tls.owner(stream)
 
     def _objection(self, node: NodeId, address: Address, reply: HelloReply, owner: str | None) -> str | None:
-        """Return an error text unless `reply` is a valid welcome from `node`. Any valid member's address is
-        recorded.
-        """
+        """Return an error text unless `reply` is a valid welcome from `node`. Any member's address is recorded."""
         if not isinstance(reply, Welcome):
             return "unexpected handshake reply"
         if objection := self._admission.objection(reply.sender, owner):

@@ -71,9 +71,7 @@ class Identity:
         return self if raised is known else replace(self, configuration=raised)
 
     def has_removed(self, node: NodeId) -> bool:
-        """Return True if `node` is a former member. An id newer than the known configuration does not count as
-        removed.
-        """
+        """Return True if `node` is a former member. An id newer than the known configuration is not one."""
         known = self.last_configuration
         return node not in self.members and int(node, 16) < known.next
 

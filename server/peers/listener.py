@@ -25,8 +25,7 @@ _READY_MAX: Final = 32
 
 
 class Listener:
-    """Polls the listening socket, peers and clients, and collects their input in `inbound.payloads` and
-    `clients.events`.
+    """Polls the listening socket, peers and clients; input is collected in `inbound.payloads` and `clients.events`.
 
     Only `wake` may be called from other threads.
     """

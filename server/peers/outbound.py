@@ -26,6 +26,13 @@ OUTAGE_LOG_DELAY_S: Final = 2.0
 
 REASONS_MAX: Final = 8
 
+RECONNECT_DELAY_S: Final = (0.1, 0.5)
+"""Range of the random delay in seconds between connection attempts; the jitter keeps nodes from dialing in step."""
+
+KEEPALIVE: Final = frame(b"")
+KEEPALIVE_INTERVAL_S: Final = 1.0
+"""Interval in seconds at which an idle connection sends an empty frame, to show that this node is alive."""
+
 
 class LinkStateLogger:
     """Logs the state changes of one outbound connection, rather than every failed attempt.
@@ -77,14 +84,6 @@ class LinkStateLogger:
             self._log(LogMessage("warning", "peer.unreachable", text, peer=self._node, reason=reason))
 
 
-RECONNECT_DELAY_S: Final = (0.1, 0.5)
-"""Range of the random delay in seconds between connection attempts; the jitter keeps nodes from dialing in step."""
-
-KEEPALIVE: Final = frame(b"")
-KEEPALIVE_INTERVAL_S: Final = 1.0
-"""Interval in seconds at which an idle connection sends an empty frame, to show that this node is alive."""
-
-
 class OutboundLink:
     """A send-only connection to one peer, with a thread that reconnects indefinitely.
 
@@ -116,9 +115,7 @@ class OutboundLink:
         self._stream: socket.socket | None = None
         self._outbox = Outbox()
         self._unencoded: Final[deque[tuple[int, Callable[[], bytes]]]] = deque()
-        """Frames queued after the outbox and not encoded yet: the approximate size and the encoding function of
-        each.
-        """
+        """Frames queued after the outbox and not encoded yet: each one's approximate size and encoding function."""
         self._connected_at = 0.0
         self._ended_at: float | None = None
         """Monotonic time at which the previous connection was lost; None until one has been."""
@@ -185,8 +182,7 @@ class OutboundLink:
                     self._waker.wake()
 
     def send_large(self, size: int, write: Callable[[], bytes]) -> None:
-        """Queue a frame of about `size` bytes, which `write` encodes on this link's thread so that the caller is not
-        delayed.
+        """Queue a frame of about `size` bytes, which `write` encodes on this link's thread, not the caller's.
 
         `write` returns empty bytes if there is nothing to send. The frame is dropped under the same conditions as in
         `send`.

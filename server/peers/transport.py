@@ -290,9 +290,7 @@ class Network:
         return False
 
     def _lane(self, payload: bytes, *, is_snapshot: bool = False) -> Mapping[NodeId, OutboundLink]:
-        """Return the links to use for `payload`: bulk for large messages and snapshots, so that they delay no
-        others.
-        """
+        """Return the links to use for `payload`: bulk for large messages and snapshots, which must delay no others."""
         return self._links["urgent" if len(payload) <= URGENT_BYTES_MAX and not is_snapshot else "bulk"]
 
     def _send(self, links: Mapping[NodeId, OutboundLink], node: NodeId, payload: bytes) -> None:
@@ -315,9 +313,7 @@ class Network:
         return self._listener.poll(0)
 
     def wait(self) -> bool:
-        """Block until input arrives, `wake` is called, or timeouts are due; returns True if there is input to
-        deliver.
-        """
+        """Block until input arrives, `wake` is called, or timeouts are due; returns True if there is input."""
         return self._listener.poll(SWEEP_S)
 
     def deliver(self) -> None:

@@ -111,9 +111,7 @@ def new_authority(key: bytes) -> bytes:
 
 
 def fingerprint(authority: bytes) -> str:
-    """Return a certificate's fingerprint, like `openssl x509 -fingerprint -sha256` without colons; raises
-    ClusterError.
-    """
+    """Return the fingerprint, like `openssl x509 -fingerprint -sha256` without colons; raises ClusterError."""
     return _certificate(authority).fingerprint(hashes.SHA256()).hex()
 
 
@@ -189,9 +187,7 @@ def _host(host: str) -> x509.GeneralName:
 
 
 def key_usage(*, signs: bool) -> x509.KeyUsage:
-    """Return the key usage extension: signing certificates for a CA (`signs`), or else signing handshakes for a
-    node.
-    """
+    """Return the key usage extension: signing certificates for a CA (`signs`), or else handshakes for a node."""
     return x509.KeyUsage(
         digital_signature=not signs,
         content_commitment=False,

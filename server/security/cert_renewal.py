@@ -14,8 +14,7 @@ CHECK_INTERVAL_S: Final = 60.0
 
 
 class CertificateReloader:
-    """Periodically reloads the TLS files in `folder` if they have changed, after calling `renew` to reissue them if
-    due.
+    """Periodically reloads changed TLS files in `folder`, after calling `renew` to reissue them if due.
 
     Open connections are unaffected. Invalid files are logged once, and the previous certificate stays in use.
     """

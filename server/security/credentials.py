@@ -95,9 +95,7 @@ class Credentials:
         return read_password(self.folder / PASSWORD_FILE)
 
     def create_secrets(self, password: bytes | None) -> None:
-        """Create the CA and the password of a new cluster, unless they exist. Without `password`, generate a random
-        one.
-        """
+        """Create the CA and the password of a new cluster, unless they exist. The default password is random."""
         if not self.has_secrets:
             key = new_key()
             password = password or secrets.token_hex(32).encode()

@@ -41,9 +41,7 @@ class JoinByInvitation:
         return (self.invitation.address,)
 
     def enter(self, joining_node: JoiningNode) -> Identity:
-        """Block until the node is a member and has stored the cluster's secrets; raises ClusterError if it is
-        refused.
-        """
+        """Block until the node is a member and has stored the cluster's secrets; raises ClusterError if refused."""
         logged = ""
         while not isinstance(reply := self._try_join(joining_node.address), InviteAccepted):
             if reply != logged:

@@ -65,9 +65,7 @@ class InviteServer:
         stream.sendall(encode_hello(self._reply(newcomer)))
 
     def leave(self) -> None:
-        """Discard the cluster's secrets, so that this directory cannot be misused. Errors are ignored: the node
-        exits.
-        """
+        """Discard the cluster's secrets, so that they cannot be misused. Errors are ignored: the node exits anyway."""
         with contextlib.suppress(ClusterError):
             self._credentials.discard_secrets()
 
@@ -115,9 +113,7 @@ class InviteServer:
             )
 
     def _join_via_leader(self, joiner: JoinRequest) -> HelloReply:
-        """Submit the join request, forwarding it if another node leads. The leader trusts it because a member
-        sends it.
-        """
+        """Submit the join request, forwarding it if another node leads. The leader trusts only members."""
         try:
             reply = self._join(joiner)
         except TimeoutError as error:

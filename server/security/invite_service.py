@@ -25,6 +25,13 @@ class InviteService(Protocol):
         """Discard the cluster's secrets, because this node has been removed from the cluster."""
 
 
+JoinHandler: TypeAlias = Callable[[JoinRequest], HelloReply]
+"""Callback that submits a join request through this node (`MembershipAdmin.join`). May block or raise TimeoutError."""
+
+InviteServiceFactory: TypeAlias = Callable[[JoinHandler, Callable[[], Identity]], InviteService]
+"""A function that builds the `InviteService` from a running node's join handler and a getter of its identity."""
+
+
 class NoInviteService:
     """The `InviteService` of a cluster with an external CA or without TLS: it refuses every request."""
 
@@ -39,15 +46,6 @@ class NoInviteService:
 
     def leave(self) -> None:
         """Do nothing, since this node has no cluster secrets."""
-
-
-JoinHandler: TypeAlias = Callable[[JoinRequest], HelloReply]
-"""A function that submits a join request through this node (`MembershipAdmin.join`). May block or raise
-TimeoutError.
-"""
-
-InviteServiceFactory: TypeAlias = Callable[[JoinHandler, Callable[[], Identity]], InviteService]
-"""A function that builds the `InviteService` from a running node's join handler and a getter of its identity."""
 
 
 def invite_handler(

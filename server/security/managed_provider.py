@@ -38,9 +38,7 @@ class ManagedProvider:
         return self._credentials.disk
 
     def begin(self) -> None:
-        """Create the node's key, and the CA if this is the first node. An invited node receives the CA when it
-        joins.
-        """
+        """Create the node's key, and the CA if this is the first node. An invited node gets the CA on joining."""
         self._credentials.ensure_key()
         if self._founds:
             self._credentials.create_secrets(self.password)

@@ -35,16 +35,16 @@ def test_an_amount_of_memory_is_a_whole_number_above_none(amount, tmp_path, caps
 @pytest.mark.parametrize(
     ("arguments", "sentence"),
     [
-        (["--address", "nowhere"], "'nowhere' is no address"),
+        (["--address", "nowhere"], "'nowhere' is not a valid address"),
         (["--cluster", "a:1,b:2"], "--address is required when --cluster lists several nodes"),
         (["--cluster", "a:1,b:2,a:1"], "a:1 is listed 2 times; each node needs its own address."),
-        (["--address", "10.0.0.1:7001"], "all would be said in clear there"),
+        (["--address", "10.0.0.1:7001"], "traffic would be unencrypted"),
         (
             ["--listen", "0.0.0.0:7001"],
-            "0.0.0.0:7001 can be reached from other machines, and all",
+            "0.0.0.0:7001 is reachable from other machines, and traffic",
         ),
-        (["--tls", "no such directory"], "cannot be read: no such file or directory"),
-        (["--password-file", "no such file"], "no such file cannot be read"),
+        (["--tls", "no such directory"], "Cannot read no such directory/authority.pem: no such file or directory"),
+        (["--password-file", "no such file"], "Cannot read no such file:"),
         (["--secure", "--tls", "files"], "one-node cluster with its own certificates, and cannot be combined with"),
         (["--secure", "--join", "a:1"], "one-node cluster with its own certificates, and cannot be combined with"),
         (["--secure", "--cluster", "a:1,b:2"], "Add nodes with 'typed-raft invite'."),
