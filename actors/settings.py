@@ -164,7 +164,7 @@ def settings_from(environment: Mapping[str, str]) -> Settings:
     """Build the settings from `environment`, with profile defaults for unset variables. Raises SettingsError."""
     unknown = sorted(name for name in environment if name.startswith(PREFIX) and name not in known_variables())
     if unknown:
-        raise SettingsError(f"{unknown[0]!a} is no setting; 'typed-raft node --help' lists them.")
+        raise SettingsError(f"{unknown[0]!a} is not a known setting; see 'typed-raft node --help'.")
     given = {
         name: _number(name, environment[variable(name)]) for name in _RANGES if environment.get(variable(name), "")
     }
@@ -176,7 +176,7 @@ def settings_from(environment: Mapping[str, str]) -> Settings:
 def _profile(name: str) -> Settings:
     settings = PROFILES.get(name or "simulator")
     if settings is None:
-        raise SettingsError(f"{PROFILE} must be {' or '.join(PROFILES)}, and is {name[:40]!r}.")
+        raise SettingsError(f"{PROFILE} must be {' or '.join(PROFILES)}, not {name[:40]!r}.")
     return settings
 
 
@@ -196,7 +196,7 @@ def seed_from(environment: Mapping[str, str], *, otherwise: str) -> str:
 def described() -> str:
     """Return the help table of settings: each variable with its value in each profile and its range."""
     names = "".join(f"{name:>12}" for name in PROFILES)
-    head = f"  {PROFILE:<32}{names}   (which of them to begin with; {next(iter(PROFILES))} by default)"
+    head = f"  {PROFILE:<32}{names}   (the profile of defaults; {next(iter(PROFILES))} by default)"
     return "\n".join((head, *(_line(name) for name in _RANGES)))
 
 
@@ -209,7 +209,7 @@ def _line(name: str) -> str:
 def _number(name: str, text: str) -> int:
     least, most = _RANGES[name]
     if not (text.isascii() and text.isdigit() and len(text) <= len(str(most)) and least <= int(text) <= most):
-        raise SettingsError(f"{variable(name)} must be a whole number from {least} to {most}, and is {text[:40]!r}.")
+        raise SettingsError(f"{variable(name)} must be a whole number from {least} to {most}, not {text[:40]!r}.")
     return int(text)
 
 
@@ -217,12 +217,12 @@ def _check_together(settings: Settings) -> None:
     if settings.election_timeout_max_ms <= settings.election_timeout_min_ms:
         raise SettingsError(
             f"RAFT_ELECTION_TIMEOUT_MAX_MS ({settings.election_timeout_max_ms}) must be above "
-            f"RAFT_ELECTION_TIMEOUT_MIN_MS ({settings.election_timeout_min_ms}): the spread is what ends split votes."
+            f"RAFT_ELECTION_TIMEOUT_MIN_MS ({settings.election_timeout_min_ms}): the spread prevents split votes."
         )
     if settings.heartbeat_ms * 3 > settings.election_timeout_min_ms:
         raise SettingsError(
             f"RAFT_HEARTBEAT_MS ({settings.heartbeat_ms}) must be at most a third of RAFT_ELECTION_TIMEOUT_MIN_MS "
-            f"({settings.election_timeout_min_ms}): two heartbeats may be lost without an election."
+            f"({settings.election_timeout_min_ms}): two lost heartbeats must not cause an election."
         )
 
 

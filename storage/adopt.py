@@ -23,7 +23,7 @@ def adopt(place: Path, to: Path, me: NodeId, members: tuple[NodeId, ...]) -> Non
         with closing(connect_for_writing(place / DATABASE)) as connection:
             found = identity_of(connection)
             if found is None:
-                raise DamageError.of(place, "it does not say whose it is")
+                raise DamageError.of(place, "its identity row is missing or corrupt")
             row = replace(found, replica=me, members=members).row()
             connection.execute("UPDATE identity SET replica = ?, members = ?, disk = ?, checksum = ?", row)
     except sqlite3.Error as error:

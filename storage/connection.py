@@ -45,7 +45,7 @@ def check_library() -> None:
     if sqlite3.sqlite_version_info < SQLITE_MIN:
         least = ".".join(map(str, SQLITE_MIN))
         raise StorageError(
-            f"The SQLite library of {sys.executable} is of version {sqlite3.sqlite_version}, and durable storage needs "
+            f"The SQLite library of {sys.executable} is version {sqlite3.sqlite_version}, but durable storage needs "
             f"{least} or newer: use a Python that has it, or a newer system."
         )
 
@@ -110,7 +110,7 @@ def connect_to_copy(directory: Path) -> sqlite3.Connection:
     with tempfile.TemporaryDirectory() as temporary:
         there = Path(temporary)
         if not any(_is_copied(directory, there) for _ in range(_ATTEMPTS_MAX)):
-            raise sqlite3.OperationalError("it is written faster than it can be copied")
+            raise sqlite3.OperationalError("the database changes faster than it can be copied")
         memory = sqlite3.connect(":memory:", isolation_level=None, check_same_thread=False)
         with closing(sqlite3.connect(there / DATABASE)) as copy:
             copy.backup(memory)

@@ -71,7 +71,7 @@ def owner_mismatch(found: Identity, name: str) -> str | None:
         return None
     return (
         f"is the directory of replica {found.replica}, not of {name}; "
-        "give each replica the directory that bears its own name"
+        "each replica's directory must be named after its id"
     )
 
 
@@ -112,9 +112,7 @@ def faults_of_end(state: State | None, at_least: int | None) -> Iterator[str]:
     The caller must read the watermark before the state, because a running process may commit in between.
     """
     if at_least is None:
-        yield (
-            f"{ACKNOWLEDGED} is missing, or not as it was written, so nothing tells whether the end of the log is there"
-        )
+        yield f"{ACKNOWLEDGED} is missing or corrupt, so the end of the log cannot be verified"
     elif state is not None and state.transactions < at_least:
         yield (
             f"{ACKNOWLEDGED} says that {at_least} transactions were acknowledged, and only {state.transactions} are "
@@ -130,13 +128,10 @@ def _faults_of_database(connection: sqlite3.Connection, at_least: int | None) ->
         if text != "ok":
             yield f"{DATABASE} is malformed ({' '.join(text.split())})"
     if identity_of(connection) is None:
-        yield "the row of the table identity is missing, or its checksum does not fit"
+        yield "the identity row is missing, or its checksum does not match"
     state = state_of(connection)
     if state is None:
-        yield (
-            "the row of the table state (term, vote, the log's ends, snapshot, disks) is missing, "
-            "or its checksum does not fit"
-        )
+        yield "the state row (term, vote, log range, snapshot, disks) is missing, or its checksum does not match"
     yield from faults_of_end(state, at_least)
     if state is not None:
         yield from faults_of_state(state)
@@ -167,7 +162,7 @@ def faults_of_log(rows: Iterator[EntryRow], state: State | None) -> Iterator[str
             yield _missing(expected, index - 1)
         expected = index + 1
         if entry_from(row) is None:
-            yield f"the checksum of entry {index} does not fit"
+            yield f"the checksum of entry {index} does not match"
             continue
         if term < term_before:
             yield f"entry {index} is of term {term}, and the one before of term {term_before}"
@@ -190,10 +185,10 @@ def faults_of_records(rows: Iterator[RecordRow], state: State | None) -> Iterato
     for row in rows:
         record = record_from(row)
         if record is None:
-            yield f"the checksum of record {quoted_name(row[0])} of the snapshot does not fit"
+            yield f"the checksum of record {quoted_name(row[0])} of the snapshot does not match"
             is_whole = False
         elif record[0] <= before:
-            yield f"record {quoted_name(row[0])} of the snapshot is not in its place, or is there twice"
+            yield f"record {quoted_name(row[0])} of the snapshot is out of order or duplicated"
             is_whole = False
         else:
             before = record[0]
@@ -211,8 +206,8 @@ def _faults_of_total(total: RecordsChecksum, state: State, *, is_whole: bool) ->
         yield f"the snapshot has {_records(total.records)}, and had {state.records} when it was written"
     elif is_whole and total.checksum != state.records_checksum:
         yield (
-            f"the snapshot's {_records(total.records)} are not those that were written last: one at least is older, "
-            "or another one"
+            f"the snapshot's {_records(total.records)} do not match the stored checksum: at least one is outdated "
+            "or foreign"
         )
 
 

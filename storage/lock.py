@@ -27,7 +27,7 @@ class Lock:
             holder = os.pread(self._descriptor, _CONTENT_BYTES_MAX, 0).decode("utf-8", "replace").strip()
             os.close(self._descriptor)
             raise WrongDirectoryError(
-                f"{directory} is in use by {holder or 'another process'}", "end that first, or use another {}"
+                f"{directory} is in use by {holder or 'another process'}", "stop it first, or use another {}"
             ) from None
         self._write_owner(me)
 

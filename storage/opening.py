@@ -118,7 +118,7 @@ def open_directory(
             raise DamageError.of(directory, f"{schema.DATABASE} cannot be read: {error}") from None
         if is_locked(error):
             raise StorageError(
-                f"{directory / schema.DATABASE} is in use by another program, such as a sqlite3 shell; end that first."
+                f"{directory / schema.DATABASE} is in use by another program, such as a sqlite3 shell; stop it first."
             ) from None
         raise StorageError(f"{directory / schema.DATABASE} cannot be opened: {error}.") from None
     except (FileExistsError, NotADirectoryError) as error:
@@ -127,7 +127,7 @@ def open_directory(
     except OSError as error:
         reason = (error.strerror or "unknown reason").lower()
         where = error.filename or directory
-        raise StorageError(f"{where} cannot be used as, or in, a data directory: {reason}.") from None
+        raise StorageError(f"{where} cannot be used for the data directory: {reason}.") from None
 
 
 def _open_directory(
@@ -140,7 +140,7 @@ def _open_directory(
         undo.callback(lock.release)
         if _is_unused(directory):
             if members is None:
-                raise StorageError(f"{directory} was never used, so it does not say who belongs to its cluster.")
+                raise StorageError(f"{directory} has never been used, so its cluster members are unknown.")
             identity = Identity(replica=me, members=members, disk=DiskId(secrets.token_hex(_DISK_BYTES)))
             _create(directory, identity, version)
         # Verify on a read-only connection: a writable one would delete the write-ahead log when it is closed.
@@ -162,7 +162,7 @@ def _open_directory(
         if version_of(connection) == VERSION_1:
             migrate(connection)
         state = state_of(connection)
-        assert state is not None, "it was looked at a moment ago, under the lock"
+        assert state is not None, "it was just verified, under the lock"
         watermark.write(state.transactions)
         schema.sync(directory)
         disk_full = DiskFullDetector(directory)
@@ -215,7 +215,7 @@ def _identity(directory: Path, me: NodeId, members: tuple[NodeId, ...] | None) -
     """Return the directory's identity. Raises StorageError if it belongs to another replica or cluster."""
     with closing(connect_read_only(directory)) as connection:
         found = identity_of(connection)
-    assert found is not None, "it was looked at a moment ago, under the lock"
+    assert found is not None, "it was just verified, under the lock"
     if (whose := owner_mismatch(found, me)) is not None:
         raise StorageError(f"{directory} {whose}.")
     if members is not None and found.members != members:

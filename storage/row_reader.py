@@ -80,7 +80,7 @@ class RowReader:
             raise self._damaged_record(damaged)
 
     def _damaged_record(self, row: RecordRow) -> DamageError:
-        return self._damage(f"record {quoted_name(row[0])} of the snapshot cannot be read: its checksum does not fit")
+        return self._damage(f"record {quoted_name(row[0])} of the snapshot cannot be read: its checksum does not match")
 
     def records_are_missing(self, found: int, expected: int) -> DamageError:
         """Build the error for a snapshot that has `found` records instead of `expected`."""
@@ -89,7 +89,7 @@ class RowReader:
     def _entry(self, row: EntryRow) -> Entry:
         entry = entry_from(row)
         if entry is None:
-            raise self._damage(f"entry {row[0]} cannot be read: its checksum does not fit")
+            raise self._damage(f"entry {row[0]} cannot be read: its checksum does not match")
         return entry
 
     @contextmanager

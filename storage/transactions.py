@@ -106,7 +106,7 @@ class Transactions:
         ) from error
 
     def _fail(self, error: sqlite3.Error) -> NoReturn:
-        self._failure = f"{self._path} cannot be relied on any more: {error}; look after the disk, then start again."
+        self._failure = f"{self._path} failed permanently: {error}; check the disk, then restart."
         raise StorageError(self._failure) from error
 
     def _refuse(self, damage: DamageError) -> NoReturn:

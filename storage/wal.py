@@ -108,7 +108,7 @@ def _fault(file: BinaryIO, size: int) -> str | None:
     header = _header(start)
     if header is None:
         # The header is durable before the first frame is written, so it cannot be torn here.
-        return "the header of the write-ahead log is not as it was written" if size > HEADER.size else None
+        return "the header of the write-ahead log is corrupt" if size > HEADER.size else None
     frames = _frames(file, header, (size - HEADER.size) // (FRAME.size + header.page_bytes))
     checksum = header.checksum
     pages: set[int] = set()
@@ -127,7 +127,7 @@ def _loss(frames: Iterable[_Frame], header: _Header, number: int, pages: set[int
 
     `pages` are the pages that its transaction wrote before it.
     """
-    fault = f"frame {number} of the write-ahead log is not as it was written, and another transaction follows"
+    fault = f"frame {number} of the write-ahead log is corrupt, and another transaction follows"
     has_ended = False
     for frame in frames:
         if _is_of(frame, header):

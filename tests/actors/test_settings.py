@@ -47,7 +47,7 @@ def test_what_is_no_whole_number_in_range_is_refused_in_one_sentence(name: str, 
 
 @pytest.mark.parametrize("text", ["0", "1025"])
 def test_a_number_outside_the_range_is_refused_and_both_ends_of_it_are_in(text: str) -> None:
-    assert refusal({"RAFT_WINDOW": text}) == f"RAFT_WINDOW must be a whole number from 1 to 1024, and is '{text}'."
+    assert refusal({"RAFT_WINDOW": text}) == f"RAFT_WINDOW must be a whole number from 1 to 1024, not '{text}'."
     assert settings_from({"RAFT_WINDOW": "1"}).window == 1
     assert settings_from({"RAFT_WINDOW": "1024"}).window == 1024
 
@@ -77,7 +77,7 @@ def test_the_simulators_profile_is_the_default() -> None:
 
 
 def test_a_profile_that_there_is_not_is_refused() -> None:
-    assert refusal({"RAFT_PROFILE": "fast"}) == "RAFT_PROFILE must be simulator or cluster, and is 'fast'."
+    assert refusal({"RAFT_PROFILE": "fast"}) == "RAFT_PROFILE must be simulator or cluster, not 'fast'."
 
 
 @pytest.mark.parametrize("settings", PROFILES.values(), ids=PROFILES)
@@ -115,7 +115,7 @@ def test_people_are_told_of_every_variable_with_its_default_and_range(name: str)
 def test_a_variable_that_is_no_setting_is_refused(name: str) -> None:
     """A typing error would go unnoticed otherwise."""
     sentence = refusal({name: "5"})
-    assert sentence == f"{name!a} is no setting; 'typed-raft node --help' lists them."
+    assert sentence == f"{name!a} is not a known setting; see 'typed-raft node --help'."
 
 
 def test_every_variable_that_a_node_reads_is_known() -> None:

@@ -42,10 +42,10 @@ def test_every_damaged_record_is_named(tmp_path: Path, capsys: pytest.CaptureFix
     )
     assert main(["check", str(tmp_path)]) == 1
     assert lines(capsys) == [
-        f"{tmp_path}/0000: damaged: the row of the table identity is missing, or its checksum does not fit.",
-        f"{tmp_path}/0000: damaged: the checksum of entry 1 does not fit.",
+        f"{tmp_path}/0000: damaged: the identity row is missing, or its checksum does not match.",
+        f"{tmp_path}/0000: damaged: the checksum of entry 1 does not match.",
         f"{tmp_path}/0000: damaged: entry 3 is missing.",
-        f'{tmp_path}/0000: damaged: the checksum of record "v/colour" of the snapshot does not fit.',
+        f'{tmp_path}/0000: damaged: the checksum of record "v/colour" of the snapshot does not match.',
         f"{tmp_path}/0000: damaged: the snapshot has 2 records, and had 3 when it was written.",
     ]
 
@@ -97,7 +97,7 @@ def test_a_write_ahead_log_that_is_damaged_in_the_middle_is_named(
     flipped(replica / WAL, 5000)
     assert main(["check", str(replica)]) == 1
     assert lines(capsys) == [
-        f"{replica}: damaged: frame 2 of the write-ahead log is not as it was written, and another transaction follows."
+        f"{replica}: damaged: frame 2 of the write-ahead log is corrupt, and another transaction follows."
     ]
 
 
@@ -123,7 +123,7 @@ def test_the_directory_of_another_replica_is_noticed(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     replica = kept(tmp_path).rename(tmp_path / PEER)
-    whose = "is the directory of replica 0000, not of 0001; give each replica the directory that bears its own name."
+    whose = "is the directory of replica 0000, not of 0001; each replica's directory must be named after its id."
     monkeypatch.chdir(replica)
     for named in (tmp_path, replica, Path()):
         assert main(["check", str(named)]) == 1

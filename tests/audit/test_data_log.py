@@ -281,7 +281,7 @@ def test_what_sqlite_passes_over_is_said(data: Path, capsys: pytest.CaptureFixtu
     (data / ME / "raft.sqlite-wal").write_bytes(b"no header" * 9)
     assert main(["log", str(data / ME)]) == 1
     captured = capsys.readouterr()
-    assert captured.err == f"damage: {data}/0000: the header of the write-ahead log is not as it was written.\n"
+    assert captured.err == f"damage: {data}/0000: the header of the write-ahead log is corrupt.\n"
     assert "blue" in captured.out
 
 
@@ -314,8 +314,7 @@ def test_that_nothing_tells_whether_the_end_is_there_is_said(data: Path, capsys:
     captured = capsys.readouterr()
     assert "blue" in captured.out
     assert captured.err == (
-        f"damage: {data}/0000: ACKNOWLEDGED is missing, or not as it was written, "
-        "so nothing tells whether the end of the log is there.\n"
+        f"damage: {data}/0000: ACKNOWLEDGED is missing or corrupt, so the end of the log cannot be verified.\n"
     )
 
 

@@ -157,7 +157,7 @@ def test_so_ends_its_process() -> None:
         ({"RAFT_DATA": ""}, "RAFT_DATA is empty; set it to a directory, or unset it"),
         ({"RAFT_DATA": "/" + "x" * 300}, f"/{'x' * 300} cannot be used as RAFT_DATA: file name too long."),
         ({"RAFT_TRAIL_LEVEL": "loud"}, "RAFT_TRAIL_LEVEL must be one of "),
-        ({"RAFT_HEARTBEAT": "100"}, "'RAFT_HEARTBEAT' is no setting"),
+        ({"RAFT_HEARTBEAT": "100"}, "'RAFT_HEARTBEAT' is not a known setting"),
         ({"RAFT_SEED": "x" * 101}, "RAFT_SEED must be at most 100 printable ASCII characters."),
         ({"RAFT_SEED": "\udcff"}, "RAFT_SEED must be at most 100 printable ASCII characters."),
     ],

@@ -21,7 +21,7 @@ ELECTIONS: Final = (
         self._refused: set[NodeId] = set()
 
     def count(self, voter: NodeId, *, granted: bool) -> None:
-        \"\"\"Take note of an answer; the first one of a voter stands.\"\"\"
+        \"\"\"Record a granted or refused vote. Only a voter's first reply counts.\"\"\"
         if not self.has_answered(voter):
             (self._granted if granted else self._refused).add(voter)
 """,

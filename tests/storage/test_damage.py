@@ -24,8 +24,8 @@ from tests.actors.samples import ME, index, puts
 from tests.storage.places import COMPACTED, KEPT, altered, compacted, flipped, found_in, kept, opened
 
 REMEDY = (
-    "; restore the directory from a copy that was made after the replica had stopped for the last time, "
-    "or remove it: then the replica comes back without a vote, and follows."
+    "; restore the directory from a copy made after the replica last stopped, "
+    "or remove it to rejoin as a non-voting follower."
 )
 
 
@@ -38,18 +38,18 @@ def refusal(directory: Path) -> str:
 @pytest.mark.parametrize(
     ("change", "fault"),
     [
-        ("UPDATE entries SET term = 2 WHERE log_index = 3", "the checksum of entry 3 does not fit"),
-        ("UPDATE entries SET write = NULL WHERE log_index = 2", "the checksum of entry 2 does not fit"),
+        ("UPDATE entries SET term = 2 WHERE log_index = 3", "the checksum of entry 3 does not match"),
+        ("UPDATE entries SET write = NULL WHERE log_index = 2", "the checksum of entry 2 does not match"),
         (
             "UPDATE entries SET write = replace(write, '\"v\"', '\"w\"') WHERE log_index = 2",
-            "the checksum of entry 2 does not fit",
+            "the checksum of entry 2 does not match",
         ),
-        ("UPDATE entries SET write = x'00ff' WHERE log_index = 2", "the checksum of entry 2 does not fit"),
-        ("UPDATE entries SET checksum = 'none' WHERE log_index = 1", "the checksum of entry 1 does not fit"),
+        ("UPDATE entries SET write = x'00ff' WHERE log_index = 2", "the checksum of entry 2 does not match"),
+        ("UPDATE entries SET checksum = 'none' WHERE log_index = 1", "the checksum of entry 1 does not match"),
         (
             "UPDATE entries SET (term, write, checksum) ="
             " (SELECT term, write, checksum FROM entries WHERE log_index = 3) WHERE log_index = 4",
-            "the checksum of entry 4 does not fit",
+            "the checksum of entry 4 does not match",
         ),
         ("DELETE FROM entries WHERE log_index = 2", "entry 2 is missing"),
         ("DELETE FROM entries WHERE log_index > 2", "entries 3 to 4 are missing"),
@@ -61,48 +61,48 @@ def refusal(directory: Path) -> str:
         ("UPDATE entries SET log_index = -7 WHERE log_index = 1", "entry -7 is outside of the log"),
         (
             "UPDATE state SET voted_for = '0002'",
-            "the row of the table state (term, vote, the log's ends, snapshot, disks) is missing, or",
+            "the state row (term, vote, log range, snapshot, disks) is missing, or",
         ),
-        ("UPDATE state SET voted_for = NULL", "the row of the table state"),
-        ('UPDATE state SET disks = \'{"0001":"forged"}\'', "the row of the table state"),
-        ("UPDATE identity SET disk = 'another'", "the row of the table identity"),
-        ("UPDATE state SET term = 2", "the row of the table state"),
-        ("UPDATE state SET first_index = 2", "the row of the table state"),
-        ("UPDATE state SET last_index = 3", "the row of the table state"),
-        ("UPDATE state SET snapshot_index = 3", "the row of the table state"),
-        ("UPDATE state SET snapshot_term = 3", "the row of the table state"),
-        ("UPDATE state SET records = 2", "the row of the table state"),
-        ("UPDATE state SET records_checksum = records_checksum + 1", "the row of the table state"),
-        ("UPDATE state SET transactions = 9", "the row of the table state"),
-        ("DELETE FROM state", "the row of the table state"),
-        ("UPDATE identity SET replica = '0001'", "the row of the table identity is missing, or its checksum"),
-        ("DELETE FROM identity", "the row of the table identity"),
+        ("UPDATE state SET voted_for = NULL", "the state row"),
+        ('UPDATE state SET disks = \'{"0001":"forged"}\'', "the state row"),
+        ("UPDATE identity SET disk = 'another'", "the identity row"),
+        ("UPDATE state SET term = 2", "the state row"),
+        ("UPDATE state SET first_index = 2", "the state row"),
+        ("UPDATE state SET last_index = 3", "the state row"),
+        ("UPDATE state SET snapshot_index = 3", "the state row"),
+        ("UPDATE state SET snapshot_term = 3", "the state row"),
+        ("UPDATE state SET records = 2", "the state row"),
+        ("UPDATE state SET records_checksum = records_checksum + 1", "the state row"),
+        ("UPDATE state SET transactions = 9", "the state row"),
+        ("DELETE FROM state", "the state row"),
+        ("UPDATE identity SET replica = '0001'", "the identity row is missing, or its checksum"),
+        ("DELETE FROM identity", "the identity row"),
         ("DROP TABLE entries", "raft.sqlite cannot be read: no such table: entries"),
         ("DROP TABLE records", "raft.sqlite cannot be read: no such table: records"),
         (
             "UPDATE records SET content = 'red' WHERE name = 'v/colour'",
-            'the checksum of record "v/colour" of the snapshot does not fit',
+            'the checksum of record "v/colour" of the snapshot does not match',
         ),
         (
             "UPDATE records SET name = 'v/color' WHERE name = 'v/colour'",
-            'the checksum of record "v/color" of the snapshot does not fit',
+            'the checksum of record "v/color" of the snapshot does not match',
         ),
         (
             "UPDATE records SET name = 'v/colou', content = 'rblue' WHERE name = 'v/colour'",
-            'the checksum of record "v/colou" of the snapshot does not fit',
+            'the checksum of record "v/colou" of the snapshot does not match',
         ),
         (
             "UPDATE records SET checksum = 'none' WHERE name = 't/1'",
-            'the checksum of record "t/1" of the snapshot does not fit',
+            'the checksum of record "t/1" of the snapshot does not match',
         ),
         (
             "UPDATE records SET (content, checksum) = (SELECT content, checksum FROM records WHERE name = 'v/shape')"
             " WHERE name = 'v/colour'",
-            'the checksum of record "v/colour" of the snapshot does not fit',
+            'the checksum of record "v/colour" of the snapshot does not match',
         ),
         (
             "UPDATE records SET content = x'ff' WHERE name = 'v/shape'",
-            'the checksum of record "v/shape" of the snapshot does not fit',
+            'the checksum of record "v/shape" of the snapshot does not match',
         ),
         (
             "UPDATE records SET name = CAST(name AS BLOB) WHERE name = 'v/shape'",
@@ -124,9 +124,7 @@ def test_every_record_that_was_changed_is_named(place: Path, change: str, fault:
     assert said.endswith(REMEDY)
 
 
-NOT_THE_LAST = (
-    f"the snapshot's 3 records are not those that were written last: one at least is older, or another one{REMEDY}"
-)
+NOT_THE_LAST = f"the snapshot's 3 records do not match the stored checksum: at least one is outdated or foreign{REMEDY}"
 
 
 def with_record(replica: Path, name: str, content: str) -> None:
@@ -160,7 +158,7 @@ def test_two_records_that_are_older_in_the_same_way_are_noticed(place: Path) -> 
     other = changes.index(-changes[one])
     for each in (one, other):
         with_record(place / ME, *before[each])
-    assert "the snapshot's 300 records are not those that were written last" in refusal(place)
+    assert "the snapshot's 300 records do not match the stored checksum" in refusal(place)
 
 
 def test_a_record_in_the_place_of_another_one_is_noticed(place: Path) -> None:
@@ -174,7 +172,7 @@ def test_a_record_too_many_is_noticed(place: Path) -> None:
     with_record(kept(place), "v/new", "1")
     assert "the snapshot has 4 records, and had 3 when it was written; " in refusal(place)
     with_record(kept(place / "another"), "", "")
-    assert 'record "" of the snapshot is not in its place' in refusal(place / "another")
+    assert 'record "" of the snapshot is out of order' in refusal(place / "another")
 
 
 @pytest.mark.parametrize(
@@ -202,7 +200,7 @@ def test_a_record_too_many_is_noticed(place: Path) -> None:
         ),
         (
             lambda state: replace(state, records_checksum=1),
-            "the snapshot's 3 records are not those that were written last",
+            "the snapshot's 3 records do not match the stored checksum",
         ),
     ],
 )
@@ -221,7 +219,7 @@ def test_a_snapshot_of_a_term_that_is_newer_than_the_entry_behind_it_is_refused(
 
 
 def forge(replica: Path, change: Callable[[State], State]) -> None:
-    """Change the row of the table state, its checksum included."""
+    """Change the state row, its checksum included."""
     with closing(sqlite3.connect(replica / DATABASE)) as connection:
         connection.text_factory = bytes
         state = state_of(connection)
@@ -242,10 +240,10 @@ def test_all_that_is_damaged_is_found(place: Path) -> None:
         "DELETE FROM records WHERE name = 'v/shape'",
     )
     assert list(faults(replica)) == [
-        "the checksum of entry 1 does not fit",
+        "the checksum of entry 1 does not match",
         "entry 2 is missing",
-        "the checksum of entry 4 does not fit",
-        'the checksum of record "t/1" of the snapshot does not fit',
+        "the checksum of entry 4 does not match",
+        'the checksum of record "t/1" of the snapshot does not match',
         "the snapshot has 2 records, and had 3 when it was written",
     ]
 
@@ -266,8 +264,8 @@ def test_a_name_that_is_long_or_no_text_is_named_as_far_as_it_goes(place: Path) 
     replica = kept(place)
     altered(replica, f"INSERT INTO records VALUES ('{'n' * 99}', '', 0), (x'00ff22', '', 0)")
     assert list(faults(replica)) == [
-        f'the checksum of record "{"n" * 55}..." of the snapshot does not fit',
-        'the checksum of record "\\u0000\N{REPLACEMENT CHARACTER}\\"" of the snapshot does not fit',
+        f'the checksum of record "{"n" * 55}..." of the snapshot does not match',
+        'the checksum of record "\\u0000\N{REPLACEMENT CHARACTER}\\"" of the snapshot does not match',
         "the snapshot has 5 records, and had 3 when it was written",
         'record "\\u0000\N{REPLACEMENT CHARACTER}\\"" of the snapshot is not text',
     ]
@@ -359,7 +357,7 @@ def test_a_note_that_is_gone_or_torn_is_refused(place: Path, content: bytes | No
         path.unlink()
     else:
         path.write_bytes(content)
-    assert "ACKNOWLEDGED is missing, or not as it was written" in refusal(place)
+    assert "ACKNOWLEDGED is missing or corrupt" in refusal(place)
 
 
 def test_a_process_that_came_no_further_than_the_first_note_leaves_no_fault(place: Path) -> None:
@@ -378,7 +376,7 @@ def test_a_process_that_came_no_further_than_the_first_note_leaves_no_fault(plac
 @pytest.mark.parametrize(
     ("change", "fault"),
     [
-        ("UPDATE entries SET term = 2 WHERE log_index = 3", "entry 3 cannot be read: its checksum does not fit"),
+        ("UPDATE entries SET term = 2 WHERE log_index = 3", "entry 3 cannot be read: its checksum does not match"),
         ("DELETE FROM entries WHERE log_index = 3", "entry 3 cannot be read: it is missing"),
     ],
 )
@@ -400,7 +398,7 @@ def test_what_is_damaged_while_the_replica_runs_is_noticed_when_it_is_read(
     [
         (
             "UPDATE records SET content = 'red' WHERE name = 'v/colour'",
-            'record "v/colour" of the snapshot cannot be read: its checksum does not fit; restore the directory from',
+            'record "v/colour" of the snapshot cannot be read: its checksum does not match; restore the directory from',
         ),
         ("DELETE FROM records WHERE name = 'v/colour'", "the snapshot cannot be read: it has 2 records, and had 3; "),
     ],
@@ -428,7 +426,7 @@ def test_nothing_is_built_on_a_record_that_is_damaged(place: Path) -> None:
             with pytest.raises(StorageError, match='record "v/colour" of the snapshot cannot be read'):
                 storage.sync()
         assert storage.needs_sync()
-    assert 'the checksum of record "v/colour" of the snapshot does not fit' in refusal(place)
+    assert 'the checksum of record "v/colour" of the snapshot does not match' in refusal(place)
 
 
 def test_a_change_of_a_record_that_is_missing_hides_nothing(place: Path) -> None:

@@ -70,7 +70,7 @@ def test_what_fails_in_the_middle_changes_nothing(place: Path, statement: str, e
         with closing(opened(place, Connected(statement, error_code))) as storage:
             assert set(LARGE) < set(records_of(storage))
     else:
-        with pytest.raises(StorageError, match="cannot be relied on any more: a failure for the test"):
+        with pytest.raises(StorageError, match="failed permanently: a failure for the test"):
             opened(place, Connected(statement, error_code))
     with closing(opened(place)) as storage:
         assert set(LARGE) < set(records_of(storage))

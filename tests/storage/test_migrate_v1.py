@@ -72,10 +72,10 @@ def test_the_migration_is_a_transaction_that_was_acknowledged(place: Path) -> No
 @pytest.mark.parametrize(
     ("change", "fault"),
     [
-        ("UPDATE state SET term = 4", "the row of the table state"),
-        ("UPDATE entries SET term = 2 WHERE log_index = 3", "the checksum of entry 3 does not fit"),
+        ("UPDATE state SET term = 4", "the state row"),
+        ("UPDATE entries SET term = 2 WHERE log_index = 3", "the checksum of entry 3 does not match"),
         ("DELETE FROM entries WHERE log_index = 2", "entry 2 is missing"),
-        ("UPDATE identity SET disk = 'another'", "the row of the table identity"),
+        ("UPDATE identity SET disk = 'another'", "the identity row"),
     ],
 )
 def test_a_damaged_one_is_refused_and_left_as_it_is(place: Path, change: str, fault: str) -> None:

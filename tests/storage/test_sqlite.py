@@ -207,7 +207,7 @@ def test_any_other_error_is_final(storage: SqliteStorage, connected: Connected, 
     storage.truncate(index(1))
     connected.last.fail(statement, sqlite3.SQLITE_IOERR | 4 << 8)
     for _ in range(3):
-        with pytest.raises(StorageError, match=r"raft.sqlite cannot be relied on any more: .*; look after the disk"):
+        with pytest.raises(StorageError, match=r"raft.sqlite failed permanently: .*; check the disk"):
             storage.sync()
     assert storage.needs_sync()
     storage.close()
@@ -231,7 +231,7 @@ def test_a_failure_to_copy_pages_is_final(storage: SqliteStorage, connected: Con
     connected.last.fail("PRAGMA wal_checkpoint", sqlite3.SQLITE_IOERR)
     storage.append((put(1, "1", value="v" * CHECKPOINT_BYTES),))
     for _ in range(2):
-        with pytest.raises(StorageError, match="cannot be relied on"):
+        with pytest.raises(StorageError, match="failed permanently"):
             storage.sync()
 
 
@@ -247,7 +247,7 @@ def test_a_read_that_fails_is_a_sentence(storage: SqliteStorage, connected: Conn
 
 
 def test_a_second_process_is_told_of_the_first(storage: SqliteStorage, place: Path) -> None:
-    with pytest.raises(StorageError, match=rf"{ME} is in use by process \d+, replica {ME}; end that first"):
+    with pytest.raises(StorageError, match=rf"{ME} is in use by process \d+, replica {ME}; stop it first"):
         opened(place)
     storage.close()
     opened(place).close()
@@ -293,7 +293,7 @@ def test_a_library_that_is_too_old_is_refused_before_anything_is_made(
     monkeypatch.setattr("sqlite3.sqlite_version_info", tuple(map(int, version.split("."))))
     if is_refused:
         with pytest.raises(
-            StorageError, match=r"is of version 3\.25\.3, and durable storage needs 3\.26\.0 or newer: use "
+            StorageError, match=r"is version 3\.25\.3, but durable storage needs 3\.26\.0 or newer: use "
         ):
             opened(place)
         assert not (place / ME).exists()

@@ -26,7 +26,7 @@ from tests.storage.places import copied, opened
 @pytest.fixture
 def _alone(monkeypatch: pytest.MonkeyPatch) -> None:
     """As on btrfs."""
-    for module in ("opening", "reading"):
+    for module in ("opening", "connection"):
         monkeypatch.setattr(f"storage.{module}.can_share_index", lambda _: False)
 
 
@@ -116,7 +116,7 @@ def test_a_write_that_fails_where_there_is_room_is_final(storage: SqliteStorage,
     storage.save_hard_state(Term(1), PEER)
     connected.last.fail("COMMIT", sqlite3.SQLITE_IOERR_WRITE)
     for _ in range(2):
-        with pytest.raises(StorageError, match="cannot be relied on"):
+        with pytest.raises(StorageError, match="failed permanently"):
             storage.sync()
 
 

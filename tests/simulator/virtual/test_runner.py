@@ -259,8 +259,8 @@ def test_variables_that_are_no_settings_mean_nothing() -> None:
 @pytest.mark.parametrize(
     ("variable", "value", "text"),
     [
-        ("RAFT_HEARTBEAT_MS", "many", "RAFT_HEARTBEAT_MS must be a whole number from 1 to 200000, and is 'many'."),
-        ("RAFT_HARTBEAT_MS", "20", "'RAFT_HARTBEAT_MS' is no setting; 'typed-raft node --help' lists them."),
+        ("RAFT_HEARTBEAT_MS", "many", "RAFT_HEARTBEAT_MS must be a whole number from 1 to 200000, not 'many'."),
+        ("RAFT_HARTBEAT_MS", "20", "'RAFT_HARTBEAT_MS' is not a known setting; see 'typed-raft node --help'."),
         ("RAFT_HEARTBEAT_MS", "700", "RAFT_HEARTBEAT_MS (700) must be at most a third"),
     ],
 )
