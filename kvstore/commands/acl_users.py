@@ -1,10 +1,11 @@
-"""Who may connect, with which password, and what for: the commands that change it, and what is kept of it.
+"""ACL users: the `ACL` commands that manage them, and their record format.
 
-The record `a/ann` says of the user `ann` what `ACL LIST` does: `on #2bb8... ~a* resetchannels -@all +@read`. There is
-none of `default` as long as nobody has changed that user: then the nodes' own password counts.
+The record `a/ann` holds the rules of the user `ann` as `ACL LIST` shows them: `on #2bb8... ~a* resetchannels -@all
++@read`. The user `default` has no record until it is modified; until then, the password that the nodes were started
+with applies.
 
-Every release must be able to parse a record, and must not grant more by it than this one does. So a `default` without
-a password is stored with a hash that no password has, and two bytes in key patterns are stored as glob classes.
+Every release must be able to parse a record, and must not grant more by it than this one does. So a `default` without a
+password is stored with a hash that no password has, and two bytes in key patterns are stored as glob classes.
 """
 
 import re
@@ -27,21 +28,23 @@ USERS_MAX: Final = 1000
 RULES_CHARACTERS_MAX: Final = 64 * 1024
 
 LOCKED: Final = "0" * 64
-"""The password hash of `default` once its last password was removed: no password opens it."""
+"""The password hash of `default` once its last password was removed: no password matches it."""
 NODE_PASSWORD: Final = "0" * 63 + "1"
-"""The password hash of `default` after `resetpass`: only the nodes' own password opens it, if they have one."""
+"""The password hash of `default` after `resetpass`: only the password that the nodes were started with is valid."""
 
 DIGEST_CALL: Final = Call(db=0, protocol=2, arguments=("digest of users",))
-"""A read by which a node compares its users with the leader's. It is in no table, so clients cannot call it."""
+"""An internal read by which a node compares its users with the leader's. Clients cannot call it: it has no
+table row.
+"""
 UNCONFIRMED: Final = "UNAVAILABLE this node cannot confirm the current users: nothing was done"
 
 _HASH: Final = re.compile("[0-9a-f]{64}")
 _EVERYTHING: Final = "on ~* &* +@all"
-"""What `default` may, until somebody says otherwise."""
+"""The rules of the user `default` until it is modified."""
 
 _PATTERN: Final = re.compile(r"(?:%(?P<access>[RW]+))?~(?P<glob>\S+)", re.ASCII | re.IGNORECASE)
 _AS_CLASS: Final = {"\x85": "[^\0-\x84\x86-\xff]", "\xa0": "[^\0-\x9f\xa1-\xff]"}
-"""Bytes of UTF-8 that older releases take for spaces, and a class that matches only that byte."""
+"""UTF-8 bytes that older releases treat as whitespace, each with a glob class that matches only that byte."""
 _AFTER_ALL: Final = (
     "Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does not have any effect. "
     "Try 'resetkeys' to start with an empty list of patterns"
@@ -50,27 +53,27 @@ _AFTER_ALL: Final = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class User:
-    """One of them; `passwords` are SHA-256, as in Redis, and `rules` say in order what may be called."""
+    """An ACL user. `passwords` are SHA-256 hashes, as in Redis, and `rules` are the command rules, in order."""
 
     is_on: bool = False
     is_nopass: bool = False
-    """Whether any password will do."""
+    """True if any password is accepted (the `nopass` rule)."""
     passwords: tuple[str, ...] = ()
     keys: tuple[str, ...] = ()
     channels: tuple[str, ...] = ()
     rules: tuple[str, ...] = ("-@all",)
 
     def __str__(self) -> str:
-        """The same words that make such a user, as its record has them."""
+        """Return the user's record content: the ACL rules that recreate the user."""
         return self._words(map(_stored, self.keys))
 
     def described(self) -> str:
-        """The user as `ACL LIST` shows it."""
+        """Format the user's rules as `ACL LIST` shows them."""
         return replace(self, passwords=self.real_passwords)._words(self.described_keys)
 
     @property
     def real_passwords(self) -> tuple[str, ...]:
-        """The hashes that stand for a password."""
+        """The password hashes, without the placeholders `LOCKED` and `NODE_PASSWORD`."""
         return tuple(each for each in self.passwords if each not in {LOCKED, NODE_PASSWORD})
 
     @property
@@ -86,7 +89,7 @@ class User:
 
 
 def user_from(content: str) -> User:
-    """What a record says."""
+    """Parse the content of a user's record."""
     user = User()
     for byte, stored in _AS_CLASS.items():
         content = content.replace(stored, byte)
@@ -100,7 +103,7 @@ def _stored(pattern: str) -> str:
 
 
 def digest_reply(records: Mapping[str, str]) -> str:
-    """The reply to `DIGEST_CALL`: equal on two nodes only if their users are."""
+    """Return the reply to `DIGEST_CALL`: a hash that is equal on two nodes only if their users are."""
     return _digest_reply(frozenset(records.items()))
 
 
@@ -110,12 +113,12 @@ def _digest_reply(records: frozenset[tuple[str, str]]) -> str:
 
 
 def password_hash(password: str) -> str:
-    """As it is kept; text has a character for each byte."""
+    """Return the SHA-256 hex digest under which a password, given as a Latin-1 string, is stored."""
     return sha256(password.encode("latin-1")).hexdigest()
 
 
 def _changed(user: User, rule: str) -> User:
-    """With one more rule; `CommandError` with the reason why there is none such."""
+    """Return the user with one more ACL rule applied; raise `CommandError` with the reason if the rule is invalid."""
     fixed = _FIXED.get(rule.lower())
     if fixed is not None:
         return fixed(user)
@@ -155,7 +158,7 @@ _FIXED: Final[Mapping[str, Callable[[User], User]]] = {
     "sanitize-payload": lambda user: user,
     "skip-sanitize-payload": lambda user: user,
 }
-"""Rules that say all by themselves."""
+"""The ACL rules that are fixed keywords, each with its effect on a user."""
 
 
 def _with_password(user: User, rule: str) -> User:
@@ -188,7 +191,7 @@ def _with_keys(user: User, rule: str) -> User:
 
 
 def _without_password(rules: Iterable[str], before: User) -> tuple[str, ...]:
-    """The hashes to store for a `default` that `rules` leave without a password and without `nopass`."""
+    """Return the placeholder hash to store for a `default` that `rules` leave with neither a password nor `nopass`."""
     stored = before.passwords
     for rule in rules:
         if rule.lower() in {"resetpass", "reset"}:
@@ -202,12 +205,12 @@ def _without_password(rules: Iterable[str], before: User) -> tuple[str, ...]:
 
 
 def _known(state: ExecutionContext) -> dict[str, str]:
-    """What each user may, by name; in order."""
+    """Return the rules of all users, including `default`, sorted by user name."""
     return dict(sorted({DEFAULT: _EVERYTHING, **state.users()}.items()))
 
 
 def setuser(state: ExecutionContext, arguments: tuple[str, ...]) -> tuple[str, list[Change]]:
-    """ACL SETUSER name [rule ...]: all of the rules, or none."""
+    """ACL SETUSER name [rule ...]: apply all rules, or none if one is invalid."""
     name, rules = arguments[2], arguments[3:]
     if not name or re.search(r"[\s\0/]", name, re.ASCII):
         raise CommandError("ERR Usernames can't contain spaces or null characters")
@@ -219,7 +222,7 @@ def setuser(state: ExecutionContext, arguments: tuple[str, ...]) -> tuple[str, l
     for rule in rules:
         try:
             if rule[:1] in {"+", "-"} and not _is_command_rule(state, rule.lower()):
-                raise CommandError("Unknown command or category name in ACL")  # noqa: TRY301 - refused like all else
+                raise CommandError("Unknown command or category name in ACL")  # noqa: TRY301 - wrapped below
             user = _changed(user, rule)
         except CommandError as refusal:
             raise CommandError(f"ERR Error in ACL SETUSER modifier '{rule}': {refusal}") from None
@@ -232,7 +235,7 @@ def setuser(state: ExecutionContext, arguments: tuple[str, ...]) -> tuple[str, l
 
 
 def _is_command_rule(state: ExecutionContext, rule: str) -> bool:
-    """Whether a rule names a command or category, or allows a command for one first argument, as `+select|0` does."""
+    """Return True if a rule names a command or category, or allows a command with one first argument (`+select|0`)."""
     command, _, first = rule[1:].partition("|")
     if rule[0] == "+" and re.fullmatch(r"[^\s\0|]+", first, re.ASCII) and not command.startswith("@"):
         has_subcommands = state.is_rule(f"{command}|help") or command == "raft"
@@ -268,13 +271,13 @@ def getuser(state: ExecutionContext, arguments: tuple[str, ...]) -> tuple[str, t
     return replies.mapping([(replies.bulk(key), value) for key, value in said.items()], state.protocol), ()
 
 
-def listed(state: ExecutionContext, arguments: tuple[str, ...]) -> tuple[str, tuple[Change, ...]]:  # noqa: ARG001 - as all
-    """ACL LIST."""
+def listed(state: ExecutionContext, arguments: tuple[str, ...]) -> tuple[str, tuple[Change, ...]]:  # noqa: ARG001 - handler signature
+    """ACL LIST: the rules of every user."""
     return _texts(f"user {name} {user_from(content).described()}" for name, content in _known(state).items()), ()
 
 
-def names(state: ExecutionContext, arguments: tuple[str, ...]) -> tuple[str, tuple[Change, ...]]:  # noqa: ARG001 - as all
-    """ACL USERS."""
+def names(state: ExecutionContext, arguments: tuple[str, ...]) -> tuple[str, tuple[Change, ...]]:  # noqa: ARG001 - handler signature
+    """ACL USERS: the names of all users."""
     return _texts(_known(state)), ()
 
 

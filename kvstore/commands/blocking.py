@@ -1,6 +1,7 @@
-"""Commands that wait until there is something to take: worked out here, they take it, or say what they wait for.
+"""Blocking list and sorted set commands, such as `BLPOP`.
 
-What they answer then is for transactions and scripts, which never wait.
+A handler pops if data is available. Otherwise it sets `context.blocked` and returns a null reply, which is used only
+inside transactions and scripts, where commands never block.
 """
 
 from typing import Final

@@ -17,7 +17,9 @@ RENAMED_MEMBERS_MAX: Final = 1_000
 """Maximum number of members of renamed collections that one entry reports. Larger collections are sent in pages."""
 
 CURSOR_BLOCK_MS_MAX: Final = 2_000
-"""Maximum wait of a request with a cursor. The empty reply advances the cursor, and shows that the node is current."""
+"""Maximum wait in milliseconds with a cursor. The empty reply advances the cursor and shows that the node is
+current.
+"""
 
 RANGES_MAX: Final = 8
 """Maximum number of ranges in `Cursor.pending`."""
@@ -36,18 +38,20 @@ _CURSOR: Final = re.compile(
 
 
 class ChangesOptions(NamedTuple):
-    """The parsed arguments. `since` is the last entry that the client knows; None stands for the newest one."""
+    """The parsed arguments of `CHANGES`. `since` is the last log index that the client has seen; None means the
+    newest.
+    """
 
     since: int | None
     prefix: str
     block_ms: int | None
-    """How long to wait for a change; 0: without limit; None: not at all."""
+    """The time to wait for a change, in milliseconds; 0 means no limit, and None means not to wait."""
     cursor: Cursor | None = None
-    """The rest of the client's position; None if the reply is to hold a plain index."""
+    """The client's position apart from the index; None if the reply is to hold a plain index instead of a cursor."""
 
 
 def parse_changes(arguments: tuple[str, ...]) -> ChangesOptions:
-    """CHANGES <index | $ | INITIAL | cursor> [PREFIX prefix] [BLOCK milliseconds] [WITHCURSOR]."""
+    """Parse CHANGES <index | $ | INITIAL | cursor> [PREFIX prefix] [BLOCK milliseconds] [WITHCURSOR]."""
     since, cursor = _position(arguments[1])
     prefix, block_ms = "", None
     options = iter(arguments[2:])
@@ -78,7 +82,7 @@ def _position(text: str) -> tuple[int | None, Cursor | None]:
 
 
 def parse_cursor(text: str) -> tuple[int, Cursor] | None:
-    """The index and the rest of a cursor that `format_cursor` has made; None for any other text."""
+    """Parse the output of `format_cursor` into the log index and the cursor; return None for any other text."""
     found = _CURSOR.fullmatch(text)
     if found is None:
         return None
@@ -96,7 +100,7 @@ def parse_cursor(text: str) -> tuple[int, Cursor] | None:
 
 
 def format_cursor(index: int, cursor: Cursor) -> str:
-    """`1479-3-9f2c01ab`: index, term and cluster, followed by the pending ranges if there are any."""
+    """Format a cursor such as `1479-3-9f2c01ab`: index, term and cluster, followed by any pending ranges."""
     text = f"{index}-{cursor.term}-{cursor.cluster}"
     if not cursor.pending:
         return text

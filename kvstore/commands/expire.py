@@ -1,6 +1,7 @@
-"""Commands on when keys end.
+"""Key expiry commands (`EXPIRE`, `TTL`, `PERSIST`, ...), and the expiry options of `SET` and `GETEX`.
 
-When a key is to end, as clients say it: `EX 60`, `PXAT 1767225600000`, `PERSIST`, ...
+Expired keys are deleted lazily by `ExecutionContext` when a command looks them up, and actively by the leader, which
+finds them in `kvstore.keyspace.expiry_index`.
 """
 
 from dataclasses import dataclass
@@ -14,12 +15,14 @@ from kvstore.resp import replies
 from kvstore.resp.text import INTEGER_MAX, ascii_lower
 
 _UNITS: Final = {"ex": (1000, True), "px": (1, True), "exat": (1000, False), "pxat": (1, False)}
-"""Milliseconds, and whether they are counted from now."""
+"""For each expiry option: milliseconds per unit, and True if the time is relative to now."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Options:
-    """What follows a key and a value; words without a value in lower case."""
+    """The options of SET or GETEX: flags in lower case, and the expiry option (such as `ex`) with its unparsed
+    amount.
+    """
 
     words: frozenset[str]
     unit: str = ""
@@ -27,7 +30,7 @@ class Options:
 
 
 def read(arguments: tuple[str, ...], allowed: frozenset[str]) -> Options:
-    """Sort out the options of SET and GETEX; each says at most one thing about the key's end."""
+    """Parse the options of SET or GETEX. Conflicting expiry options, or NX with XX, are a syntax error."""
     words, unit, amount = set[str](), "", ""
     at = 0
     while at < len(arguments):
@@ -46,7 +49,7 @@ def read(arguments: tuple[str, ...], allowed: frozenset[str]) -> Options:
 
 
 def deadline(state: ExecutionContext, unit: str, amount: str, command: str) -> int:
-    """The end in milliseconds since 1970; it must not be before now when it is counted from there."""
+    """Convert the amount of an expiry option, which must be positive, into an expiry time in Unix milliseconds."""
     number = parse_integer(amount)
     end = moment(state, unit, number, command)
     if number <= 0:
@@ -55,7 +58,7 @@ def deadline(state: ExecutionContext, unit: str, amount: str, command: str) -> i
 
 
 def moment(state: ExecutionContext, unit: str, number: int, command: str) -> int:
-    """The same for any number: an end that is over already removes the key."""
+    """Convert an amount of any sign into an expiry time in Unix milliseconds; a time in the past deletes the key."""
     factor, from_now = _UNITS[unit]
     end = number * factor + (state.now_ms if from_now else 0)
     if from_now and number > 0:
@@ -66,7 +69,7 @@ def moment(state: ExecutionContext, unit: str, number: int, command: str) -> int
 
 
 def invalid(command: str) -> CommandError:
-    """No key can end then."""
+    """Return the error for an expiry time that is out of range."""
     return CommandError(f"ERR invalid expire time in '{command}' command")
 
 
@@ -77,7 +80,7 @@ _WITHOUT_END: Final = -1
 
 
 def expire(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """EXPIRE key seconds [NX | XX | GT | LT], and its three other forms."""
+    """EXPIRE key seconds [NX | XX | GT | LT], and PEXPIRE, EXPIREAT and PEXPIREAT."""
     name, key, amount, *rest = arguments
     conditions = _conditions(rest)
     end = moment(state, _UNIT_OF_COMMAND[ascii_lower(name)], parse_integer(amount), ascii_lower(name))
@@ -100,7 +103,7 @@ def _conditions(words: list[str]) -> frozenset[str]:
 
 
 def _may_end(value: Value, end: int, conditions: frozenset[str]) -> bool:
-    """A key without an end ends later than any other."""
+    """Check NX, XX, GT and LT against the key's current expiry time; no TTL counts as infinitely late."""
     now = value.expires_at_ms
     return not (
         ("nx" in conditions and now is not None)
@@ -111,7 +114,7 @@ def _may_end(value: Value, end: int, conditions: frozenset[str]) -> bool:
 
 
 def persist(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """PERSIST key."""
+    """PERSIST key: remove the key's TTL."""
     value = state.value(arguments[1])
     if value is None or value.expires_at_ms is None:
         return ":0\r\n", UNCHANGED
@@ -119,22 +122,22 @@ def persist(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 
 
 def pexpiretime(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """PEXPIRETIME key."""
+    """PEXPIRETIME key: the expiry time in Unix milliseconds; -1 without a TTL, -2 for a missing key."""
     return replies.integer(_end(state, arguments[1])), UNCHANGED
 
 
 def expiretime(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """EXPIRETIME key."""
+    """EXPIRETIME key: the expiry time in Unix seconds; -1 without a TTL, -2 for a missing key."""
     return replies.integer(_seconds(_end(state, arguments[1]))), UNCHANGED
 
 
 def pttl(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """PTTL key."""
+    """PTTL key: the remaining time to live in milliseconds; -1 without a TTL, -2 for a missing key."""
     return replies.integer(_left(state, arguments[1])), UNCHANGED
 
 
 def ttl(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """TTL key."""
+    """TTL key: the remaining time to live in seconds; -1 without a TTL, -2 for a missing key."""
     return replies.integer(_seconds(_left(state, arguments[1]))), UNCHANGED
 
 
@@ -151,5 +154,5 @@ def _left(state: ExecutionContext, key: str) -> int:
 
 
 def _seconds(milliseconds: int) -> int:
-    """To the nearest second; what is no time stays."""
+    """Round milliseconds to the nearest second; the negative status codes pass unchanged."""
     return milliseconds if milliseconds < 0 else (milliseconds + 500) // 1000

@@ -1,7 +1,4 @@
-"""Commands on hashes: fields under a key, each with a text.
-
-The rows of the commands on hashes.
-"""
+"""Hash commands. `HSCAN` is handled in `scan.py`, and `HRANDFIELD` in `random_members.py`."""
 
 from collections.abc import Iterable
 from typing import Final
@@ -18,7 +15,7 @@ from kvstore.resp.text import INTEGER_MAX, INTEGER_MIN, ascii_lower, integer
 
 
 def hset(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """HSET key field value [field value ...]: how many fields are new; HMSET does not say."""
+    """HSET key field value [field value ...]: reply with the number of new fields. HMSET replies `OK` instead."""
     name, key, *words = arguments
     if len(words) % 2:
         raise wrong_arity(ascii_lower(name))
@@ -66,7 +63,7 @@ def hkeys(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 
 
 def hvals(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """HVALS key: in the order of HKEYS."""
+    """HVALS key: the values, in the same order as the fields of HKEYS."""
     there = collections.under(state, arguments[1], HASH)
     return errors.array(replies.bulk(text) for _, text in there.items()), UNCHANGED
 

@@ -1,4 +1,4 @@
-"""What clients are told of the commands, which is what the table says."""
+"""`COMMAND` and `ACL CAT`: replies that describe the command table to clients."""
 
 from collections.abc import Collection, Iterable, Iterator
 from functools import cache
@@ -15,23 +15,23 @@ from kvstore.resp.text import ascii_lower, integer
 
 _FROM_FLAGS: Final = {"readonly": ("read",), "write": ("write",), "admin": ("admin", "dangerous")}
 _FROM_GROUP: Final = {"generic": "keyspace", "server": "", "transactions": "transaction", "sorted-set": "sortedset"}
-"""The others have the name of their group."""
+"""The ACL category of each command group whose category is not simply the group's name."""
 _GROUP_OF: Final = {command.name: group for group, commands in GROUPS.items() for command in commands}
 
 
 def count() -> str:
-    """COMMAND COUNT."""
+    """COMMAND COUNT: the number of top-level commands."""
     return replies.integer(len(COMMANDS))
 
 
 def info(names: Collection[str], protocol: Protocol) -> str:
-    """COMMAND INFO [name ...]; all commands, when none is named."""
+    """COMMAND INFO [name ...]: describe the named commands, or all commands if none is named."""
     found = [_named(name) for name in names] if names else list(COMMANDS.values())
     return replies.array([replies.null(protocol) if each is None else _info(each, protocol) for each in found])
 
 
 def docs(names: Collection[str], protocol: Protocol) -> str:
-    """COMMAND DOCS [name ...]; without those that there are not."""
+    """COMMAND DOCS [name ...]: summarize the named commands, or all; unknown names are omitted."""
     found = [_named(name) for name in names] if names else COMMANDS.values()
     return replies.mapping([_doc(each, protocol) for each in found if each is not None], protocol)
 
@@ -55,7 +55,7 @@ def listed(filters: tuple[str, ...]) -> str:
 
 
 def category(named: tuple[str, ...]) -> str:
-    """ACL CAT [category]."""
+    """ACL CAT [category]: list the ACL categories, or the commands in one of them."""
     everything = list(with_subcommands(COMMANDS.values()))
     if not named:
         return replies.array(
@@ -68,7 +68,7 @@ def category(named: tuple[str, ...]) -> str:
 
 
 def getkeys(call: tuple[str, ...]) -> str:
-    """COMMAND GETKEYS name argument ..."""
+    """COMMAND GETKEYS name [argument ...]: extract the key arguments of a call."""
     command = _named(call[0])
     if command is None:
         raise CommandError("ERR Invalid command specified")
@@ -83,7 +83,7 @@ def getkeys(call: tuple[str, ...]) -> str:
 
 
 def key_places(keys: KeySpec, call: tuple[str, ...]) -> range:
-    """Where in a call they are."""
+    """Return the positions of the key arguments that one key specification selects in a call."""
     if keys.are_counted:
         count = integer(call[keys.first]) or 0
         return range(keys.first + 1, keys.first + 1 + (count if count < len(call) - keys.first else 0))
@@ -92,7 +92,7 @@ def key_places(keys: KeySpec, call: tuple[str, ...]) -> range:
 
 
 def categories(command: Command) -> list[str]:
-    """Those of access control; what is nothing but its subcommands has no flags, and none by its group."""
+    """Return a command's ACL categories. A mere container of subcommands has no flags, and no category by group."""
     flags, group = command.flags.split(), _FROM_GROUP.get(_group(command), _group(command))
     derived = [category for flag in flags for category in _FROM_FLAGS.get(flag, ()) if group != "scripting"]
     speed = "fast" if "fast" in flags else "slow"
@@ -104,14 +104,14 @@ def _group(command: Command) -> str:
 
 
 def _named(name: str) -> Command | None:
-    """A command, or a subcommand behind its command's name and `|`."""
+    """Look up a command by name, or a subcommand by `command|subcommand`."""
     wanted = ascii_lower(name)
     command = COMMANDS.get(wanted.partition("|")[0])
     return next((each for each in with_subcommands([command] if command else []) if each.name == wanted), None)
 
 
 def with_subcommands(commands: Iterable[Command]) -> Iterator[Command]:
-    """All that there are, each behind its command."""
+    """Yield each command, followed by its subcommands."""
     for command in commands:
         yield command
         yield from command.subcommands
@@ -142,7 +142,7 @@ def _info(command: Command, protocol: Protocol) -> str:
 
 
 def _keys(keys: KeySpec, protocol: Protocol) -> str:
-    """Where the keys are (`begin_search`, `find_keys`), and what becomes of them."""
+    """Encode a key specification for `COMMAND INFO`: its access flags, `begin_search` and `find_keys`."""
 
     def spec(type_: str, **numbers: int) -> str:
         said = [(replies.bulk(name), replies.integer(number)) for name, number in numbers.items()]

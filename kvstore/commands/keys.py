@@ -1,11 +1,4 @@
-"""Commands on keys, whatever is under them.
-
-Commands that give what is under a key another name, or pick a name.
-
-Commands on whole databases, and what a server of databases is asked for.
-
-The rows of the commands on keys and databases.
-"""
+"""Commands on keys of any type (`DEL`, `RENAME`, `COPY`, ...) and on whole databases (`DBSIZE`, `FLUSHDB`, ...)."""
 
 from collections.abc import Callable, Mapping
 from typing import Final
@@ -25,7 +18,7 @@ from messages.snapshot import Change
 
 
 def delete(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """DEL key [key ...]; the same for UNLINK."""
+    """DEL key [key ...], and UNLINK."""
     there = [key for key in dict.fromkeys(arguments[1:]) if state.has(key)]
     return replies.integer(len(there)), [state.remove(key) for key in there]
 
@@ -47,11 +40,11 @@ def keys(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 
 
 _SHORT = 44
-"""Redis keeps strings up to this length together with what it knows of them."""
+"""Maximum length in bytes of a string that Redis encodes as `embstr`."""
 _FEW = 512
 _FEW_SORTED = 128
 _LISTED_MAX = 64
-"""Hashes of so many fields, and so long texts, are lists to it; and sets of so many integers are kept in order."""
+"""Redis' limits for compact encodings: members of a hash or integer set, members of a sorted set, bytes per item."""
 
 
 def rename(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
@@ -113,13 +106,13 @@ def _copy_options(state: ExecutionContext, options: list[str]) -> tuple[int, boo
     return db, replace
 
 
-def randomkey(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:  # noqa: ARG001 - as all commands
-    """RANDOMKEY."""
+def randomkey(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:  # noqa: ARG001 - handler signature
+    """RANDOMKEY: a random key of the selected database, or null if it is empty."""
     return replies.bulk_or_null(state.random_key(), state.protocol), UNCHANGED
 
 
 def encoding(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """OBJECT ENCODING key: what Redis would say of a value that was just set."""
+    """OBJECT ENCODING key: the encoding that Redis would report if the value had just been set."""
     value = state.value(arguments[2])
     if value is None:
         return replies.null(state.protocol), UNCHANGED
@@ -149,16 +142,16 @@ _KEPT: Final[Mapping[str, tuple[str, Callable[[CollectionView], bool], str]]] = 
     SORTED_SET: ("listpack", lambda there: _is_list(there, _FEW_SORTED), "skiplist"),
     LIST: ("quicklist", lambda _: True, ""),
 }
-"""How Redis keeps what is small, what it takes for that, and how it keeps all else."""
+"""For each collection type: Redis' compact encoding, the test for using it, and the general encoding."""
 
 
-def dbsize(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:  # noqa: ARG001 - as all commands
-    """DBSIZE."""
+def dbsize(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:  # noqa: ARG001 - handler signature
+    """DBSIZE: the number of keys in the selected database."""
     return replies.integer(state.count()), UNCHANGED
 
 
 def flushdb(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """FLUSHDB [ASYNC | SYNC]; it makes no difference, for nothing is ever waited for."""
+    """FLUSHDB [ASYNC | SYNC]; both modes free the keys in the background."""
     _check_mode(arguments)
     return OK, state.empty(state.db)
 
@@ -174,8 +167,8 @@ def _check_mode(arguments: tuple[str, ...]) -> None:
         raise CommandError(SYNTAX)
 
 
-def time(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:  # noqa: ARG001 - as all commands
-    """TIME: seconds, and microseconds behind them, which end with the millisecond."""
+def time(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:  # noqa: ARG001 - handler signature
+    """TIME: the leader's time as Unix seconds and microseconds, with millisecond resolution."""
     seconds, milliseconds = divmod(state.now_ms, 1000)
     return replies.array([replies.bulk(str(seconds)), replies.bulk(str(milliseconds * 1000))]), UNCHANGED
 

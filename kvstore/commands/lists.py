@@ -1,13 +1,8 @@
-"""Commands on lists: elements under a key, in the order in which they were put there.
+"""List commands. The blocking variants are in `blocking.py`.
 
-LPOS, which has options of its own.
-
-The names of a list's elements, which are in its order: there is always room before, behind and between them.
-
-A name is a number of 16 hexadecimal digits; one that had to fit between two neighbours has four digits more, or eight,
-and so on. Such a part never ends with zeros, so that something fits before it, too.
-
-The rows of the commands on lists.
+Each element is a record whose name is a position that sorts in list order. A position is 16 hexadecimal digits; one
+that must fit between two neighbours gets four more digits, or eight, and so on. Such an extension never ends in `0000`,
+so there is always a free position before, after and between any elements.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -30,21 +25,21 @@ from messages.snapshot import Change
 _HEAD: Final = 16
 _PART: Final = 4
 FIRST: Final = f"{1 << 63:016x}"
-"""That of an element which is alone; half of all numbers lie on each side."""
+"""The position of the first element of a new list: the middle of the range, so that both ends can grow."""
 
 
 def step(name: str, by: int) -> str:
-    """A name so many numbers further on, whatever lies between."""
+    """Return the 16-digit position that lies `by` steps from `name`, ignoring any extension."""
     return f"{int(name[:_HEAD], 16) + by:016x}"
 
 
 def between(low: str, high: str, *, leaves_room_above: bool) -> str:
-    """A name between two neighbours, close to one of them: others may follow between it and the other one."""
+    """Return a position between two neighbours, close to one of them to leave space for more inserts near the other."""
     return _above(low, high) if leaves_room_above else _below(low, high)
 
 
 def _above(low: str, high: str) -> str:
-    """The first place behind `low`."""
+    """Return the nearest free position after `low` that is still before `high`."""
     if len(low) == _HEAD:
         after = step(low, 1)
     else:
@@ -57,7 +52,7 @@ def _above(low: str, high: str) -> str:
 
 
 def _below(low: str, high: str) -> str:
-    """The last place before `high`."""
+    """Return the nearest free position before `high` that is still after `low`."""
     before = step(high, -1) if len(high) == _HEAD else f"{high[:-_PART]}{int(high[-_PART:], 16) - 1:04x}"
     if low < before and (len(high) == _HEAD or not before.endswith("0000")):
         return before
@@ -72,18 +67,18 @@ ENDS: Final = ("left", "right")
 
 
 def elements(there: CollectionView, names: Iterable[str]) -> Iterator[str]:
-    """What stands under these names, which are there."""
+    """Yield the elements at these positions, which must exist."""
     return (there.get(name) or "" for name in names)
 
 
 def ends(there: CollectionView, count: int, *, is_left: bool) -> list[str]:
-    """The names of so many elements at one end, the outermost first."""
+    """Return the positions of up to `count` elements at one end of a list, outermost first."""
     size = there.count
     return there.order.between(0, count) if is_left else there.order.between(size - min(count, size), size)[::-1]
 
 
 def added(there: CollectionView, words: Sequence[str], *, is_left: bool) -> dict[str, str]:
-    """Elements at one end, by their new names, each behind the one before it."""
+    """Assign positions to elements pushed onto one end of a list, each further out than the previous one."""
     outermost = ends(there, 1, is_left=is_left)
     by = -1 if is_left else 1
     start = step(outermost[0], by) if outermost else FIRST
@@ -91,7 +86,7 @@ def added(there: CollectionView, words: Sequence[str], *, is_left: bool) -> dict
 
 
 def push(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """LPUSH key element [element ...], and RPUSH; LPUSHX and RPUSHX, if there is such a key."""
+    """LPUSH key element [element ...], and RPUSH. LPUSHX and RPUSHX push only if the key exists."""
     name, key, *words = arguments
     there = collections.look(state, key, LIST)
     if there.value is None and ascii_lower(name).endswith("x"):
@@ -101,7 +96,7 @@ def push(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 
 
 def taken(there: CollectionHandle, count: int, *, is_left: bool) -> tuple[list[str], Sequence[Change]]:
-    """So many elements from one end, the outermost first, and what changes with them."""
+    """Return up to `count` elements from one end, outermost first, and the changes that remove them."""
     names = ends(there.members, count, is_left=is_left)
     return list(elements(there.members, names)), tuple(there.less(names))
 
@@ -120,7 +115,7 @@ def pop(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 
 
 def lmpop(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """LMPOP numkeys key [key ...] LEFT | RIGHT [COUNT count]: out of the first that is there."""
+    """LMPOP numkeys key [key ...] LEFT | RIGHT [COUNT count]: pop from the first non-empty list."""
     keys, where, count = parse_mpop(arguments[1:], ENDS)
     for key in keys:
         there = collections.look(state, key, LIST)
@@ -156,7 +151,7 @@ def ltrim(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 
 
 def _at(there: CollectionView, index: int) -> str | None:
-    """The name of the element with that number; negative ones count from the end."""
+    """Return the position of the element at a list index, or None; a negative index counts from the end."""
     number = index + there.count if index < 0 else index
     return there.order.between(number, number + 1)[0] if 0 <= number < there.count else None
 
@@ -182,7 +177,7 @@ def lset(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 
 
 def found(there: CollectionView, word: str, *, is_backwards: bool, looks: int) -> Iterator[tuple[int, str]]:
-    """Where a word is, by number and name, among so many elements from one end; they are looked at some at a time."""
+    """Yield the index and position of each match among `scan_limit` elements from one end, reading in batches."""
     count = there.count
     for start in range(0, min(count, looks), _AT_ONCE):
         end = min(start + _AT_ONCE, count, looks)
@@ -216,7 +211,7 @@ def linsert(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 
 
 def lrem(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """LREM key count element: so many from the beginning, or, if it is negative, from the end; 0: all."""
+    """LREM key count element: remove `count` matches from the head, or from the tail if negative; 0 removes all."""
     _, key, amount, word = arguments
     count = parse_integer(amount)
     there = collections.look(state, key, LIST)
@@ -242,7 +237,7 @@ def move(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 
 
 def both_sides(words: Sequence[str]) -> tuple[bool, bool]:
-    """Whether an element is taken from the left, and put to the left."""
+    """Parse LMOVE's two directions into (pop from left, push to left); without any, return those of RPOPLPUSH."""
     if not words:
         return False, True
     if any(ascii_lower(word) not in ENDS for word in words):
@@ -257,7 +252,7 @@ _ZERO: Final = (
 
 
 def lpos(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """LPOS key element [RANK rank] [COUNT matches] [MAXLEN length]: where it is; a count of 0 is all, a length, too."""
+    """LPOS key element [RANK rank] [COUNT matches] [MAXLEN length]; 0 means no limit for COUNT and MAXLEN."""
     _, key, word, *options = arguments
     rank, count, looks = 1, -1, 0
     for name, value in zip(options[::2], (*options[1::2], None), strict=False):
@@ -282,7 +277,7 @@ def lpos(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 def _rank(text: str) -> int:
     rank = parse_integer(text)
     if rank < -INTEGER_MAX:
-        return -1  # C has no positive number for it, and takes the first match
+        return -1  # negating it overflows in C, so Redis returns the first match from the tail
     if not rank:
         raise CommandError(_ZERO)
     return rank

@@ -1,4 +1,4 @@
-"""What a user may call, and on which keys."""
+"""ACL enforcement: checks a call against the commands, keys and channels that its user is allowed."""
 
 from collections.abc import Callable, Iterator, Mapping
 from functools import lru_cache
@@ -18,7 +18,7 @@ NO_AUTH: Final = "NOAUTH Authentication required."
 _NO_KEY: Final = "NOPERM this user has no permissions to access one of the keys used as arguments"
 _NO_CHANNEL: Final = "NOPERM this user has no permissions to access one of the channels used as arguments"
 _CHANNELS: Final = {"publish": slice(1, 2), "subscribe": slice(1, None), "psubscribe": slice(1, None)}
-"""Which arguments are channels, or patterns of them."""
+"""The arguments that are channels or channel patterns, by command name."""
 
 _SPECIAL: Final = frozenset("*?[]\\^")
 _CHANGES: Final = frozenset({"update", "insert", "delete"})
@@ -28,33 +28,35 @@ CATEGORIES: Final = sorted({category for command in _ALL.values() for category i
 
 
 def is_rule(named: str) -> bool:
-    """Whether there is such a command, subcommand, or category behind an `@`, here or in Redis."""
+    """Return True if an ACL rule may name this command, subcommand or `@category`: it exists here or in Redis."""
     if named.startswith("@"):
         return named[1:] in {"all", *CATEGORIES, *REDIS_CATEGORIES}
     return named in _ALL or named in REDIS_COMMANDS
 
 
 class Permissions:
-    """Of one user, as its record says them."""
+    """The permissions of one user, compiled from the user's record."""
 
     def __init__(self, content: str) -> None:
         user = user_from(content)
         self._commands: Final = frozenset(_allowed(user.rules))
-        """Names of commands, and `name|argument` for those that are allowed with that first argument."""
+        """The allowed command names, and `name|argument` for a command that is allowed only with that first
+        argument.
+        """
         self._read: Final = tuple(_matchers(user.keys, "R"))
         self._write: Final = tuple(_matchers(user.keys, "W"))
         self._any_key: Final = "~*" in user.described_keys
         self._read_from: Final = tuple(_starts(user.keys))
-        """Whatever begins so may be read."""
+        """Key prefixes under which the user may read every key; `CHANGES` needs one of them."""
         self._channels: Final = {each[1:]: matcher(each[1:]) for each in user.channels}
 
     @property
     def is_unrestricted(self) -> bool:
-        """Whether no command and no key is forbidden."""
+        """True if the user may call every command on every key."""
         return self._any_key and self._commands.issuperset(_ALL)
 
     def check(self, command: Command, arguments: tuple[str, ...]) -> None:
-        """Raise `CommandError` for what this user may not."""
+        """Raise a `NOPERM` error unless the user may run this command on its keys and channels."""
         if (
             command.name not in self._commands
             and "no_auth" not in command.flags
@@ -75,7 +77,7 @@ class Permissions:
             self._check_channels(arguments[_CHANNELS[command.name]], are_patterns=command.name == "psubscribe")
 
     def _check_channels(self, names: tuple[str, ...], *, are_patterns: bool) -> None:
-        """Whoever listens to a pattern needs that very one: nobody can say whether it is a part of another."""
+        """Check channel access. A pattern must equal an allowed pattern, because glob containment is not computed."""
         for name in names:
             fits = name in self._channels if are_patterns else _fits(tuple(self._channels.values()), name)
             if not fits:
@@ -91,7 +93,7 @@ class Permissions:
 
 
 def _access(command: Command, keys: KeySpec, arguments: tuple[str, ...]) -> set[str]:
-    """What a call does to its keys; SET reads the old value only with the option GET."""
+    """Return a call's access flags for its keys; SET reads the old value only with the GET option."""
     does = set(keys.access.split())
     if command.name == "set" and "get" not in map(ascii_lower, arguments[3:]):
         does.discard("access")
@@ -103,7 +105,7 @@ def _fits(matchers: tuple[Callable[[str], bool], ...], key: str) -> bool:
 
 
 def _matchers(patterns: tuple[str, ...], access: str) -> Iterator[Callable[[str], bool]]:
-    """Of patterns such as `~a*` and `%R~b*`, those that allow to read (`R`), or to write (`W`)."""
+    """Compile those key patterns, such as `~a*` and `%R~b*`, that grant read (`R`) or write (`W`) access."""
     for each in patterns:
         how, _, pattern = each.partition("~")
         if not how or access in how:
@@ -111,7 +113,7 @@ def _matchers(patterns: tuple[str, ...], access: str) -> Iterator[Callable[[str]
 
 
 def _starts(patterns: tuple[str, ...]) -> Iterator[str]:
-    """What patterns such as `~user:*` begin with, that allow to read all keys with that prefix."""
+    """Yield the literal prefix of each pattern, such as `~user:*`, that grants read access to a whole prefix."""
     for each in patterns:
         how, _, pattern = each.partition("~")
         if (not how or "R" in how) and pattern.endswith("*") and not _SPECIAL.intersection(pattern[:-1]):
@@ -119,7 +121,7 @@ def _starts(patterns: tuple[str, ...]) -> Iterator[str]:
 
 
 def _allowed(rules: tuple[str, ...]) -> set[str]:
-    """The later rule counts."""
+    """Evaluate `+` and `-` rules into the set of allowed commands; a later rule overrides an earlier one."""
     allowed: set[str] = set()
     for rule in rules:
         named = rule[1:]
@@ -140,7 +142,7 @@ _rights: Final = lru_cache(maxsize=1024)(Permissions)
 
 
 def permissions_of(name: str, users: Mapping[str, str]) -> Permissions | None:
-    """What the user `name` may; None when that is everything. Raises `CommandError` when there is no such user any more."""
+    """Return a user's permissions, or None for the unmodified `default` user. Raise `NOAUTH` for a deleted user."""
     content = users.get(name)
     if content is None:
         if name == DEFAULT:

@@ -1,4 +1,7 @@
-"""Commands that leave to chance which fields or members they concern; the log says which, and no node draws again."""
+"""Commands that pick random members: `SRANDMEMBER`, `HRANDFIELD`, `ZRANDMEMBER` and `SPOP`.
+
+For `SPOP`, only the leader picks: the log entry lists the removed members.
+"""
 
 from collections.abc import Callable
 from typing import Final
@@ -18,7 +21,7 @@ _LEAST_BYTES: Final = len(replies.bulk(""))
 
 
 def srandmember(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """SRANDMEMBER key [count]; a negative count asks for so many, of which some may be the same."""
+    """SRANDMEMBER key [count]; a negative count allows repeated members."""
     _, key, *options = arguments
     if len(options) > 1:
         raise CommandError(SYNTAX)
@@ -42,7 +45,7 @@ def zrandmember(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 def _with_contents(
     state: ExecutionContext, arguments: tuple[str, ...], type_: str, option: str, told: Callable[[str, Protocol], str]
 ) -> Outcome:
-    """Members, and, where `option` asks for it, what each holds, as it is `told`."""
+    """Reply with random members and, if `option` is given, their values or scores as encoded by `encode_value`."""
     _, key, *options = arguments
     if not options:
         return _one(state, collections.under(state, key, type_)), UNCHANGED
@@ -73,7 +76,7 @@ def _one(state: ExecutionContext, there: CollectionView) -> str:
 
 
 def _some(state: ExecutionContext, there: CollectionView, count: int) -> list[str]:
-    """So many different ones, or, when it is negative, one after the other, whatever was drawn before."""
+    """Pick up to `count` distinct members or, if `count` is negative, exactly `-count` members with repetition."""
     if count >= 0 or not there.count:
         return there.sample(state.random, max(count, 0))
     if -count * _LEAST_BYTES > PART_BYTES_MAX:
@@ -82,7 +85,7 @@ def _some(state: ExecutionContext, there: CollectionView, count: int) -> list[st
 
 
 def spop(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """SPOP key [count]: members that are removed."""
+    """SPOP key [count]: remove and return random members."""
     _, key, *options = arguments
     if len(options) > 1:
         raise CommandError(SYNTAX)

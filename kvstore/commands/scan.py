@@ -1,4 +1,4 @@
-"""Going through keys, fields or members some at a time, while others change them."""
+"""Cursor-based iteration that tolerates concurrent writes: `SCAN`, `HSCAN`, `SSCAN` and `ZSCAN`."""
 
 import re
 from collections.abc import Iterable
@@ -16,11 +16,11 @@ from kvstore.resp.text import ascii_lower
 
 _NUMBER: Final = re.compile(r"(?P<sign>[+-]?)(?P<digits>[0-9]{1,20})|")
 _SCANNED_MAX: Final = 1000
-"""A step looks at no more, whatever COUNT says, so that nobody waits long for it."""
+"""Maximum COUNT of one scan step; a larger one is capped so that other clients are not delayed."""
 
 
 def scan(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """SCAN cursor [MATCH pattern] [COUNT count] [TYPE type]; a cursor is a place in the database's order."""
+    """SCAN cursor [MATCH pattern] [COUNT count] [TYPE type]; the cursor is a position in the hash order of the keys."""
     start = _cursor(arguments[1])
     options = _options(arguments[2:], {"match", "count", "type"})
     matches, wanted = matcher(options.get("match", "*")), options.get("type")
@@ -44,7 +44,7 @@ def zscan(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 
 
 def _scan_members(state: ExecutionContext, arguments: tuple[str, ...], type_: str) -> Outcome:
-    """Where there is no such key, nobody looks at the options."""
+    """Run one step of HSCAN, SSCAN or ZSCAN. As in Redis, the options are not validated if the key is missing."""
     _, key, cursor, *rest = arguments
     start, there = _cursor(cursor), collections.under(state, key, type_)
     if not there.count:
@@ -63,7 +63,7 @@ def _step(next_start: int, found: Iterable[str]) -> Outcome:
 
 
 def _cursor(text: str) -> int:
-    """Any number of 64 bits, as C reads it; the scan is over behind the last place."""
+    """Parse a cursor as C's `strtoul` does. Any 64-bit number is valid; one past the last position ends the scan."""
     number = _NUMBER.fullmatch(text)
     if number is None or int(number["digits"] or 0) >= 2**64:
         raise CommandError("ERR invalid cursor")

@@ -1,4 +1,4 @@
-"""Which scripts are known by their digests: on every replica the same, and never too many."""
+"""The replicated script cache: script sources by SHA-1 digest, bounded in count and total size."""
 
 from typing import Final, NamedTuple
 
@@ -15,7 +15,9 @@ _RUN: Final = "r"
 
 
 class _Known(NamedTuple):
-    """What a script's record says: how it came to be known, in which entry, and its text."""
+    """A decoded script record: its origin (`SCRIPT LOAD` or `EVAL`), the index of the entry that cached it, its
+    source.
+    """
 
     how: str
     entry: int
@@ -28,13 +30,13 @@ def _read(content: str) -> _Known:
 
 
 def text_of(state: ExecutionContext, digest: str) -> str | None:
-    """The script with that digest, if it is known."""
+    """Return the source of the cached script with this digest, or None."""
     content = state.record(SCRIPT + digest)
     return None if content is None else _read(content).text
 
 
 def load(state: ExecutionContext, digest: str, text: str) -> list[Change]:
-    """Know a script until SCRIPT FLUSH; refuse it when there is no room."""
+    """Return the changes that cache a script until `SCRIPT FLUSH`. Raise `CommandError` if the cache is full."""
     content = state.record(SCRIPT + digest)
     if content is not None and _read(content).how == _LOADED:
         return []
@@ -48,7 +50,9 @@ def load(state: ExecutionContext, digest: str, text: str) -> list[Change]:
 
 
 def note(state: ExecutionContext, digest: str, text: str) -> list[Change]:
-    """Know a script that was run, while there is room: the oldest of these make it, and those that were loaded stay."""
+    """Return the changes that cache a script from `EVAL`, if it fits. Such scripts may be evicted; loaded ones
+    never.
+    """
     if state.record(SCRIPT + digest) is not None:
         return []
     room = _made_room(state, digest, text)
@@ -56,7 +60,7 @@ def note(state: ExecutionContext, digest: str, text: str) -> list[Change]:
 
 
 def _made_room(state: ExecutionContext, digest: str, text: str) -> list[Change] | None:
-    """Which scripts to forget for this one; None when that does not help."""
+    """Return the deletions of the oldest `EVAL` scripts that free enough space for this one; None if none suffice."""
     known = {name: content for name, content in state.scripts().items() if name != SCRIPT + digest}
     count, size = len(known) + 1, len(text) + sum(map(len, known.values()))
     if count <= SCRIPTS_MAX and size <= SCRIPTS_BYTES_MAX:
@@ -72,5 +76,5 @@ def _made_room(state: ExecutionContext, digest: str, text: str) -> list[Change] 
 
 
 def flush(state: ExecutionContext) -> list[Change]:
-    """Know none any more."""
+    """Return the changes that empty the script cache."""
     return [(name, None) for name in state.scripts()]

@@ -1,8 +1,6 @@
-"""Scripts: worked out by who leads, like all commands, and all of one or nothing.
+"""Scripting commands: `EVAL`, `EVALSHA` and `SCRIPT`. Only the leader runs a script, and it is all-or-nothing.
 
-The first line of a script may say what it needs: `#!lua flags=no-writes`.
-
-The rows of the commands on scripts.
+A script's first line may declare flags: `#!lua flags=no-writes`.
 """
 
 from typing import Final
@@ -20,7 +18,7 @@ _FLAGS: Final = frozenset({"no-writes", "allow-oom", "allow-stale", "no-cluster"
 
 
 def flags_of(text: str) -> frozenset[str] | None:
-    """The flags; None for a script without such a line, which may do all that its command may."""
+    """Parse the flags in a script's shebang line. Return None if it has none: then only its command restricts it."""
     if not text.startswith("#!"):
         return None
     line, end, _ = text.partition("\n")
@@ -41,7 +39,7 @@ def flags_of(text: str) -> frozenset[str] | None:
 
 
 def body_of(text: str) -> str:
-    """What Lua is to read; its lines keep their numbers."""
+    """Return a script's source without the shebang, keeping the line numbers."""
     return text[text.index("\n") :] if text.startswith("#!") else text
 
 
@@ -91,14 +89,14 @@ def exists(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 
 
 def flush(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """SCRIPT FLUSH [ASYNC | SYNC]; it makes no difference."""
+    """SCRIPT FLUSH [ASYNC | SYNC]; both modes behave the same."""
     if len(arguments) > 3 or not {ascii_lower(mode) for mode in arguments[2:]} <= {"async", "sync"}:
         raise CommandError("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
     return OK, script_cache.flush(state)
 
 
 def _count(arguments: tuple[str, ...]) -> int:
-    """How many of the arguments are keys."""
+    """Parse and validate the `numkeys` argument of EVAL or EVALSHA."""
     count = parse_integer(arguments[2])
     if count > len(arguments) - 3:
         raise CommandError("ERR Number of keys can't be greater than number of args")
@@ -117,7 +115,7 @@ def _compile(digest: str, text: str) -> None:
 
 
 def _run(state: ExecutionContext, digest: str, text: str, arguments: tuple[str, ...], count: int) -> str:
-    """The answer; when that is an error, nothing has changed."""
+    """Run a compiled script and return its reply. If the reply is an error, roll back all of the script's writes."""
     flags, only_reads = flags_of(text), ascii_lower(arguments[0]).endswith("_ro")
     if flags is not None and only_reads and "no-writes" not in flags:
         raise CommandError("ERR Can not execute a script with write flag using *_ro command.")

@@ -1,8 +1,7 @@
-"""The rows of the commands that concern no data, which the node answers by itself, and of transactions.
+"""Connection, pub/sub and server commands.
 
-CONFIG SET: the one setting that clients may change, which is the same for all nodes.
-
-PUBLISH: a message goes through the log like a change, and so to every node, in one order, and to none twice.
+Only `CONFIG SET` and `PUBLISH` have handlers here, because they go through the log. Rows without a handler are handled
+locally by the node that the client is connected to.
 """
 
 from typing import Final
@@ -19,7 +18,7 @@ from messages.call import OLD_MAX_S
 
 
 def config_set(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """CONFIG SET notify-keyspace-events flags."""
+    """CONFIG SET notify-keyspace-events flags: change the only setting that clients may change, on all nodes."""
     _, _, *words = arguments
     if len(words) % 2:
         raise wrong_arity("config|set")
@@ -40,7 +39,10 @@ def config_set(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 
 
 def publish(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """PUBLISH channel message; the node that is asked knows how many of its clients listen."""
+    """PUBLISH channel message: append the message to the log, so that every node gets it once and in the same order.
+
+    The client's own node replaces the reply with its number of subscribers.
+    """
     _, channel, text = arguments
     state.publish([(channel, text)])
     return ":0\r\n", UNCHANGED

@@ -1,8 +1,6 @@
-"""Commands on sets: members under a key, in no order.
+"""Set commands, including union, intersection and difference.
 
-Commands that make one set of several.
-
-The rows of the commands on sets.
+`SSCAN` is handled in `scan.py`, and `SPOP` and `SRANDMEMBER` in `random_members.py`.
 """
 
 from collections.abc import Callable, Iterable, Iterator
@@ -20,11 +18,11 @@ from kvstore.resp import replies
 from kvstore.resp.text import ascii_lower, integer
 
 THERE = ""
-"""What a member holds: nothing, but it is there."""
+"""The value stored for a set member: empty, because only its presence matters."""
 
 
 def sadd(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """SADD key member [member ...]: how many are new."""
+    """SADD key member [member ...]: reply with the number of new members."""
     _, key, *members = arguments
     there = collections.look(state, key, SET)
     new = {member: THERE for member in members if there.members.get(member) is None}
@@ -79,7 +77,7 @@ _Combine: TypeAlias = Callable[[list[CollectionView]], Iterable[str]]
 
 
 def _in_all(sets: list[CollectionView]) -> Iterator[str]:
-    """It takes as long as the smallest one is large."""
+    """Intersect sets, in time proportional to the size of the smallest."""
     first, *others = sorted(sets, key=lambda each: each.count)
     return (member for member in first if all(other.get(member) is not None for other in others))
 
@@ -94,7 +92,7 @@ def _in_first_alone(sets: list[CollectionView]) -> Iterator[str]:
 
 
 def _sets(state: ExecutionContext, keys: Iterable[str]) -> list[CollectionView]:
-    """All are looked at, for each may be of another type."""
+    """Look up all keys before combining any, so that each key of a wrong type raises `WRONGTYPE`."""
     return [collections.under(state, key, SET) for key in keys]
 
 
@@ -130,7 +128,7 @@ sdiffstore: Final = _stored(_in_first_alone)
 
 
 def sintercard(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """SINTERCARD numkeys key [key ...] [LIMIT limit]; a limit of 0 is none."""
+    """SINTERCARD numkeys key [key ...] [LIMIT limit]; a limit of 0 means no limit."""
     count = integer(arguments[1]) or 0
     if not 0 < count < 2**31:
         raise CommandError("ERR numkeys should be greater than 0")

@@ -1,12 +1,6 @@
-"""Commands on sorted sets: members under a key, each with a score.
+"""Sorted set commands: scores, ranges, pops, and union, intersection and difference.
 
-Commands on ranges of sorted sets: by number, by score, or by name.
-
-Commands that take the members with the least or greatest scores out of sorted sets.
-
-Commands that make one sorted set of several, or of sets, whose members have the score 1.
-
-The rows of the commands on sorted sets.
+`ZSCAN` is handled in `scan.py`, `ZRANDMEMBER` in `random_members.py`, and the blocking pops in `blocking.py`.
 """
 
 import math
@@ -71,7 +65,7 @@ def _check(options: set[str], count: int) -> None:
 
 
 def _score(old: float | None, given: float, options: set[str]) -> float | None:
-    """What a member has then, be it the same; None when the options leave it as it is."""
+    """Return a member's score after ZADD, which may equal the old one; None if NX, XX, GT or LT rejects the update."""
     if old is None:
         return None if "xx" in options else given
     if "nx" in options:
@@ -112,7 +106,7 @@ def zmscore(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 
 
 def zrank(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """ZRANK key member [WITHSCORE], and ZREVRANK, which counts from the greatest score."""
+    """ZRANK key member [WITHSCORE], and ZREVRANK, which counts from the highest score."""
     name, key, member, *options = arguments
     if len(options) > 1:
         raise wrong_arity(ascii_lower(name))
@@ -139,22 +133,22 @@ _FORMS: Final = {
     "zrangebylex": ("bylex", False),
     "zrevrangebylex": ("bylex", True),
 }
-"""Older names of what ZRANGE does with options; they take none of these."""
+"""The older range commands, each with the BYSCORE or BYLEX and REV options that it implies and does not accept."""
 
 
 class _RangeOptions(NamedTuple):
-    """What is asked for, but for the range itself."""
+    """The parsed options of ZRANGE and its variants, without the bounds of the range."""
 
     by: str
     is_backwards: bool
     offset: int
     limit: int
-    """So many at most; any negative number: all."""
+    """Maximum number of members to return; negative means no limit."""
     with_scores: bool
 
 
 def names(there: CollectionView, start: int, end: int) -> list[str]:
-    """The members with these numbers."""
+    """Return the members with ranks from `start` (inclusive) to `end` (exclusive)."""
     return _names(there.order, start, end)
 
 
@@ -175,7 +169,7 @@ def zrange(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 
 
 def scored(pairs: Iterable[tuple[str, str]], protocol: Protocol) -> str:
-    """Answer members with their scores, one behind the other, or, in RESP3, pair by pair."""
+    """Encode members with their scores: a flat array in RESP2, an array of pairs in RESP3."""
     parts = ((replies.bulk(member), scores.answer(score, protocol)) for member, score in pairs)
     if protocol == 2:
         return errors.array(word for part in parts for word in part)
@@ -205,7 +199,7 @@ def _found(there: CollectionView, span: Span, wish: _RangeOptions) -> Iterator[s
 
 
 def _span(wish: _RangeOptions, first: str, last: str) -> Span:
-    """Backwards, ranges of scores and names begin with the greatest."""
+    """Parse the bounds of a range. With REV, score and lexicographic ranges give the upper bound first."""
     if wish.is_backwards and wish.by:
         first, last = last, first
     return _SPANS[wish.by](first, last)
@@ -267,7 +261,7 @@ ENDS: Final = ("min", "max")
 
 
 def taken(there: CollectionHandle, count: int, *, is_greatest: bool) -> tuple[list[Pair], Sequence[Change]]:
-    """So many members with their scores, the outermost first, and what changes with them."""
+    """Return up to `count` (member, score) pairs from one end, outermost first, and the changes that remove them."""
     size = there.members.count
     found = names(there.members, size - min(count, size), size)[::-1] if is_greatest else names(there.members, 0, count)
     pairs = [(member, there.members.get(member) or "") for member in found]
@@ -288,13 +282,13 @@ def zpop(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 
 
 def told(pair: Pair, protocol: Protocol) -> list[str]:
-    """A member and its score, as parts of an answer."""
+    """Encode a member and its score as two reply items."""
     member, score = pair
     return [replies.bulk(member), scores.answer(score, protocol)]
 
 
 def zmpop(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """ZMPOP numkeys key [key ...] MIN | MAX [COUNT count]: out of the first that is there."""
+    """ZMPOP numkeys key [key ...] MIN | MAX [COUNT count]: pop from the first non-empty sorted set."""
     keys, where, count = parse_mpop(arguments[1:], ENDS)
     for key in keys:
         there = collections.look(state, key, SORTED_SET)
@@ -309,7 +303,7 @@ _Join: TypeAlias = Callable[[float, float], float]
 
 
 def _sum(one: float, other: float) -> float:
-    """Infinity less infinity is nothing, by convention."""
+    """Add two scores; as in Redis, the sum of opposite infinities is 0."""
     total = one + other
     return 0.0 if math.isnan(total) else total
 
@@ -326,19 +320,19 @@ _JOINS: Final[Mapping[str, _Join]] = {"sum": _sum, "min": _least, "max": _greate
 
 
 class _Source(NamedTuple):
-    """One of the sets, and by what its scores are multiplied."""
+    """One input of a union, intersection or difference, with the weight that multiplies its scores."""
 
     members: CollectionView
     weight: float
 
     def score(self, member: str) -> float | None:
-        """The weighted score of a member; that of a set holds nothing."""
+        """Return a member's weighted score, or None if it is absent. Members of a plain set have the score 1."""
         text = self.members.get(member)
         return None if text is None else float(text or "1") * self.weight
 
 
 class _CombineOptions(NamedTuple):
-    """What is asked for."""
+    """The parsed inputs and options of ZUNION, ZINTER, ZDIFF and their variants."""
 
     sources: Sequence[_Source]
     join: _Join
@@ -407,7 +401,7 @@ def store(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 
 
 def zintercard(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """ZINTERCARD numkeys key [key ...] [LIMIT limit]; a limit of 0 is none."""
+    """ZINTERCARD numkeys key [key ...] [LIMIT limit]; a limit of 0 means no limit."""
     wish = _combine_options(state, "zintercard", arguments[1:])
     count = len(_in_all(wish))
     return replies.integer(min(count, wish.limit or count)), UNCHANGED

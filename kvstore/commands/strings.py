@@ -1,11 +1,4 @@
-"""Commands that look at strings, and that count.
-
-Commands that put a string under a key, under conditions or for some time.
-
-Commands on parts of a string.
-
-The rows of the commands on strings.
-"""
+"""String commands: `GET`, `SET` and its variants, counters, and substrings."""
 
 from typing import Final
 
@@ -28,7 +21,7 @@ def get(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 
 
 def mget(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """MGET key [key ...]; what is no string is missing."""
+    """MGET key [key ...]; a key of another type yields null."""
     found = [state.value(key) for key in arguments[1:]]
     texts = [value.data if value is not None and value.type == STRING else None for value in found]
     return errors.array(replies.bulk_or_null(text, state.protocol) for text in texts), UNCHANGED
@@ -63,7 +56,7 @@ def decrby(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 
 
 def _add(state: ExecutionContext, key: str, increment: int) -> Outcome:
-    """A key that is not there counts from 0; its deadline, if it has one, stays."""
+    """Add to the integer stored at a key. A missing key counts as 0, and an existing TTL is kept."""
     value = state.string_value(key)
     total = increment if value is None else parse_integer(value.data) + increment
     if not INTEGER_MIN <= total <= INTEGER_MAX:
@@ -153,7 +146,7 @@ def mset(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 
 
 def msetnx(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """MSETNX key value [key value ...]; all, or nothing when there is one of them."""
+    """MSETNX key value [key value ...]: set all keys, or none if any of them exists."""
     changes = _pairs(state, arguments, "msetnx")
     return (":0\r\n", UNCHANGED) if any(map(state.has, arguments[1::2])) else (":1\r\n", changes)
 
@@ -173,7 +166,7 @@ def append(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 
 
 def getrange(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """GETRANGE key start end, and SUBSTR; both ends are included, and count from the end when they are negative."""
+    """GETRANGE key start end, and SUBSTR. Both offsets are inclusive; negative ones count from the end."""
     start, end = parse_integer(arguments[2]), parse_integer(arguments[3])
     text = state.string(arguments[1]) or ""
     if start < 0 and end < 0 and start > end:
@@ -183,7 +176,7 @@ def getrange(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 
 
 def setrange(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """SETRANGE key offset value; before a place that is beyond the end come zeros."""
+    """SETRANGE key offset value; a string shorter than the offset is padded with zero bytes."""
     _, key, offset, text = arguments
     start = parse_integer(offset)
     if start < 0:

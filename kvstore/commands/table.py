@@ -1,4 +1,4 @@
-"""All commands that there are: to add one is to add a row, and the function that it names."""
+"""The command table: collects the rows that each command module declares, and looks up commands by name."""
 
 from typing import Final
 
@@ -32,7 +32,7 @@ GROUPS: Final = {
 COMMANDS: Final = {command.name: command for commands in GROUPS.values() for command in commands}
 
 _SPELLINGS: Final = {spelling: command for name, command in COMMANDS.items() for spelling in (name, name.upper())}
-"""Nearly all clients write them in one of these ways."""
+"""Commands by lower-case and upper-case name: a fast path for the spellings that nearly all clients use."""
 _READING: Final = frozenset(
     spelling
     for spelling, command in _SPELLINGS.items()
@@ -42,7 +42,7 @@ _QUOTED_MAX: Final = 128
 
 
 def find(arguments: tuple[str, ...]) -> Command:
-    """The command, or subcommand, that `arguments` call; `CommandError` when there is none, or it takes not so many."""
+    """Look up the command or subcommand of a call. Raise `CommandError` if it is unknown or the arity is wrong."""
     command = _SPELLINGS.get(arguments[0]) or COMMANDS.get(ascii_lower(arguments[0]))
     if command is None:
         raise _unknown(arguments)
@@ -54,7 +54,7 @@ def find(arguments: tuple[str, ...]) -> Command:
 
 
 def may_change(call: Call) -> bool:
-    """Whether a call is for the log; what is no command at all changes nothing."""
+    """Return True if a call may write, and so must go through the log. An invalid call never writes."""
     if call.transaction is not None:
         return any(may_change(each) for each in call.transaction.calls if type(each) is Call)
     if call.arguments[0] in _READING:
@@ -75,7 +75,7 @@ def _subcommand(command: Command, name: str) -> Command:
 
 
 def _unknown(arguments: tuple[str, ...]) -> CommandError:
-    """As Redis does, say how it begins: often it is data that was taken for a command."""
+    """Return the error for an unknown command. Like Redis, quote its first arguments: it is often misframed data."""
     beginning = ""
     for argument in arguments[1:]:
         if len(beginning) >= _QUOTED_MAX:
@@ -85,5 +85,5 @@ def _unknown(arguments: tuple[str, ...]) -> CommandError:
 
 
 def quoted(text: str, length: int = _QUOTED_MAX) -> str:
-    """The beginning of what a client has sent, as Redis puts it into errors."""
+    """Truncate a client's argument for an error message as Redis does: to `length` characters or the first NUL."""
     return text[:length].partition("\0")[0]

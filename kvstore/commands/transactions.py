@@ -1,4 +1,4 @@
-"""Calls that take effect together."""
+"""Transactions on the leader: `WATCH`, and the execution of the commands queued between `MULTI` and `EXEC`."""
 
 from collections.abc import Callable
 
@@ -9,11 +9,13 @@ from kvstore.resp import replies
 from messages.call import Call, Transaction, Watched
 
 NOT_THERE = "0"
-"""The number of a key that there is not; no entry has this index."""
+"""The version that `WATCH` reports for a missing key; no log entry has this index."""
 
 
 def watch(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """WATCH key [key ...]: the numbers of their last changes, for the session, which tells the client only `OK`."""
+    """WATCH key [key ...]: return the keys' versions to the session, which stores them and replies `OK` to the
+    client.
+    """
     return replies.simple(" ".join(_number(state, key) for key in arguments[1:])), UNCHANGED
 
 
@@ -28,7 +30,7 @@ def _has_changed(state: ExecutionContext, watched: Watched) -> bool:
 
 
 def execute_transaction(state: ExecutionContext, transaction: Transaction, execute: Callable[[Call], str]) -> str:
-    """Work out all calls by `execute`, unless a watched key has changed; an error is the answer to its call alone."""
+    """Execute the queued calls, or reply null if a watched key has changed. A call's error does not stop the others."""
     protocol = state.protocol
     if any(_has_changed(state, watched) for watched in transaction.watched):
         return replies.null_array(protocol)

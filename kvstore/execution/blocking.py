@@ -1,4 +1,4 @@
-"""What commands wait for that have found nothing, and how long."""
+"""Support for blocking commands such as `BLPOP`: the description of a blocked command, and timeout parsing."""
 
 import math
 from typing import Final, NamedTuple
@@ -8,11 +8,11 @@ from kvstore.execution.errors import CommandError
 from kvstore.resp.text import ascii_lower
 
 _FOR_EVER_MS: Final = 2**52
-"""Who would wait longer is told that it is too long."""
+"""Maximum timeout in milliseconds; a longer one is rejected as out of range."""
 
 
 class BlockedCommand(NamedTuple):
-    """A command that is to be worked out again for one of its keys, as soon as something of a type is there."""
+    """A blocked command, to be executed again for one of its keys as soon as that key holds a value of `type`."""
 
     arguments: tuple[str, ...]
     keys: tuple[str, ...]
@@ -21,12 +21,12 @@ class BlockedCommand(NamedTuple):
     behind: tuple[str, ...]
 
     def on(self, key: str) -> tuple[str, ...]:
-        """The same command for that key alone."""
+        """Return the command's arguments with `key` as the only key."""
         return *self.before, key, *self.behind
 
 
 def timeout_ms_of(arguments: tuple[str, ...]) -> int | None:
-    """How long the client of a blocking command waits, 0 being for ever; None where the command is refused for it."""
+    """Return a blocking command's timeout in milliseconds (0: no limit), or None if the timeout is invalid."""
     text = arguments[1] if ascii_lower(arguments[0]) in {"blmpop", "bzmpop"} else arguments[-1]
     try:
         return milliseconds(text)
@@ -35,7 +35,7 @@ def timeout_ms_of(arguments: tuple[str, ...]) -> int | None:
 
 
 def milliseconds(text: str) -> int:
-    """An argument that says how long to wait: so many seconds, or, if it is 0, for ever."""
+    """Parse a timeout argument in seconds into milliseconds; 0 means no limit."""
     found = scores.score(text, "ERR timeout is not a float or out of range")
     if found * 1000 > _FOR_EVER_MS:
         raise CommandError("ERR timeout is out of range")

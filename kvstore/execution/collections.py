@@ -1,4 +1,4 @@
-"""What all have in common that are no strings: looking at what a key has, and saying what becomes of it."""
+"""Helpers shared by the hash, set, sorted set and list commands: look up a key's collection and build its changes."""
 
 from collections.abc import Collection as Collection_
 from collections.abc import Iterable, Mapping
@@ -15,11 +15,13 @@ from messages.snapshot import Change
 
 _NOTHING: Final = CollectionView()
 _MANY: Final = 1000
-"""Of so many that go, it is asked whether fewer stay."""
+"""Minimum number of removed members at which rewriting the remaining ones is considered instead."""
 
 
 class CollectionHandle(NamedTuple):
-    """A key that is to be changed, and what it has now."""
+    """A collection that a command is about to modify, with its key and current members. `value` is None for a
+    new key.
+    """
 
     state: ExecutionContext
     key: str
@@ -28,7 +30,10 @@ class CollectionHandle(NamedTuple):
     members: CollectionView
 
     def change(self, changes: Mapping[str, str | None]) -> list[Change]:
-        """Say that some of this is different from now on: the key is made for the first, and goes with the last."""
+        """Return the changes that set or remove (None) these members.
+
+        The key is created with its first member, and deleted with its last.
+        """
         state, key, _, value, members = self
         if members.count <= len(changes) and _are_all(members, changes):
             return [state.remove(key)]
@@ -39,7 +44,9 @@ class CollectionHandle(NamedTuple):
         ]
 
     def less(self, gone: Collection_[str]) -> Collection_[Change]:
-        """Say that these are there no more; where most of very many go, what stays is said instead."""
+        """Return the changes that remove these members. If most of a large collection goes, rewrite the rest
+        instead.
+        """
         if not gone:
             return UNCHANGED
         if len(gone) < _MANY or 2 * len(gone) < self.members.count:
@@ -50,12 +57,12 @@ class CollectionHandle(NamedTuple):
 
 
 def _are_all(members: CollectionView, changes: Mapping[str, str | None]) -> bool:
-    """Whether these changes leave nothing."""
+    """Return True if the changes leave the collection empty."""
     return all(content is None for content in changes.values()) and all(name in changes for name in members)
 
 
 def look(state: ExecutionContext, key: str, type_: str) -> CollectionHandle:
-    """What is under a key, which must be of that type, and may be nothing."""
+    """Look up a collection in order to modify it. A missing key counts as empty; another type raises `WRONGTYPE`."""
     value = state.value(key)
     if value is None:
         return CollectionHandle(state, key, type_, None, _NOTHING)
@@ -65,14 +72,16 @@ def look(state: ExecutionContext, key: str, type_: str) -> CollectionHandle:
 
 
 def under(state: ExecutionContext, key: str, type_: str) -> CollectionView:
-    """The same for whoever changes nothing."""
+    """Look up a collection in order to read it. A missing key counts as empty; another type raises `WRONGTYPE`."""
     return look(state, key, type_).members
 
 
 def replace(
     state: ExecutionContext, key: str, type_: str, contents: Mapping[str, str], expires_at_ms: int | None = None
 ) -> list[Change]:
-    """Say that a key has this and nothing else, whatever it was before; with nothing, it is there no more."""
+    """Return the changes that overwrite a key of any type with a new collection, or delete it if `contents` is
+    empty.
+    """
     if not contents:
         return [state.remove(key)] if state.has(key) else []
     collection_id = state.new_collection_id(type_)
@@ -83,14 +92,14 @@ def replace(
 
 
 def without(state: ExecutionContext, key: str, type_: str, names: Iterable[str]) -> Outcome:
-    """HDEL and SREM: remove these, and answer how many there were."""
+    """Remove members for HDEL, SREM and ZREM, and reply with the number that existed."""
     there = look(state, key, type_)
     gone = {name: None for name in names if there.members.get(name) is not None}
     return replies.integer(len(gone)), there.change(gone) if gone else UNCHANGED
 
 
 def parse_mpop(arguments: tuple[str, ...], ends: tuple[str, str]) -> tuple[tuple[str, ...], str, int]:
-    """What ZMPOP and LMPOP are asked for: the keys, the end to take from, and how many."""
+    """Parse the arguments of LMPOP or ZMPOP into the keys, the end to pop from, and the count."""
     number = integer(arguments[0])
     if number is None or number < 1:
         raise CommandError("ERR numkeys should be greater than 0")

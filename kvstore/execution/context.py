@@ -1,4 +1,4 @@
-"""What a command sees: the committed records, under what the commands before it in the same batch have changed."""
+"""The execution context of command handlers: the committed keyspace, overlaid with the current batch's writes."""
 
 from collections.abc import Callable, Iterable, Iterator
 from itertools import chain
@@ -35,32 +35,35 @@ from messages.sizes import PART_BYTES_MAX, change_bytes
 from messages.snapshot import Change
 
 _OVERDUE_MAX: Final = 10_000
-"""A command that goes through keys removes so many at most: no entry of the log may become too long."""
+"""Maximum number of expired keys that one command deletes while it iterates over keys; this bounds the log entry."""
 _OVERDUE_BYTES_MAX: Final = 8_000_000
 _TOGETHER_MAX: Final = 1_000
 _UNCHANGED: Final = ""
-"""No record says nothing, so this says that the committed one holds."""
+"""Sentinel for a record that the batch has not changed; no key, script, user or setting has empty content."""
 
 
 Saved: TypeAlias = tuple[int, int]
-"""How much had been noted of what was before, and how many bytes the changes took."""
+"""A point to roll back to: the length of the undo log, and the size of the changes in bytes."""
 
 
 class ScriptCallsFactory(Protocol):
-    """What makes the way from a script to the commands; who knows the table of commands gives it."""
+    """A factory for the callback by which a script calls commands. The executor provides it, as it knows the table."""
 
     def __call__(self, db: int, /, *, only_reads: bool) -> CommandCallback:
-        """For one script, which begins in that database."""
+        """Create the callback for one run of a script that starts in database `db`."""
 
 
 _Before: TypeAlias = tuple[str, str | dict[str, str | None] | UnsetType | None]
-"""A record's name, and what it said in the changes, if it was among them; or an emptied database, and all changes."""
+"""An undo log entry: a record name and its previous content in the overlay (UNSET if it had none), or the number of a
+flushed database and the whole previous overlay.
+"""
 
 
 class ExecutionContext:
-    """One database at a time, as it is at `now_ms`; a key that is overdue is removed when it is met, and is not there.
+    """One batch's view of the keyspace at time `now_ms`, with one database selected at a time.
 
-    A command gives back what it changes, and `change` takes it in; looking changes nothing that a client can see.
+    Keys expire lazily: a lookup that finds an expired key deletes it and reports it as missing. Apart from that,
+    lookups change nothing. A handler returns its changes, and the executor applies them to the overlay with `change`.
     """
 
     def __init__(
@@ -68,56 +71,58 @@ class ExecutionContext:
     ) -> None:
         self.now_ms: Final = now_ms
         self.uncertainty_ms: Final = uncertainty_ms
-        """The true time may be up to this much later than `now_ms`."""
+        """Clock uncertainty: the true time may be up to this many milliseconds later than `now_ms`."""
         self.protocol: Version = 2
         self._keyspace: Final = keyspace
         self.index: Final = index
         self._index: Final = str(index)
         self.calls: ScriptCallsFactory
         self.blocked: BlockedCommand | None = None
-        """What the last command waits for, if it has found nothing, and may wait."""
+        """Set by a blocking command that found no data: the keys it waits for, and the arguments for its retry."""
         self.is_rule: Callable[[str], bool]
-        """Whether there is such a command, or `@` and such a category."""
+        """A predicate that is true for the names of commands and `@categories` that an ACL rule may use."""
         self.steps = 0
-        """So many instructions scripts have taken, about: more of them are to wait."""
+        """The approximate number of Lua instructions executed in this batch; above a limit, further scripts are
+        deferred.
+        """
         self._changes: dict[str, str | None] = {}
         self._before: Final[list[_Before]] = []
-        """What this request has changed, so that it can be taken back."""
+        """The undo log of the current request."""
         self.bytes = 0
-        """So much of a message between nodes the changes take."""
+        """The size in bytes that the batch's changes take in a message between nodes."""
         self._bytes_before = 0
         self._messages = 0
         self.events = keyspace.settings.get(EVENTS, "")
-        """Which events are told."""
+        """The current `notify-keyspace-events` flags; empty if notifications are off."""
         self._collection_ids = 0
-        """So many were given out."""
+        """The number of collection IDs allocated in this batch."""
         self._collections: dict[str, CollectionView] = {}
-        """By owner, those that were looked at."""
+        """The views of the collections that this batch has accessed, by collection ID."""
         self._seed: Final = seed
         self._random: Random | None = None
         self._expired_count = 0
-        """So many keys were met that were overdue."""
+        """The number of expired keys that lookups in this batch have deleted."""
         self._generations = keyspace.generations.copy()
         self._prefixes = keyspace.prefixes.copy()
         self.use(0, 2)
 
     def begin(self) -> None:
-        """Another request begins, which may change so much of its own."""
+        """Start the next request, with an empty undo log and its own allowance for the size of changes."""
         self._bytes_before = self.bytes
         self._before.clear()
         self.blocked = None
 
     def abandon(self) -> None:
-        """Nothing is to come of this request."""
+        """Roll back all changes of the current request."""
         self.restore((0, self._bytes_before))
 
     def touched(self) -> Iterator[tuple[int, str]]:
-        """The keys that this request has changed, in that order, by database; they need not be there any more."""
+        """Iterate over the (database, key) pairs that the current request has changed or deleted, in order."""
         for name in dict.fromkeys(name for name, _ in self._before if name.startswith(KEY)):
             yield records.database_of(name), name.split("/", 2)[2]
 
     def use(self, db: int, protocol: Version) -> None:
-        """Turn to the database and the protocol of the next command."""
+        """Select the database and the RESP version for the next command."""
         self.db = db
         self.protocol = protocol
         self._committed = self._keyspace.database(db)
@@ -125,43 +130,43 @@ class ExecutionContext:
 
     @property
     def changes(self) -> tuple[Change, ...]:
-        """What the log is to say; a database's generation before its keys, and messages behind all else."""
+        """The changes for the log entry: a database's generation precedes its keys, and pub/sub messages come last."""
         if self._messages:
             return tuple(sorted(self._changes.items(), key=lambda change: change[0].startswith(MESSAGE)))
         return tuple(self._changes.items())
 
     def publish(self, messages: Iterable[tuple[str, str]]) -> None:
-        """Have those told who listen to these channels."""
+        """Add (channel, message) pairs to the log entry, for delivery to subscribers on all nodes."""
         for channel, text in messages:
             self.change([(f"{MESSAGE}{self._messages}/{channel}", text)])
             self._messages += 1
 
     @property
     def random(self) -> Random:
-        """What chance decides; the same again where the same is asked on the same state at the same time."""
+        """The batch's random generator, seeded by log index, time and `seed` so that replay is deterministic."""
         if self._random is None:
             self._random = Random(f"{self._index}/{self.now_ms}/{self._seed}")
         return self._random
 
-    # --- looking -----------------------------------------------------------------------------------------------
+    # --- reading -----------------------------------------------------------------------------------------------
 
     def record(self, name: str) -> str | None:
-        """What a record says that belongs to no key."""
+        """Return the content of a record that is not a key, such as a script or a setting; None if there is none."""
         content = self._changes.get(name, _UNCHANGED)
         return self._keyspace.content(name) if content == _UNCHANGED else content
 
     def scripts(self) -> dict[str, str]:
-        """The records of all scripts, by name."""
+        """Return the records of all cached scripts, by record name."""
         changed = {name: content for name, content in self._changes.items() if name.startswith(SCRIPT)}
         return {name: content for name, content in (self._keyspace.scripts | changed).items() if content is not None}
 
     def users(self) -> dict[str, str]:
-        """What each user may, by name."""
+        """Return the ACL rules of all stored users, by user name."""
         changed = {name[len(USER) :]: content for name, content in self._changes.items() if name.startswith(USER)}
         return {name: says for name, says in {**self._keyspace.users, **changed}.items() if says is not None}
 
     def string(self, key: str) -> str | None:
-        """The string under a key; None when there is no such key."""
+        """Return a key's string value, or None if the key does not exist. Another type raises `WRONGTYPE`."""
         parts = self._parts(self._prefix + key)
         if parts is None:
             return None
@@ -170,14 +175,14 @@ class ExecutionContext:
         return parts[2]
 
     def string_value(self, key: str) -> Value | None:
-        """The same, with all that there is to know of it."""
+        """Return a string key's decoded record, or None if the key does not exist. Another type raises `WRONGTYPE`."""
         value = self.value(key)
         if value is not None and value.type != STRING:
             raise CommandError(WRONG_TYPE)
         return value
 
     def value(self, key: str) -> Value | None:
-        """All that there is to know of a key."""
+        """Return the decoded record of a key of any type, or None if the key does not exist."""
         parts = self._parts(self._prefix + key)
         if parts is None:
             return None
@@ -185,7 +190,7 @@ class ExecutionContext:
         return Value(head[0], head[1:], int(deadline) if deadline else None, data)
 
     def collection(self, collection_id: str) -> CollectionView:
-        """What belongs to an owner, which a key of this database refers to."""
+        """Return the view of a collection that a key in the selected database refers to."""
         found = self._collections.get(collection_id)
         return self._look_up(collection_id, self.db) if found is None else found
 
@@ -196,16 +201,19 @@ class ExecutionContext:
         return found
 
     def type_of(self, key: str) -> str | None:
-        """What clients call the type of what is under a key."""
+        """Return a key's type as `TYPE` names it, or None if the key does not exist."""
         parts = self._parts(self._prefix + key)
         return None if parts is None else TYPES[parts[0][0]]
 
     def has(self, key: str) -> bool:
-        """Whether there is such a key."""
+        """Return True if the key exists and has not expired."""
         return self._parts(self._prefix + key) is not None
 
     def _parts(self, name: str) -> list[str] | None:
-        """Type and number, deadline, and data, of a key that is there: one split, for nearly all commands need this."""
+        """Split a key's record into type and version, expiry time, and data; delete the key if it has expired.
+
+        Nearly every command takes this path, so it splits the record only once.
+        """
         content = self._changes.get(name, _UNCHANGED)
         if content == _UNCHANGED:
             content = self._committed.get(name)
@@ -221,20 +229,22 @@ class ExecutionContext:
         return parts
 
     def count(self) -> int:
-        """How many keys there are, with those that are overdue and were not met yet."""
+        """Count the keys in the selected database, including expired keys that have not been deleted yet."""
         count = self._committed.count if self._committed.prefix == self._prefix else 0
         for name in self._changed_names():
             count += (self._changes[name] is not None) - (self._committed.get(name) is not None)
         return count
 
     def all_keys(self) -> Iterator[tuple[str, str]]:
-        """All keys, each with its type; nothing may change meanwhile but by looking at them."""
+        """Iterate over all (key, type) pairs. Nothing but lazy expiry may change the database during the iteration."""
         committed = self._committed.names() if self._committed.prefix == self._prefix else ()
         new = [name for name in self._changed_names() if self._committed.get(name) is None]
         return self._there(chain(committed, new))
 
     def scan_keys(self, start: int, count: int) -> tuple[Iterator[tuple[str, str]], int]:
-        """About `count` keys from a place in the database's order on, each with its type; and the next place, or 0."""
+        """Return about `count` (key, type) pairs from scan position `start` on, and the next position (0 at the
+        end).
+        """
         names, end = (
             self._committed.scan(start, count) if self._committed.prefix == self._prefix else ([], SCAN_POSITIONS)
         )
@@ -242,14 +252,16 @@ class ExecutionContext:
         return self._there(dict.fromkeys(chain(names, new))), end % SCAN_POSITIONS
 
     def random_key(self) -> str | None:
-        """A key from anywhere, if there is one."""
+        """Return a random key, or None if the database is empty."""
         before = self._expired_count
         start = self.random.randrange(SCAN_POSITIONS)
         found = self._first_key(start, before)
         return self._first_key(0, before) if found is None else found
 
     def _first_key(self, start: int, before: int) -> str | None:
-        """The first one behind a place; where many are gone, ever more are looked at together."""
+        """Return the first live key from a scan position on, doubling the step size while only expired keys are
+        found.
+        """
         count = 1
         while True:
             keys, start = self.scan_keys(start, count)
@@ -276,10 +288,10 @@ class ExecutionContext:
         if self._expired_count - before > _OVERDUE_MAX or self.bytes - self._bytes_before > _OVERDUE_BYTES_MAX:
             raise CommandError("ERR too many keys have expired just now, which is still being noted: ask again")
 
-    # --- changing ----------------------------------------------------------------------------------------------
+    # --- writing -----------------------------------------------------------------------------------------------
 
     def put(self, key: str, data: str, *, expires_at_ms: int | None = None, type_: str = STRING) -> Change:
-        """Say what a key holds from now on; but one that is overdue already is as good as removed."""
+        """Return the change that sets a key; if the expiry time has already passed, the change deletes the key."""
         if len(key) > KEY_BYTES_MAX:
             raise CommandError(f"ERR key exceeds maximum allowed size ({KEY_BYTES_MAX} bytes)")
         self.check_length(len(data))
@@ -289,38 +301,42 @@ class ExecutionContext:
         return name, f"{type_}{self._index}:{'' if expires_at_ms is None else expires_at_ms}:{data}"
 
     def keep(self, key: str, value: Value, *, expires_at_ms: int | None) -> Change:
-        """Say that a key holds what is known already, until another time, or under another name."""
+        """Return the change that stores an existing value under `key` with this expiry time, as EXPIRE and
+        RENAME do.
+        """
         return self.put(key, value.data, expires_at_ms=expires_at_ms, type_=value.type)
 
     def new_collection_id(self, type_: str) -> str:
-        """What no key has ever referred to; where its members have ranks, it says so."""
+        """Allocate a collection ID that was never used. For sorted sets and lists it starts with the type code."""
         self._collection_ids += 1
         return f"{'' if sort_key_of(type_) is None else type_}{self._index}.{self._collection_ids - 1}"
 
     def member(self, collection_id: str, name: str, content: str | None) -> Change:
-        """Say what a field or a member holds from now on; the record of its key changes, too, for whoever watches."""
+        """Return the change that sets or removes a member. The caller must also rewrite the key's record, for
+        `WATCH`.
+        """
         if len(name) > KEY_BYTES_MAX:
             raise CommandError(f"ERR field or member exceeds maximum allowed size ({KEY_BYTES_MAX} bytes)")
         return f"{MEMBER}{self._prefix[len(KEY) :]}{collection_id}/{name}", content
 
     def check_length(self, length: int) -> None:
-        """Refuse a string that would be too long, before it is made."""
+        """Raise `CommandError` if a string of this length is too long; call this before building the string."""
         if length > VALUE_BYTES_MAX:
             raise CommandError("ERR string exceeds maximum allowed size (proto-max-bulk-len)")
 
     def remove(self, key: str) -> Change:
-        """Say that there is no such key any more."""
+        """Return the change that deletes a key."""
         return self._prefix + key, None
 
     def empty(self, db: int) -> list[Change]:
-        """Say that a database has no keys any more, however many there are; nothing, when it never had one."""
+        """Return the change that flushes a database of any size by starting a new generation; none if it is empty."""
         prefix, committed = self._prefixes[db], self._keyspace.database(db)
         if (committed.prefix == prefix and committed.count) or any(name.startswith(prefix) for name in self._changes):
             return [(generation_name(db), str(self._generations[db] + 1))]
         return []
 
     def change(self, changes: Iterable[Change]) -> None:
-        """Take in what a command changes; `TooLargeError`, and nothing of it, when that is too much for one request."""
+        """Apply a command's changes to the overlay. If they exceed the request's limit, apply none: `TooLargeError`."""
         if type(changes) is tuple and len(changes) == 1 and changes[0][0][0] == KEY[0]:
             self._change_key(*changes[0])
             return
@@ -344,7 +360,7 @@ class ExecutionContext:
                 self._begin_generation(int(name.removeprefix(GENERATION)))
 
     def _change_key(self, name: str, content: str | None) -> None:
-        """The same for the record of one key, which is what most commands change."""
+        """Apply a change to a single key's record: the fast path of `change`, which most commands take."""
         before = self._changes.get(name, UNSET)
         size = self.bytes + change_bytes((name, content))
         if before is not UNSET:
@@ -361,11 +377,11 @@ class ExecutionContext:
             )
 
     def saved(self) -> Saved:
-        """What `restore` needs to go back to here."""
+        """Return the current position in the undo log, for `rollback_to`."""
         return len(self._before), self.bytes
 
     def restore(self, saved: Saved) -> None:
-        """Forget what was changed since; numbers are not given out again."""
+        """Undo all changes since the savepoint. Collection IDs and message numbers are not reused."""
         count, self.bytes = saved
         while len(self._before) > count:
             self._take_back(*self._before.pop())
@@ -385,7 +401,7 @@ class ExecutionContext:
             self._collections[collection_id].change(member, self._keyspace.content(what) if before is UNSET else before)
 
     def _begin_generation(self, db: int) -> None:
-        """What was changed in the generation before need not be said any more."""
+        """Start a database's next generation, and drop the batch's changes to the previous one from the log entry."""
         formers = self._prefixes[db], records.members_prefix(db, self._generations[db])
         self._before.append((str(db), self._changes))
         self._changes = {name: content for name, content in self._changes.items() if not name.startswith(formers)}

@@ -1,6 +1,6 @@
-"""What a command refuses, in the words of Redis: clients make their exceptions of the first one.
+"""Command errors in Redis' wording, and the argument parsers and reply size checks that raise them.
 
-Answers that are made of many parts, each of which may be long.
+Client libraries choose their exception class by the first word of an error.
 """
 
 from collections.abc import Iterable
@@ -12,11 +12,11 @@ from messages.sizes import PART_BYTES_MAX
 
 
 class CommandError(Exception):
-    """A client's mistake: it is told, and nothing is changed."""
+    """An error reply to a command, such as a syntax error or a wrong type. The command changes nothing."""
 
 
 class TooLargeError(Exception):
-    """No message between nodes could hold what a request changes, or is answered: all of it is refused."""
+    """The changes or the reply of a request exceed the size of a message between nodes; the whole request fails."""
 
 
 WRONG_TYPE: Final = "WRONGTYPE Operation against a key holding the wrong kind of value"
@@ -26,12 +26,12 @@ OUT_OF_MEMORY: Final = "OOM command not allowed when used memory > 'maxmemory'."
 
 
 def wrong_arity(name: str) -> CommandError:
-    """The command does not take so many arguments."""
+    """Return the error for a call with the wrong number of arguments."""
     return CommandError(f"ERR wrong number of arguments for '{name}' command")
 
 
 def parse_integer(text: str) -> int:
-    """An argument that must be an integer."""
+    """Parse an argument as a 64-bit integer, or raise `CommandError`."""
     number = integer(text)
     if number is None:
         raise CommandError(NOT_AN_INTEGER)
@@ -39,7 +39,7 @@ def parse_integer(text: str) -> int:
 
 
 def positive(text: str) -> int:
-    """An argument that must be an integer, and not negative."""
+    """Parse an argument as a non-negative 64-bit integer, or raise `CommandError`."""
     number = integer(text)
     if number is None or number < 0:
         raise CommandError("ERR value is out of range, must be positive")
@@ -47,7 +47,7 @@ def positive(text: str) -> int:
 
 
 def bounded(parts: Iterable[str]) -> list[str]:
-    """All parts of an answer, in order; `TooLargeError` as soon as that is more than any answer may be."""
+    """Collect the parts of a reply, raising `TooLargeError` as soon as they exceed the maximum reply size."""
     made: list[str] = []
     size = 0
     for part in parts:
@@ -61,5 +61,5 @@ def bounded(parts: Iterable[str]) -> list[str]:
 
 
 def array(parts: Iterable[str]) -> str:
-    """Answer all of them, in order."""
+    """Encode an array reply, raising `TooLargeError` if it exceeds the maximum reply size."""
     return replies.array(bounded(parts))

@@ -1,11 +1,11 @@
-"""Patterns for keys, as Redis has them: `*`, `?`, `[abc]`, `[^a-z]`, and a backslash before what means itself."""
+"""Redis glob patterns: `*`, `?`, `[abc]`, `[^a-z]`, and backslash escapes."""
 
 import re
 from collections.abc import Callable
 from typing import Final
 
 _MEMBER: Final = r"\\.|[^\]]-.|[^\]]"
-"""In brackets: what means itself, a range, whose end may be any character, or one character."""
+"""One item of a character class: an escaped character, a range (which may end in any character), or one character."""
 _MEMBERS: Final = re.compile(_MEMBER, re.DOTALL)
 _TOKEN: Final = re.compile(
     rf"\*+|\?|\[(?P<not>\^?)(?P<class>(?:{_MEMBER})*)(?:\]|\Z)|\\(?P<escaped>.)|.",
@@ -14,7 +14,7 @@ _TOKEN: Final = re.compile(
 
 
 def matcher(pattern: str) -> Callable[[str], bool]:
-    """What tells whether a text matches, in time that grows with the text, whatever the pattern is."""
+    """Compile a glob into a predicate. No pattern can cause exponential backtracking."""
     if pattern == "*":
         return lambda _: True
     parts = [""]
@@ -28,12 +28,12 @@ def matcher(pattern: str) -> Callable[[str], bool]:
 
 
 def tokens(pattern: str) -> list[str]:
-    """A pattern in pieces: each is a run of `*`, or matches one character."""
+    """Split a glob into tokens: each is a run of `*`, or matches exactly one character."""
     return [token[0] for token in _TOKEN.finditer(pattern)]
 
 
 def _joined(parts: list[str]) -> str:
-    """The first place where a part fits is as good as any, so no other is tried: hence `(?>`, but for the last part."""
+    """Join the regexes between the stars. A middle part's first match is as good as any, so `(?>` forbids retries."""
     if len(parts) == 1:
         return parts[0]
     first, *middle, last = parts
@@ -41,7 +41,7 @@ def _joined(parts: list[str]) -> str:
 
 
 def _one(token: re.Match[str]) -> str:
-    """The expression for what matches one character."""
+    """Translate a glob token that matches one character into a regular expression."""
     negated, members, escaped = token.group("not", "class", "escaped")
     if members is not None:
         return _class(negated, members)
@@ -58,6 +58,6 @@ def _class(negated: str, members: str) -> str:
 
 
 def _range(member: str) -> str:
-    """From the first to the last character, in whatever order they stand."""
+    """Translate one item of a character class into a regex range; a reversed range such as `z-a` is put in order."""
     first, last = sorted((member[0], member[-1]) if len(member) == 3 else (member[-1], member[-1]))
     return f"{re.escape(first)}-{re.escape(last)}"

@@ -1,4 +1,4 @@
-"""Sums as Redis has them, which counts in floating-point numbers of 80 bits and writes 17 digits."""
+"""`INCRBYFLOAT` arithmetic as in Redis: 80-bit `long double` precision, printed with 17 decimal places."""
 
 import re
 from fractions import Fraction
@@ -13,16 +13,16 @@ _SIGNIFICANT_BITS: Final = 64
 _DECIMALS: Final = 17
 _LEAST: Final = Fraction(1, 2**16446)
 _GREATEST: Final = 2**16384
-"""What 80 bits can hold."""
+"""The range of magnitudes of an 80-bit float."""
 _LIMIT: Final = 10**4000
-"""Sums go no further, for each digit is in the answer."""
+"""Upper bound on the magnitude of a sum, because the reply spells out every digit."""
 
 NOT_A_NUMBER: Final = "ERR value is not a valid float"
 _NO_SUM: Final = "ERR increment would produce NaN or Infinity"
 
 
 def added(text: str | None, increment: str, not_a_number: str) -> str:
-    """The sum of two numbers, the first of which is 0 where there is none; `not_a_number` is said when it is none."""
+    """Add `increment` to a stored number (None counts as 0). `not_a_number` is the error if `text` is no number."""
     old = Fraction(0) if text is None else _number(text, not_a_number)
     total = _rounded(old + _number(increment, NOT_A_NUMBER))
     if abs(total) >= _LIMIT:
@@ -31,7 +31,7 @@ def added(text: str | None, increment: str, not_a_number: str) -> str:
 
 
 def check(increment: str) -> None:
-    """Refuse what cannot be added to anything, whatever that is."""
+    """Raise `CommandError` unless the increment is a finite number."""
     if _is_infinite(increment):
         raise CommandError("ERR value is NaN or Infinity")
     _number(increment, NOT_A_NUMBER)
@@ -42,7 +42,7 @@ def _is_infinite(text: str) -> bool:
 
 
 def _number(text: str, not_a_number: str) -> Fraction:
-    """What a text stands for, as near as 80 bits come to it."""
+    """Parse a decimal number, rounded to the nearest 80-bit float."""
     if _is_infinite(text):
         raise CommandError(_NO_SUM)
     number = Fraction(text) if len(text) <= _TEXT_MAX and _NUMBER.fullmatch(text) else None
@@ -52,7 +52,7 @@ def _number(text: str, not_a_number: str) -> Fraction:
 
 
 def _rounded(number: Fraction) -> Fraction:
-    """The nearest number whose significant digits are 64 bits; of two, the even one."""
+    """Round to 64 significant bits, with ties to even."""
     if not number:
         return number
     exponent = number.numerator.bit_length() - number.denominator.bit_length() - _SIGNIFICANT_BITS
@@ -63,7 +63,7 @@ def _rounded(number: Fraction) -> Fraction:
 
 
 def _text(number: Fraction) -> str:
-    """Without zeros at the end."""
+    """Format a number with up to 17 decimal places and no trailing zeros."""
     digits = str(round(abs(number) * 10**_DECIMALS)).zfill(_DECIMALS + 1)
     text = f"{digits[:-_DECIMALS]}.{digits[-_DECIMALS:]}".rstrip("0").rstrip(".")
     return f"-{text}" if number < 0 and text != "0" else text

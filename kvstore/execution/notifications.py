@@ -1,4 +1,4 @@
-"""Keyspace events: what a command has done to a key, in the words of Redis, for whoever listens to that."""
+"""Keyspace notifications: derives Redis' event names from a command and its changes, as pub/sub messages."""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Final, NamedTuple, TypeAlias
@@ -9,15 +9,15 @@ from kvstore.resp.text import ascii_lower
 from messages.snapshot import Change
 
 EVENTS: Final = f"{SETTING}notify-keyspace-events"
-"""The record that says which events are told."""
+"""The name of the record that holds the `notify-keyspace-events` flags."""
 
 _CLASSES: Final = "g$lshzxetd"
-"""What is meant by `A`; `m`, for keys that are missed, and `n`, for new ones, are taken and tell nothing."""
+"""The event classes that the flag `A` stands for. `m` (key miss) and `n` (new key) are accepted but never sent."""
 _KNOWN: Final = frozenset(f"{_CLASSES}AKEmn")
 
 
 class Changed(NamedTuple):
-    """A key that a command has changed, and whether it is there since."""
+    """A key that a command has changed; `exists` is False if the command deleted it."""
 
     db: int
     key: str
@@ -25,12 +25,12 @@ class Changed(NamedTuple):
 
 
 _Told: TypeAlias = tuple[str, str, Changed]
-"""The class of an event, its name, and the key."""
+"""A keyspace event: its class flag, its name, and the key."""
 _Way: TypeAlias = Callable[[tuple[str, ...], Sequence[Changed]], Iterable[_Told]]
 
 
 def flags_of(text: str) -> str | None:
-    """A setting as Redis writes it; None when it has characters that mean nothing."""
+    """Return `notify-keyspace-events` flags in Redis' canonical form, or None if a flag is unknown."""
     if not _KNOWN.issuperset(text):
         return None
     wanted = _CLASSES if "A" in text else "".join(each for each in _CLASSES if each in text)
@@ -39,7 +39,7 @@ def flags_of(text: str) -> str | None:
 
 
 def messages(told: Iterable[_Told], flags: str) -> Iterator[tuple[str, str]]:
-    """Channels, and what is said there, for a setting."""
+    """Yield the (channel, message) pairs to publish for the events that `flags` enable."""
     for kind, event, (db, key, _) in told:
         if kind in flags or "A" in flags:
             if "K" in flags:
@@ -49,19 +49,21 @@ def messages(told: Iterable[_Told], flags: str) -> Iterator[tuple[str, str]]:
 
 
 def expired(names: Iterable[str], flags: str) -> Iterator[tuple[str, str]]:
-    """The same for keys whose time is over, by the names of their records."""
+    """Yield the (channel, message) pairs of the `expired` events for these key record names."""
     keys = (Changed(records.database_of(name), name.split("/", 2)[2], False) for name in names)
     return messages((("x", "expired", key) for key in keys), flags)
 
 
 def expiry_notifications(changes: Sequence[Change], flags: str) -> tuple[Change, ...]:
-    """What an entry is to say of keys that it removes because their time is over, beside all that a batch says."""
+    """Return the `expired` notifications for the deletions of active expiry, named so as not to clash with a
+    batch's.
+    """
     said = expired((name for name, _ in changes), flags) if flags else ()
     return tuple((f"{MESSAGE}x{number}/{channel}", text) for number, (channel, text) in enumerate(said))
 
 
 def events(arguments: tuple[str, ...], changes: Iterable[Change]) -> Iterable[_Told]:
-    """What a command has done, by what it has changed."""
+    """Derive a command's keyspace events from its arguments and the changes that it made."""
     changed = [
         Changed(records.database_of(name), name.split("/", 2)[2], content is not None)
         for name, content in changes
@@ -72,7 +74,7 @@ def events(arguments: tuple[str, ...], changes: Iterable[Change]) -> Iterable[_T
 
 
 def _each(kind: str, event: str) -> _Way:
-    """The same event for each key; one that is gone with the last that it had is deleted then."""
+    """Make a rule that emits one event per changed key, followed by `del` if the key lost its last member."""
 
     def told(_: tuple[str, ...], changed: Sequence[Changed]) -> Iterator[_Told]:
         for each in changed:
@@ -88,7 +90,7 @@ def _gone(_: tuple[str, ...], changed: Sequence[Changed]) -> Iterator[_Told]:
 
 
 def _stored(kind: str) -> _Way:
-    """What is combined to nothing deletes what was there."""
+    """Make the rule for a `*STORE` command: its own name as the event, or `del` if an empty result deleted the key."""
 
     def told(arguments: tuple[str, ...], changed: Sequence[Changed]) -> Iterator[_Told]:
         for each in changed:
@@ -108,7 +110,7 @@ def _set(arguments: tuple[str, ...], changed: Sequence[Changed]) -> Iterator[_To
 
 
 def _ended(arguments: tuple[str, ...], changed: Sequence[Changed]) -> Iterator[_Told]:
-    """EXPIRE and GETEX: a key whose time is over already is deleted."""
+    """Emit the event of EXPIRE or GETEX: `expire`, `persist`, or `del` if the expiry time has already passed."""
     event = "persist" if ascii_lower(arguments[-1]) == "persist" else "expire"
     return (("g", event if each.is_there else "del", each) for each in changed)
 
@@ -129,7 +131,7 @@ def _member_moved(_: tuple[str, ...], changed: Sequence[Changed]) -> Iterator[_T
 
 
 def _popped(arguments: tuple[str, ...], changed: Sequence[Changed]) -> Iterable[_Told]:
-    """Commands that may wait, and such that name an end."""
+    """Emit the events of a pop command; blocking and multi-key forms report the plain pop, such as `lpop`."""
     name = ascii_lower(arguments[0]).removeprefix("b")
     if name in {"lmpop", "zmpop"}:
         ends = {"left": "lpop", "right": "rpop", "min": "zpopmin", "max": "zpopmax"}
@@ -169,4 +171,4 @@ _WAYS: Final[Mapping[str, _Way]] = {
     **{name: _each("z", name) for name in ("zrem", "zremrangebyrank", "zremrangebyscore", "zremrangebylex")},
     **dict.fromkeys(("zinterstore", "zunionstore", "zdiffstore", "zrangestore"), _stored("z")),
 }
-"""What each command is said to have done."""
+"""The rule that derives the events of each write command, by command name."""

@@ -1,4 +1,4 @@
-"""Which members of a sorted set a range means: by number, by score, or by name."""
+"""Sorted set ranges by rank, by score, or by member name (lexicographic)."""
 
 from __future__ import annotations
 
@@ -10,16 +10,16 @@ from kvstore.execution.errors import CommandError, parse_integer
 from kvstore.keyspace.sorted_index import MAX_SUFFIX, SCORE_LENGTH, SortedIndex, encode_score
 
 Span: TypeAlias = Callable[[SortedIndex], tuple[SortedIndex, int, int]]
-"""Selects a range of a sorted set: an order in which its members are adjacent, and their start and end index in it.
+"""A function that selects a range: it returns an index in which the range is contiguous, and its start and end.
 
-The end is exclusive; the range is empty unless it is greater than the start.
+The end is exclusive; the range is empty unless the end is greater than the start.
 """
 
 NOT_A_NAME: Final = "ERR min or max not valid string range item"
 
 
 def by_number(start: str, end: str) -> Span:
-    """From one number to another, which is among them; negative ones count from the end."""
+    """Parse an inclusive range of ranks; negative ranks count from the end."""
     first, last = parse_integer(start), parse_integer(end)
 
     def span(order: SortedIndex) -> tuple[SortedIndex, int, int]:
@@ -29,12 +29,12 @@ def by_number(start: str, end: str) -> Span:
 
 
 def numbers(first: int, last: int, count: int) -> tuple[int, int]:
-    """The same for numbers that are known, of `count`."""
+    """Convert inclusive, possibly negative indexes into a half-open range within `count` items."""
     return max(first + count if first < 0 else first, 0), min(last + count if last < 0 else last, count - 1) + 1
 
 
 def by_score(least: str, greatest: str) -> Span:
-    """From one score to another, each of which may be open, like `(1.5`."""
+    """Parse a range of scores; a bound such as `(1.5` is exclusive."""
     low, high = scores.bound(least), scores.bound(greatest)
 
     def span(order: SortedIndex) -> tuple[SortedIndex, int, int]:
@@ -48,7 +48,7 @@ def by_score(least: str, greatest: str) -> Span:
 
 
 def by_name(least: str, greatest: str) -> Span:
-    """From one name to another, like `[a` or `(b`, or `-` and `+`.
+    """Parse a lexicographic range with bounds such as `[a`, `(b`, `-` and `+`.
 
     If all members have the same score, the range is found by bisection. Otherwise its members need not be adjacent, so
     every name is compared.
@@ -68,7 +68,7 @@ def by_name(least: str, greatest: str) -> Span:
 
 
 def _edge(text: str, *, is_high: bool) -> str:
-    """The bound of the half-open range `low <= name < high` that an argument stands for."""
+    """Convert an argument into a bound of the half-open range `low <= name < high`."""
     match text[:1], text[1:2]:
         case "-", "" | "\0":
             return ""

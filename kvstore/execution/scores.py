@@ -1,4 +1,4 @@
-"""The scores of sorted sets: floating-point numbers of 64 bits, as C reads and writes them."""
+"""Sorted set scores: 64-bit floats, parsed and formatted as Redis does with C's `strtod` and `%.17g`."""
 
 import math
 import re
@@ -20,14 +20,14 @@ NOT_A_BOUND: Final = "ERR min or max is not a float"
 
 
 class Bound(NamedTuple):
-    """One end of a range of scores; one that `is_open` does not belong to it."""
+    """One end of a score range; it is exclusive if `is_open`."""
 
     score: float
     is_open: bool
 
 
 def _read(text: str) -> tuple[float, bool] | None:
-    """The number that a text is, and whether no number of 64 bits comes near it; None when it is no number."""
+    """Parse a float, and report whether it overflowed or underflowed 64 bits. Return None if the text is no number."""
     if infinite := _INFINITE.fullmatch(text):
         return (-math.inf if infinite["sign"] == "-" else math.inf), False
     if found := _DECIMAL.fullmatch(text):
@@ -40,11 +40,11 @@ def _read(text: str) -> tuple[float, bool] | None:
     else:
         return None
     is_lost = math.isinf(number) or (number == 0 and found["digits"].strip("0.") != "")
-    return number + 0.0, is_lost  # there is one zero, not two
+    return number + 0.0, is_lost  # normalizes -0.0 to 0.0
 
 
 def score(text: str, refusal: str = NOT_A_FLOAT) -> float:
-    """An argument that must be a score."""
+    """Parse a score argument, or raise `CommandError` with the given text."""
     found = _read(text)
     if found is None or found[1]:
         raise CommandError(refusal)
@@ -52,7 +52,7 @@ def score(text: str, refusal: str = NOT_A_FLOAT) -> float:
 
 
 def bound(text: str) -> Bound:
-    """An argument that must be an end of a range: `1.5`, or `(1.5`; C takes nothing for zero."""
+    """Parse a bound of a score range, such as `1.5` or `(1.5`. An empty number counts as zero, as in C."""
     text = text.partition("\0")[0]
     number = text.removeprefix("(").lstrip(_SPACE)
     found = _read(number) if number else (0.0, False)
@@ -62,10 +62,10 @@ def bound(text: str) -> Bound:
 
 
 def format_score(number: float) -> str:
-    """A score as it is recorded and answered: with 17 digits it is read back as it was."""
+    """Format a score for records and replies; 17 significant digits make it round-trip exactly."""
     return f"{number + 0.0:.17g}"
 
 
 def answer(text: str, protocol: Protocol) -> str:
-    """Answer a score that is written so."""
+    """Encode a formatted score as a reply: a bulk string in RESP2, a double in RESP3."""
     return replies.bulk(text) if protocol == 2 else f",{text}\r\n"

@@ -1,4 +1,4 @@
-"""What is known of a command, whoever works it out."""
+"""The types of the command table: a command's metadata, its key specifications, and the signature of its handler."""
 
 from collections.abc import Callable, Collection
 from dataclasses import dataclass
@@ -9,54 +9,57 @@ from messages.snapshot import Change
 from messages.versions import FIRST
 
 Outcome: TypeAlias = tuple[str, Collection[Change]]
-"""The answer, and what changes."""
+"""The result of a handler: the encoded reply, and the record changes to apply."""
 
 Run: TypeAlias = Callable[[ExecutionContext, tuple[str, ...]], Outcome]
-"""A command's function: from the state and the arguments, its own name first; it may raise `Refusal`."""
+"""A command handler. It takes the context and the arguments, command name first, and may raise `CommandError`."""
 
 REDIS_VERSION: Final = "7.2.4"
-"""Clients choose by it what they may ask for."""
+"""The Redis version reported to clients, which use it to decide which commands they may send."""
 
 UNCHANGED: Final[tuple[Change, ...]] = ()
 
 
 @dataclass(frozen=True, slots=True)
 class KeySpec:
-    """Which arguments are keys: from `first` to `last` (0: `first` alone; negative: from the end), every `step`th."""
+    """The positions of a command's key arguments: every `step`th from `first` to `last`.
+
+    A `last` of 0 means only `first`; a negative one counts from the end.
+    """
 
     access: str
-    """What becomes of them, in Redis' words: `RO`, `RW`, `OW` or `RM`, then `access`, `update`, `insert`, `delete`."""
+    """Redis' key flags: `RO`, `RW`, `OW` or `RM`, followed by any of `access`, `update`, `insert` and `delete`."""
     first: int = 1
     last: int = 0
     step: int = 1
     are_counted: bool = False
-    """Whether `first` says how many there are, and they stand behind it."""
+    """True if the argument at `first` is a `numkeys` count, which the keys follow."""
 
 
 @dataclass(frozen=True, slots=True)
 class Command:
-    """A row of the table of commands."""
+    """A row of the command table."""
 
     name: str
-    """In lower case; that of a subcommand stands behind its command's and `|`."""
+    """The name in lower case; `command|subcommand` for a subcommand."""
     arity: int
-    """How many arguments there are, the name included; negative: at least so many."""
+    """The number of arguments, including the name; -N means at least N."""
     flags: str
-    """In Redis' words: `write`; `denyoom` for what grows; `no_auth` for what needs no password."""
+    """Redis' command flags, such as `write`, `denyoom` (may use more memory) and `no_auth` (allowed before login)."""
     since: str
-    """The version of Redis that had it first."""
+    """The Redis version that introduced the command."""
     summary: str
     run: Run | None = None
-    """None for what the node answers by itself, because it concerns no data."""
+    """The handler; None for a command that the connected node handles locally, because it touches no data."""
     keys: tuple[KeySpec, ...] = ()
     categories: str = ""
-    """Those of access control, in Redis' words, that follow neither from the flags nor from the group."""
+    """ACL categories in addition to those that follow from the flags and the group."""
     subcommands: tuple["Command", ...] = ()
     may_write: bool = False
-    """Whether it may change something though it has no flag `write`."""
+    """True if the command may change replicated state although it lacks the `write` flag, as `EVAL` does."""
     needs: int = FIRST
-    """The version of the data that has what it writes, or that came with it: only nodes that know it can run it."""
+    """The minimum data version that all nodes must support: the one that introduced the command or what it writes."""
 
     def takes(self, count: int) -> bool:
-        """Whether `count` arguments, the name included, are as many as there should be."""
+        """Return True if `count` arguments, including the name, satisfy the arity."""
         return count == self.arity or (self.arity < 0 and count >= -self.arity)

@@ -1,4 +1,4 @@
-"""What one key has, as it is committed: fields with what they hold, members, some with a score, or elements."""
+"""The committed members of one collection (hash, set, sorted set or list), stored in a hash trie."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ from kvstore.keyspace.sorted_index import SortedIndex, SortKey
 
 MEMBER_BYTES: Final = 140
 COLLECTION_BYTES: Final = 500
-"""What a member needs in memory beside its text, and what a key needs that has any, about."""
+"""Estimated memory overhead in bytes: per member, in addition to its name and value, and per collection."""
 RANK_BYTES: Final = 70
-"""What its place in an order needs beside its text."""
+"""Estimated memory overhead in bytes of one entry in a sorted index, in addition to the member's name."""
 
 _BITS: Final = 4
 _CHILDREN: Final = 2**_BITS
@@ -24,7 +24,7 @@ _LEAF_AGAIN: Final = 128
 
 
 class _Branch:
-    """Members by the next bits of their places."""
+    """An inner node of the trie: the next four bits of a member's scan position select the child."""
 
     __slots__ = ("children", "count")
 
@@ -43,32 +43,31 @@ _NO_ORDER: Final = SortedIndex()
 
 
 class CommittedCollection:
-    """Changed one by one, each at about the same cost, however many there are.
+    """A mapping from member names to values in which no operation takes time proportional to the collection's size.
 
-    Few lie in one dictionary. Where one becomes large, its members go into sixteen, by the bits of their places: so no
-    step ever takes in all of them, be it to add one, to go through them in order, or to pick one by its number.
-
-    Where members have ranks, these are in `order`, too.
+    A small collection is one dictionary. A dictionary that grows too large is split into sixteen by the bits of its
+    members' scan positions, so an insert, a scan step or a lookup by index never touches all members. Sorted sets and
+    lists also keep their members' sort keys in `order`.
     """
 
     __slots__ = ("_rank", "_root", "bytes", "keys", "order")
 
     def __init__(self, rank: SortKey | None = None) -> None:
         self.keys = 0
-        """So many keys refer to them."""
+        """Reference count: the number of keys that refer to this collection."""
         self.bytes = COLLECTION_BYTES
-        """What they need in memory, about."""
+        """Estimated memory use in bytes."""
         self._root: _Node = {}
         self._rank: Final = rank
         self.order: Final = _NO_ORDER if rank is None else SortedIndex()
 
     @property
     def count(self) -> int:
-        """How many there are."""
+        """The number of members."""
         return _count(self._root)
 
     def get(self, name: str) -> str | None:
-        """What a member holds; None when there is none of that name."""
+        """Return a member's value, or None if there is no such member."""
         node, at, shift = self._root, 0, _TOP_SHIFT
         if isinstance(node, _Branch):
             at = scan_cursor.scan_position(name)
@@ -78,7 +77,7 @@ class CommittedCollection:
         return node.get(name)
 
     def _leaf(self, at: int) -> tuple[list[_Branch], dict[str, str]]:
-        """The dictionary for a place, and the way to it."""
+        """Return the branches on the path to a scan position, and the leaf dictionary that covers it."""
         way: list[_Branch] = []
         node, shift = self._root, _TOP_SHIFT
         while isinstance(node, _Branch):
@@ -88,7 +87,7 @@ class CommittedCollection:
         return way, node
 
     def put(self, name: str, content: str | None) -> None:
-        """Change a member, or remove it."""
+        """Set a member's value, or remove the member if `content` is None."""
         at = scan_cursor.scan_position(name) if isinstance(self._root, _Branch) else 0
         way, leaf = self._leaf(at)
         old = leaf.get(name)
@@ -120,7 +119,7 @@ class CommittedCollection:
             self.bytes += len(name) + RANK_BYTES
 
     def _fit(self, way: list[_Branch], leaf: dict[str, str], at: int) -> None:
-        """Divide a dictionary that has become large, and put together what has become small."""
+        """Split a leaf that has grown too large, and merge a subtree that has become small into one leaf."""
         shift = _TOP_SHIFT - _BITS * len(way)
         if len(leaf) > _LEAF_MAX and shift >= 0:
             self._replace(way, at, _Branch(leaf, shift))
@@ -136,17 +135,17 @@ class CommittedCollection:
             self._root = node
 
     def items(self) -> Iterator[tuple[str, str]]:
-        """All members, and what they hold; nothing may change meanwhile."""
+        """Iterate over all (name, value) pairs. The collection must not change during the iteration."""
         return chain.from_iterable(leaf.items() for leaf in _leaves(self._root))
 
     def scan(self, start: int, count: int) -> tuple[list[str], int]:
-        """The names from the place `start` on, at least `count` if there are so many; and the place behind them."""
+        """Return at least `count` names (or all that remain) from scan position `start` on, and the next position."""
         if start >= scan_cursor.SCAN_POSITIONS:
             return [], scan_cursor.SCAN_POSITIONS
         return scan_cursor.scan(_leaves_from(self._root, start, _TOP_SHIFT), start, count)
 
     def at(self, number: int) -> str:
-        """The member with that number, from 0; the numbers stay as long as nothing changes."""
+        """Return the name of the member with this zero-based index. Indexes are stable until the collection changes."""
         node = self._root
         while isinstance(node, _Branch):
             for child in node.children:
@@ -158,12 +157,12 @@ class CommittedCollection:
         return next(islice(node, number, None))
 
     def to_garbage(self, prefix: str) -> CollectionGarbage:
-        """What is to be removed of them, when no key refers to them; `prefix` begins the names of their records."""
+        """Hand the members over for lazy freeing once no key refers to them. `prefix` starts their record names."""
         return CollectionGarbage(prefix, self._root, self.order)
 
 
 class CollectionGarbage:
-    """Members that nobody sees any more, taken apart in pieces: to forget very many at once takes long."""
+    """The members of a deleted collection, freed in steps because freeing many at once would stall the node."""
 
     def __init__(self, prefix: str, root: _Node, order: SortedIndex) -> None:
         self._prefix: Final = prefix
@@ -171,14 +170,16 @@ class CollectionGarbage:
         self._order: Final = order
 
     def take(self, limit: int) -> list[str]:
-        """Names of records that are removed with this, up to `limit`; none while they are put in order."""
+        """Free up to `limit` members and return their record names; return none while the names are still being
+        sorted.
+        """
         taken = [self._prefix + name for name in self._names.take(limit)]
         self._order.forget(len(taken))
         return taken
 
     @property
     def is_drained(self) -> bool:
-        """Whether all were taken."""
+        """True once all record names have been taken."""
         return self._names.is_drained
 
 
@@ -187,7 +188,7 @@ def _count(node: _Node) -> int:
 
 
 def _leaves(node: _Node) -> Iterator[dict[str, str]]:
-    """All dictionaries below a node, in the order of their places."""
+    """Iterate over the non-empty leaves below a node, in scan order."""
     if isinstance(node, _Branch):
         for child in node.children:
             yield from _leaves(child)
@@ -196,7 +197,7 @@ def _leaves(node: _Node) -> Iterator[dict[str, str]]:
 
 
 def _leaves_from(node: _Node, start: int, shift: int) -> Iterator[dict[str, str]]:
-    """The same without those that lie before a place."""
+    """Iterate over the non-empty leaves below a node, starting with the one that covers scan position `start`."""
     if isinstance(node, _Branch):
         first = (start >> shift) % _CHILDREN
         yield from _leaves_from(node.children[first], start, shift - _BITS)

@@ -1,4 +1,4 @@
-"""What all keys of a database have that are no strings, by their owners: what a key's record names."""
+"""All collections of one database, indexed by the collection ID that a key's record holds."""
 
 from collections.abc import Iterator
 from typing import Final
@@ -9,42 +9,41 @@ from kvstore.keyspace.sorted_index import sort_key_of
 
 
 class CollectionTable:
-    """Knows which owners a key refers to; what no key refers to when an entry is applied is given up at once.
+    """Reference-counted collections. One that no key refers to after an entry is applied becomes garbage at once.
 
-    An owner is a number for all that a key has, for as long as it is there. So whoever removes a key, or gives it
-    another name, changes the key's record alone.
+    A collection keeps its ID for its whole life, so deleting or renaming a key changes only the key's record.
     """
 
     def __init__(self, prefix: str) -> None:
         self.prefix: Final = prefix
-        """What the names of all their records begin with."""
+        """The prefix of the names of all member records in this table."""
         self.bytes = 0
-        """What all of them need in memory, about."""
+        """Estimated memory use of all collections, in bytes."""
         self._members: Final[dict[str, CommittedCollection]] = {}
         self._doubtful: Final[dict[str, None]] = {}
-        """Those to which no key may refer any more, or none yet."""
+        """IDs of the collections whose reference count may be zero; `collect_garbage` checks them."""
         self._taken_apart: CollectionGarbage | None = None
-        """What one of them had, in a database that is given up."""
+        """The collection that is being freed, after the database was flushed."""
 
     def of(self, collection_id: str) -> CommittedCollection | None:
-        """What it has; only until the next change."""
+        """Return the collection with this ID, if any. The result is valid only until the next change."""
         return self._members.get(collection_id)
 
     def _begin(self, collection_id: str) -> CommittedCollection:
-        """A key refers to it before it has anything, or it has something before a key refers to it."""
+        """Create an empty collection. Either its key's record or its first member's record may be applied first."""
         members = self._members[collection_id] = CommittedCollection(sort_key_of(collection_id))
         self._doubtful[collection_id] = None
         self.bytes += members.bytes
         return members
 
     def get(self, name: str) -> str | None:
-        """What a member's record says; None when there is none."""
+        """Return the content of a member record, or None if there is no such record."""
         collection_id, member = records.member_of(name)
         members = self._members.get(collection_id)
         return None if members is None else members.get(member)
 
     def put(self, name: str, content: str | None) -> None:
-        """Change a member's record, or remove it."""
+        """Set a member record, or remove it if `content` is None."""
         collection_id, member = records.member_of(name)
         members = self._members.get(collection_id) or self._begin(collection_id)
         self.bytes -= members.bytes
@@ -52,17 +51,17 @@ class CollectionTable:
         self.bytes += members.bytes
 
     def refer(self, collection_id: str) -> None:
-        """A key refers to it from now on."""
+        """Increment a collection's reference count: a key now refers to it."""
         members = self._members.get(collection_id) or self._begin(collection_id)
         members.keys += 1
 
     def release(self, collection_id: str) -> None:
-        """A key that referred to it does so no more."""
+        """Decrement a collection's reference count: a key no longer refers to it."""
         self._members[collection_id].keys -= 1
         self._doubtful[collection_id] = None
 
     def collect_garbage(self) -> list[CollectionGarbage]:
-        """What no key refers to now; it is removed from here with this."""
+        """Remove the collections that no key refers to, and return them for lazy freeing."""
         given_up = []
         for collection_id in self._doubtful:
             members = self._members[collection_id]
@@ -77,14 +76,14 @@ class CollectionTable:
         return f"{self.prefix}{collection_id}/"
 
     def records(self) -> Iterator[tuple[str, str]]:
-        """All records, in no order; nothing may change meanwhile."""
+        """Iterate over all member records, unordered. The table must not change during the iteration."""
         for collection_id, members in self._members.items():
             prefix = self._prefix_of(collection_id)
             for member, content in members.items():
                 yield prefix + member, content
 
     def take(self, limit: int) -> list[str]:
-        """Names of records that are removed with this, up to `limit`; for a database that is given up."""
+        """Free up to `limit` members of a flushed database, and return their record names."""
         taken: list[str] = []
         while self._members or self._taken_apart is not None:
             if self._taken_apart is None:
@@ -98,5 +97,5 @@ class CollectionTable:
 
     @property
     def is_drained(self) -> bool:
-        """Whether all were taken."""
+        """True once `take` has returned all record names."""
         return not self._members and self._taken_apart is None

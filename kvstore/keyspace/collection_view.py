@@ -1,4 +1,4 @@
-"""What one key has, as a command sees it: what is committed, under what its batch has changed before it."""
+"""A collection as a command sees it: the committed members, overlaid with the current batch's uncommitted writes."""
 
 from collections.abc import Iterator
 from itertools import islice
@@ -11,45 +11,45 @@ from kvstore.keyspace.sorted_index import SortedIndex, SortKey
 
 AT_ONCE: Final = 512
 AT_ONCE_BYTES: Final = 160_000
-"""So few, and so little, are gone through in one step, whatever COUNT says, as Redis does with what is in one piece."""
+"""Maximum members and bytes of a collection that is scanned in one step whatever COUNT says, as in Redis."""
 
 _FEW: Final = 16
-"""If more than one of so many is drawn, it is quicker to look at all of them."""
+"""Sampling threshold: to pick more than one member in this many, listing all members is faster than single picks."""
 _TRIES: Final = 64
 
 _NOTHING: Final = CommittedCollection()
 
 
 class CollectionView:
-    """Fields, members or elements by name, with what they hold. Only `change` changes it."""
+    """The fields, members or elements of one key, by name. Writes go to an overlay, never to the committed data."""
 
     def __init__(self, committed: CommittedCollection | None = None, rank: SortKey | None = None) -> None:
         self._committed: Final = _NOTHING if committed is None else committed
         self._changes: Final[dict[str, str | None]] = {}
         self._new: Final[dict[str, None]] = {}
-        """Those that are there now, and not among the committed."""
+        """Names that exist now but not in the committed collection."""
         self._gone = 0
-        """So many of the committed are there no more."""
+        """The number of committed members that the overlay has removed."""
         self._rank: Final = rank
         self._order: SortedIndex | None = None
-        """Once something has changed that has an order."""
+        """A copy-on-write view of the committed sorted index, created by the first write to a sorted set or list."""
 
     @property
     def count(self) -> int:
-        """How many there are."""
+        """The number of members, including uncommitted changes."""
         return self._committed.count - self._gone + len(self._new)
 
     def get(self, name: str) -> str | None:
-        """What is there under that name; None when there is nothing."""
+        """Return a member's value, or None if there is no such member."""
         return self._changes[name] if name in self._changes else self._committed.get(name)
 
     @property
     def order(self) -> SortedIndex:
-        """The ranks of all, where they have any."""
+        """The sort keys of all members; empty for hashes and sets."""
         return self._committed.order if self._order is None else self._order
 
     def change(self, name: str, content: str | None) -> None:
-        """A command has changed this."""
+        """Record an uncommitted write of one member; None removes it."""
         if self._rank is not None:
             self._put_in_order(self._rank, name, content)
         is_there = content is not None
@@ -75,7 +75,7 @@ class CollectionView:
             self._order.add(after)
 
     def items(self) -> Iterator[tuple[str, str]]:
-        """All of them; nothing may change meanwhile."""
+        """Iterate over all (name, value) pairs. The collection must not change during the iteration."""
         changes = self._changes
         if not changes:
             yield from self._committed.items()
@@ -90,21 +90,24 @@ class CollectionView:
             yield name, content
 
     def __iter__(self) -> Iterator[str]:
-        """The names alone."""
+        """Iterate over the member names."""
         return (name for name, _ in self.items())
 
     def scan(self, start: int, count: int) -> tuple[list[str], int]:
-        """About `count` names from a place in the order on, and the next place, or 0; all at once, if they are few."""
+        """Return about `count` names from scan position `start` on, and the next position (0 at the end).
+
+        A small collection is returned whole.
+        """
         if self.count <= AT_ONCE and self._committed.bytes <= AT_ONCE_BYTES:
             return list(self), 0
         names, end = self._committed.scan(start, count)
         new = [name for name in self._new if start <= scan_position(name) < end]
         return [*(name for name in names if self.get(name) is not None), *new], end % SCAN_POSITIONS
 
-    # --- by chance ---------------------------------------------------------------------------------------------
+    # --- random sampling ---------------------------------------------------------------------------------------
 
     def draw(self, random: Random) -> str:
-        """One of them, each as likely as any other; there is one at least."""
+        """Pick one member uniformly at random. The collection must not be empty."""
         tries = max(_TRIES, self._committed.count // _FEW)
         for _ in range(tries):
             number = random.randrange(self._committed.count + len(self._new))
@@ -116,7 +119,7 @@ class CollectionView:
         return random.choice(list(self))
 
     def sample(self, random: Random, size: int) -> list[str]:
-        """So many different ones, or all if there are no more."""
+        """Pick `size` distinct members at random, or all members if there are no more than that."""
         if size >= self.count:
             return list(self)
         if size * _FEW > self.count:
@@ -127,7 +130,7 @@ class CollectionView:
         return list(found)
 
     def draws(self, random: Random, size: int) -> list[str]:
-        """So many, of which some may be the same; there is one at least."""
+        """Pick `size` members at random, with repetition. The collection must not be empty."""
         if size * _FEW > self.count:
             return random.choices(list(self), k=size)
         return [self.draw(random) for _ in range(size)]

@@ -1,4 +1,4 @@
-"""One database: its keys' records, in an order that stands still while they change."""
+"""The committed key records of one database, in a scan order that inserts and deletes do not disturb."""
 
 from collections.abc import Iterator
 from itertools import chain, islice
@@ -13,19 +13,20 @@ from kvstore.keyspace.lazy_free import SortedDrain
 _SHARD_BITS: Final = 12
 _SHIFT: Final = 32 - _SHARD_BITS
 _NO_SHARD: Final[dict[str, str]] = {}
-"""What stands for each that has held nothing yet: to make thousands takes longer than most of what is done to a few
-keys."""
+"""Shared placeholder for shards that were never written: creating thousands of dictionaries would cost more than most
+commands on a few keys.
+"""
 _NO_SHARDS: Final = [_NO_SHARD] * 2**_SHARD_BITS
-"""What databases have in common while they are empty."""
+"""The shard list that all empty databases share; it is copied on the first write."""
 RECORD_BYTES: Final = 160
-"""What a record needs in memory beside its text, about."""
+"""Estimated memory overhead of a key's record in bytes, in addition to its name and content."""
 
 
 class Database:
     """The committed records of one generation of a database, by name.
 
-    They lie in 4096 dictionaries, by the upper bits of their places, so that clients can go through them in order: with
-    a million keys, to sort one takes a tenth of a millisecond.
+    Keys are sharded into 4096 dictionaries by the upper bits of their scan positions, so that `SCAN` sorts only one
+    shard at a time: with a million keys, that takes a tenth of a millisecond.
     """
 
     def __init__(self, db: int, generation: int = 0) -> None:
@@ -38,14 +39,14 @@ class Database:
         self.bytes = 0
         self._shards = _NO_SHARDS
         self._taken_apart: SortedDrain | None = None
-        """Its keys, when it is given up."""
+        """The keys that are being freed, after the database was flushed."""
 
     def get(self, name: str) -> str | None:
-        """What the record says; None when there is none."""
+        """Return the content of a key's record, or None if there is no such record."""
         return self._shards[crc32(name.encode("latin-1")) >> _SHIFT].get(name)
 
     def put(self, name: str, content: str | None) -> None:
-        """Change a record, or remove it."""
+        """Set or remove a key's record, and update the expiry index and the collections' reference counts."""
         place = crc32(name.encode("latin-1")) >> _SHIFT
         shard = self._shards[place]
         old = shard.pop(name, None) if content is None else shard.get(name)
@@ -74,18 +75,18 @@ class Database:
         return shard
 
     def names(self) -> Iterator[str]:
-        """All of them; nothing may change meanwhile."""
+        """Iterate over the names of all key records. The database must not change during the iteration."""
         return chain.from_iterable(self._shards)
 
     def scan(self, start: int, count: int) -> tuple[list[str], int]:
-        """The names from the place `start` on, at least `count` if there are so many; and the place behind them.
+        """Return at least `count` names (or all that remain) from scan position `start` on, and the next position.
 
-        Names of the same place are not separated.
+        Names with the same position are always returned together.
         """
         return scan_cursor.scan(filter(None, islice(self._shards, start >> _SHIFT, None)), start, count)
 
     def take(self, limit: int) -> list[str]:
-        """Names that are removed with this, up to `limit`, or none while they are put in order; when it is given up."""
+        """Free up to `limit` records of a flushed database and return their names; none while they are being sorted."""
         if self._taken_apart is None:
             self._taken_apart = SortedDrain(self._shards)
         taken = [] if self._taken_apart.is_drained else self._taken_apart.take(limit)
@@ -93,5 +94,5 @@ class Database:
 
     @property
     def is_drained(self) -> bool:
-        """Whether all were taken."""
+        """True once `take` has returned the names of all key and member records."""
         return self._taken_apart is not None and self._taken_apart.is_drained and self.collections.is_drained

@@ -1,4 +1,4 @@
-"""Which keys end when, so that those that are overdue are found without looking at all the others."""
+"""An index of keys by expiry time, so that active expiry finds expired keys without scanning the keyspace."""
 
 import heapq
 from itertools import islice
@@ -8,20 +8,21 @@ _IDLE_SECONDS_MAX: Final = 1000
 
 
 class ExpiryIndex:
-    """The names of records that have a deadline, together for each second, in the order in which they came.
+    """The record names of all keys with a TTL, in one bucket per second of expiry time.
 
-    Those that came last are found first. So the disk, which keeps them by name, removes neighbours together where names
-    were given in some order; and what was removed lies at the end of a dictionary, where `popitem` forgets it.
+    Within a bucket, the names added last are returned first. If keys were written in name order, the snapshot on disk
+    thus deletes neighbouring rows together; and the deleted slots are at the end of the dictionary, where `popitem`
+    reclaims them.
     """
 
     def __init__(self) -> None:
         self._names: dict[int, dict[str, None]] = {}
         self._seconds: list[int] = []
-        """A heap of those that have names, and of some that had."""
+        """A min-heap of the seconds that have a bucket. It may also hold seconds whose bucket is gone."""
         self.count = 0
 
     def add(self, name: str, expires_at_ms: int) -> None:
-        """Take note of a record that is not noted yet."""
+        """Add a record that is not in the index yet."""
         second = expires_at_ms // 1000
         names = self._names.get(second)
         if names is None:
@@ -31,7 +32,9 @@ class ExpiryIndex:
         self.count += 1
 
     def _push(self, second: int) -> None:
-        """Keys that are given a new deadline again and again would leave a second behind each time."""
+        """Push a second onto the heap; rebuild the heap if repeated TTL updates have left too many stale
+        seconds in it.
+        """
         if len(self._seconds) > 2 * len(self._names) + _IDLE_SECONDS_MAX:
             self._seconds = list(self._names)
             heapq.heapify(self._seconds)
@@ -39,7 +42,7 @@ class ExpiryIndex:
             heapq.heappush(self._seconds, second)
 
     def remove(self, name: str, expires_at_ms: int) -> None:
-        """Forget a record that is noted."""
+        """Remove a record that is in the index."""
         second = expires_at_ms // 1000
         names = self._names[second]
         del names[name]
@@ -48,7 +51,7 @@ class ExpiryIndex:
         self.count -= 1
 
     def expired(self, now_ms: int, limit: int) -> list[str]:
-        """Names whose second is over, the oldest seconds first."""
+        """Return up to `limit` record names from the seconds that have fully elapsed, oldest second first."""
         found: list[str] = []
         looked_at: list[int] = []
         while self._seconds and self._seconds[0] < now_ms // 1000 and len(found) < limit:

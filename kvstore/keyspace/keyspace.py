@@ -1,4 +1,4 @@
-"""What is committed: the records of all keys, as every replica has them."""
+"""The committed state of the key-value store, which is identical on every replica."""
 
 from collections import deque
 from collections.abc import Iterable, Iterator, Mapping
@@ -11,53 +11,55 @@ from messages.snapshot import Change
 
 
 class Garbage(Protocol):
-    """What no client sees any more, and is taken apart in pieces: to forget very much at once takes long."""
+    """Deleted data that clients no longer see. It is freed in steps, because freeing it at once would stall the
+    node.
+    """
 
     def take(self, limit: int) -> list[str]:
-        """Names of records that are removed with this, up to `limit`; none while they are put in order."""
+        """Free up to `limit` records and return their names; return none while the names are still being sorted."""
 
     @property
     def is_drained(self) -> bool:
-        """Whether all were taken."""
+        """True once all record names have been taken."""
 
 
 class Keyspace:
-    """Owns the records; changes are applied in the order of the log, and mean the same without any command.
+    """All committed records. Changes are applied in log order, and need no knowledge of the commands that made them.
 
-    A database that is emptied is put aside at once, and so is all that belonged to a key that is gone. It is left over
-    in the snapshot on disk, and is given out in pieces (`take_garbage`) to be removed there.
+    A flushed database or a deleted collection is detached at once. Its records remain in the snapshot on disk, and
+    `take_garbage` returns their names in steps so that they can be deleted there.
     """
 
     def __init__(self) -> None:
         self._databases: Final = [Database(db) for db in range(DATABASES)]
         self.generations: Final = [0] * DATABASES
         self.prefixes: Final = [database.prefix for database in self._databases]
-        """What the names of their keys' records begin with."""
+        """The prefix of the key record names of each database, by database number."""
         self._by_prefix: Final[dict[str, Database | CollectionTable]] = {}
         for database in self._databases:
             self._enter(database)
         self.bytes = 0
-        """What all records need in memory, about."""
+        """Estimated memory use of all keys and collections, in bytes."""
         self._given_up: Final[deque[Garbage]] = deque()
         self._stale_names: Final[deque[str]] = deque()
-        """Names of records of former generations that a snapshot still had."""
+        """Names of records that a loaded snapshot still held from earlier generations of a database."""
         self.scripts: Final[dict[str, str]] = {}
-        """The records of all scripts, by name; they are few."""
+        """The records of the script cache, by record name; there are few."""
         self.settings: Final[dict[str, str]] = {}
-        """Those of settings; likewise."""
+        """The records of cluster-wide settings, by record name; there are few."""
         self.users: Mapping[str, str] = {}
-        """What each user may, by name; another mapping when that changes."""
+        """The ACL rules of each user, by user name. A change replaces the mapping instead of mutating it."""
 
     def _enter(self, database: Database) -> None:
         self._by_prefix[database.prefix] = database
         self._by_prefix[database.collections.prefix] = database.collections
 
     def database(self, db: int) -> Database:
-        """The keys of a database; only until the next change."""
+        """Return the current generation of a database. The result is valid only until the next change."""
         return self._databases[db]
 
     def apply(self, changes: Iterable[Change]) -> None:
-        """Take in what an entry changes, or the records of a snapshot, in the order of their names."""
+        """Apply the changes of a log entry, or load the records of a snapshot, which must be sorted by name."""
         by_prefix = self._by_prefix
         for name, content in changes:
             place = by_prefix.get(name[: name.find("/", 2) + 1])
@@ -97,7 +99,7 @@ class Keyspace:
             self._given_up.append(old)
 
     def content(self, name: str) -> str | None:
-        """What a record says, of whatever kind; None when there is none."""
+        """Return the content of a record of any kind, or None if there is no such record."""
         place = self._by_prefix.get(name[: name.find("/", 2) + 1])
         if place is not None:
             return place.get(name)
@@ -111,7 +113,7 @@ class Keyspace:
         return None
 
     def records(self) -> Iterator[tuple[str, str]]:
-        """All that a snapshot needs, in no order; nothing may change meanwhile."""
+        """Iterate over all records that a snapshot needs, unordered. The keyspace must not change meanwhile."""
         yield from self.scripts.items()
         yield from self.settings.items()
         yield from ((USER + name, content) for name, content in self.users.items())
@@ -125,14 +127,17 @@ class Keyspace:
             yield from database.collections.records()
 
     def expired(self, now_ms: int, limit: int) -> list[str]:
-        """Names of records whose deadline has been over for up to a second: a change is to remove them."""
+        """Return up to `limit` record names of expired keys, for the leader to delete through the log.
+
+        A key is reported up to a second after its expiry time.
+        """
         found: list[str] = []
         for database in self._databases:
             found += database.expiry_index.expired(now_ms, limit - len(found))
         return found
 
     def take_garbage(self, limit: int) -> list[str]:
-        """Names of records that no database has any more, each given out once; at most `limit`."""
+        """Return up to `limit` names of records that belong to no database any more. Each name is returned once."""
         taken = [self._stale_names.popleft() for _ in range(min(limit, len(self._stale_names)))]
         while self._given_up and len(taken) < limit:
             taken += self._given_up[0].take(limit - len(taken))

@@ -1,4 +1,4 @@
-"""Names of records that no client sees any more, in order: a disk removes neighbours in a fraction of the time."""
+"""Lazy freeing of deleted records in name order, because the disk deletes neighbouring rows much faster."""
 
 from collections.abc import Iterable, Iterator
 from heapq import merge
@@ -6,23 +6,25 @@ from itertools import islice
 from typing import Final
 
 SORTED_AT_ONCE: Final = 4_000
-"""To put so many in order takes a millisecond."""
+"""The number of names sorted in one step, which takes about a millisecond."""
 
 
 class SortedDrain:
-    """Takes many small dictionaries apart, in pieces: to put a million names in order at once takes long."""
+    """An incremental merge sort that empties many small dictionaries: sorting a million names at once would stall."""
 
     def __init__(self, parts: Iterable[dict[str, str]]) -> None:
-        """They are emptied, and nobody else may need them."""
+        """Take ownership of `parts`: the dictionaries are emptied, so nothing else may use them."""
         self._parts: Final = iter(parts)
         self._sorted: Final[list[list[str]]] = []
-        """Names of those that were emptied already, thousands in each, the last ones first."""
+        """Sorted runs of a few thousand names each, in descending order, from the dictionaries emptied so far."""
         self._names: Iterator[str] | None = None
         self.is_drained = False
-        """Whether all were taken."""
+        """True once all names have been taken."""
 
     def take(self, limit: int) -> list[str]:
-        """The next names, up to `limit`; none as long as not all are in order, which goes on by as many or more."""
+        """Return the next names in order, up to `limit`. Until all are sorted, sort at least `limit` more and return
+        none.
+        """
         for _ in range(1 + limit // SORTED_AT_ONCE):
             if self._names is None:
                 self._sort_some()
@@ -46,6 +48,6 @@ class SortedDrain:
 
 
 def _taken_from(names: list[str]) -> Iterator[str]:
-    """Each is forgotten as soon as it is given out."""
+    """Yield the names from the end of the list, removing each so that its memory is freed at once."""
     while names:
         yield names.pop()

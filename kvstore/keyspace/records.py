@@ -1,29 +1,29 @@
-"""What the records of the keys say, and how they are named.
+"""The record format: how keys, members, scripts, users and settings are encoded as (name, content) pairs.
 
-| name | says |
+| Name | Content |
 |---|---|
-| `g/3` | the generation of database 3, when it is not 0: emptying a database begins the next one |
+| `g/3` | the generation of database 3, unless it is 0; flushing a database starts the next generation |
 | `k/3.0/greeting` | the key `greeting` in database 3, generation 0: `s1234:1767225600000:hello` |
-| `k/3.0/user` | the key `user`, a hash: `h1236::1235.0`; what it has belongs to the owner `1235.0` |
-| `m/3.0/1235.0/name` | the field `name` of whatever key refers to that owner: `Ann` |
-| `m/3.0/z1240.0/Ann` | the member `Ann` of a sorted set, whose owner begins with `z`: its score, `1.5` |
-| `m/3.0/l1241.0/8000000000000000` | an element of a list, whose owner begins with `l`; names are in its order |
-| `o/notify-keyspace-events` | a setting that is the same for all nodes |
-| `l/e0e1...` | a script in Lua, by its SHA-1: `r17:return 1`; `l` for one that was loaded, `r` for one that was run |
-| `a/ann` | what the user `ann` may, and the passwords: see `users` |
+| `k/3.0/user` | the key `user`, a hash: `h1236::1235.0`; its fields are in the collection with the ID `1235.0` |
+| `m/3.0/1235.0/name` | the field `name` of that collection: `Ann` |
+| `m/3.0/z1240.0/Ann` | the member `Ann` of a sorted set, whose ID starts with `z`: its score, `1.5` |
+| `m/3.0/l1241.0/8000000000000000` | an element of a list, whose ID starts with `l`; the names sort in list order |
+| `o/notify-keyspace-events` | a cluster-wide setting |
+| `l/e0e1...` | a Lua script, by SHA-1: `r17:return 1`; `l` if cached by `SCRIPT LOAD`, `r` if by `EVAL` |
+| `a/ann` | the ACL rules and password hashes of the user `ann`: see `kvstore.commands.acl_users` |
 
-A key's record says its type (`s` for a string, `h` for a hash, `u` for a set, which has no order, `z` for a sorted set,
-`l` for a list), the number of its last change, when it ends (milliseconds since 1970; nothing when it does not), and
-its data. The number is the index of the log entry that holds the change. What an entry changes several times has one
-number: `WATCH` is answered when its entry is committed, and so holds what is there at the entry's end.
+A key's record holds its type (`s` string, `h` hash, `u` set, `z` sorted set, `l` list), its version, its expiry time
+(Unix milliseconds; empty without a TTL) and its data. The version is the index of the log entry that last changed the
+key. Several changes in one entry share a version: `WATCH` replies once its entry is committed, and so refers to the
+state at the end of that entry.
 
-The data of all but strings is an owner, which is given to a key when it is made, and never again. Fields, members and
-elements are records of their own, those of a set say nothing. Whatever changes one of them changes the key's record,
-too. What belongs to an owner that no key refers to is left over, like all of a former generation: it means nothing, and
-goes by and by.
+For all types but strings, the data is a collection ID, which is assigned when the key is created and never reused. Each
+field, member or element is a record of its own; those of set members have empty content. A change to any of them also
+rewrites the key's record. Records of a collection that no key refers to, or of an earlier generation, are garbage: they
+are ignored, and deleted in the background.
 
-`g/` sorts before `k/`, and this before `m/`: whoever takes records in the order of their names knows a generation
-before its keys, and keys before what they have.
+`g/` sorts before `k/`, and `k/` before `m/`, so a reader in name order sees a generation before its keys, and keys
+before their members.
 """
 
 from typing import Final, NamedTuple
@@ -37,20 +37,24 @@ SCRIPT: Final = "l/"
 USER: Final = "a/"
 MEMBER: Final = "m/"
 SETTING: Final = "o/"
-"""Begins the record of a setting that is the same for all nodes."""
+"""The name prefix of the records of cluster-wide settings."""
 MESSAGE: Final = "p/"
-"""Begins what is no record, but a message to whoever listens: `p/0/news`, the first one of an entry, to `news`."""
+"""The name prefix of a pub/sub message, which is in the log but never stored: `p/0/news` is an entry's first message,
+to the channel `news`.
+"""
 STRING: Final = "s"
 HASH: Final = "h"
 SET: Final = "u"
 SORTED_SET: Final = "z"
 LIST: Final = "l"
 TYPES: Final = {STRING: "string", HASH: "hash", SET: "set", SORTED_SET: "zset", LIST: "list"}
-"""What clients call the types."""
+"""The type names that `TYPE` replies with, by type code."""
 
 
 class Value(NamedTuple):
-    """What a key's record says."""
+    """A decoded key record: type code, version (log index of the last change), expiry time, and data or
+    collection ID.
+    """
 
     type: str
     number: str
@@ -59,37 +63,37 @@ class Value(NamedTuple):
 
 
 def generation_name(db: int) -> str:
-    """The name of the record of a database's generation."""
+    """Return the name of the record that holds a database's generation."""
     return f"{GENERATION}{db}"
 
 
 def prefix(db: int, generation: int) -> str:
-    """What the names of the records of all keys of a database begin with."""
+    """Return the name prefix of all key records in one generation of a database."""
     return f"{KEY}{db}.{generation}/"
 
 
 def members_prefix(db: int, generation: int) -> str:
-    """The same for the fields and members that these have."""
+    """Return the name prefix of all member records in one generation of a database."""
     return f"{MEMBER}{db}.{generation}/"
 
 
 def database_of(name: str) -> int:
-    """The database that a key's or a member's record belongs to."""
+    """Return the database number from the name of a key or member record."""
     return int(name[len(KEY) : name.index(".")])
 
 
 def member_of(name: str) -> tuple[str, str]:
-    """The owner and the member that a record is about."""
+    """Split the name of a member record into its collection ID and member name."""
     _, _, collection_id, member = name.split("/", 3)
     return collection_id, member
 
 
 def collection_id_of(content: str) -> str:
-    """What the record of a key refers to that is no string."""
+    """Return the collection ID from the record of a key that is not a string."""
     return content[content.rindex(":") + 1 :]
 
 
 def expiry_of(content: str) -> int | None:
-    """When a key ends, without touching its data, which may be long."""
+    """Return the expiry time (Unix milliseconds) from a key's record without copying its data, which may be large."""
     start = content.index(":") + 1
     return None if content[start] == ":" else int(content[start : content.index(":", start)])

@@ -1,23 +1,23 @@
-"""An order that stands still while names come and go: the same on every replica, whatever else is there."""
+"""The `SCAN` order: names are ordered by hash, so a cursor survives inserts and deletes, and works on every replica."""
 
 from collections.abc import Iterable
 from typing import Final
 from zlib import crc32
 
 SCAN_POSITIONS: Final = 2**32
-"""A name's place in the order is a hash of it."""
+"""The number of scan positions; a name's position is its CRC-32."""
 
 
 def scan_position(name: str) -> int:
-    """Where a name stands in the order."""
+    """Return a name's position in the scan order."""
     return crc32(name.encode("latin-1"))
 
 
 def scan(shelves: Iterable[Iterable[str]], start: int, count: int) -> tuple[list[str], int]:
-    """The names from the place `start` on, at least `count` if there are so many; and the place behind them.
+    """Return at least `count` names (or all that remain) from scan position `start` on, and the next position.
 
-    Each shelf has the names of a range of places, and the next one those behind it. Names of the same place are not
-    separated.
+    Each shard holds the names of one range of positions, and the shards come in ascending order. Names with the same
+    position are always returned together.
     """
     found: list[str] = []
     last = start - 1

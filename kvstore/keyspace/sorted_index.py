@@ -1,7 +1,4 @@
-"""Texts in order: which is the thousandth, and how many come before another, however many there are.
-
-What has an order of its own: the members of sorted sets, by their scores, and the elements of lists.
-"""
+"""A sorted index with rank lookup, and the sort keys that order sorted sets by score and lists by position."""
 
 from __future__ import annotations
 
@@ -18,26 +15,26 @@ _PIECE_MIN: Final = 128
 
 
 class SortedIndex:
-    """Texts, each once, in pieces of up to a thousand: whoever adds or removes one moves no others.
+    """A sorted sequence of distinct strings, stored in chunks of up to 1,024 so that an update touches only one chunk.
 
-    A `view` has the same texts, and changes by itself: it copies a piece when it first changes something in it. It
-    holds until the order that it was made of changes.
+    `view` returns a copy-on-write copy, which copies a chunk when it first changes it. A view is valid only until the
+    original index changes.
     """
 
     __slots__ = ("_lasts", "_own", "_pieces", "count")
 
     def __init__(self) -> None:
         self.count = 0
-        """How many there are."""
+        """The number of strings in the index."""
         self._pieces: list[list[str]] = []
         self._lasts: list[str] = []
-        """The last text of each piece."""
+        """The last string of each chunk, for bisection."""
         self._own: set[int] | None = None
-        """For a view, which pieces are its own, by identity."""
+        """In a view, the `id()` of each chunk that it has copied and may mutate; None in the original index."""
 
     @classmethod
     def of(cls, texts: list[str]) -> SortedIndex:
-        """An order of texts that are already sorted and distinct."""
+        """Build an index from strings that are already sorted and distinct."""
         made = cls()
         made.count = len(texts)
         made._pieces = [texts[at : at + _PIECE_MAX] for at in range(0, len(texts), _PIECE_MAX)]
@@ -45,14 +42,14 @@ class SortedIndex:
         return made
 
     def view(self) -> SortedIndex:
-        """The same for whoever tries changes out."""
+        """Return a copy-on-write copy, for uncommitted changes."""
         made = SortedIndex()
         made.count, made._own = self.count, set()
         made._pieces, made._lasts = self._pieces.copy(), self._lasts.copy()
         return made
 
     def add(self, text: str) -> None:
-        """Put in a text that is not there."""
+        """Insert a string that is not in the index yet."""
         self.count += 1
         if not self._pieces:
             self._insert(0, [text])
@@ -65,7 +62,7 @@ class SortedIndex:
             self._divide(at, piece)
 
     def remove(self, text: str) -> None:
-        """Take out a text that is there."""
+        """Remove a string that is in the index."""
         self.count -= 1
         at = bisect_left(self._lasts, text)
         piece = self._changing(at)
@@ -76,7 +73,7 @@ class SortedIndex:
             self._join(at, piece)
 
     def _changing(self, at: int) -> list[str]:
-        """The piece there, which may be changed."""
+        """Return a chunk for mutation; a view copies it first if it is still shared."""
         piece = self._pieces[at]
         if self._own is not None and id(piece) not in self._own:
             piece = self._pieces[at] = piece.copy()
@@ -90,7 +87,7 @@ class SortedIndex:
             self._own.add(id(piece))
 
     def _drop(self, at: int) -> None:
-        """Another list may have its identity then."""
+        """Remove a chunk and forget its `id()`, which Python may reuse for another list."""
         piece = self._pieces.pop(at)
         del self._lasts[at]
         if self._own is not None:
@@ -103,7 +100,7 @@ class SortedIndex:
         self._insert(at + 1, half)
 
     def _join(self, at: int, piece: list[str]) -> None:
-        """Put what is left of a piece behind the one before it, if there is one; nothing needs no piece."""
+        """Merge an undersized chunk into its predecessor, if there is one; drop the chunk if it is empty."""
         if at and piece:
             before = self._changing(at - 1)
             before += piece
@@ -115,14 +112,14 @@ class SortedIndex:
             self._drop(at)
 
     def before(self, text: str) -> int:
-        """How many come before a text, which need not be there."""
+        """Count the strings that sort before `text`, which need not be in the index."""
         at = bisect_left(self._lasts, text)
         if at == len(self._pieces):
             return self.count
         return sum(map(len, islice(self._pieces, at))) + bisect_left(self._pieces[at], text)
 
     def between(self, start: int, end: int) -> list[str]:
-        """Those with the numbers from `start` on, the first being 0, up to `end`, which is not among them."""
+        """Return the strings with zero-based ranks from `start` (inclusive) to `end` (exclusive)."""
         end = min(end, self.count)
         if start >= end:
             return []
@@ -134,7 +131,9 @@ class SortedIndex:
         return found
 
     def _find(self, number: int) -> tuple[int, int]:
-        """In which piece a number is, and where; found from the nearer end, where queues grow and are used up."""
+        """Return the chunk and offset of a rank. The search starts from the nearer end, where queues are pushed and
+        popped.
+        """
         if 2 * number < self.count:
             for at, piece in enumerate(self._pieces):
                 if number < len(piece):
@@ -148,18 +147,18 @@ class SortedIndex:
         raise IndexError(number)
 
     def forget(self, count: int) -> None:
-        """Let go of so many at least, if there are; what is left tells nothing any more."""
+        """Free at least `count` strings, or all that remain. The index must not be queried afterwards."""
         while self._pieces and count > 0:
             count -= len(self._pieces.pop())
 
 
 SortKey: TypeAlias = Callable[[str, str], str]
-"""From a member's name and what it holds to a text, which comes before those of all members behind it."""
+"""A function from a member's name and value to its sort key: a string that sorts in the collection's order."""
 
 SCORE_LENGTH: Final = 8
-"""So many characters stand before the name in the rank of a member with a score."""
+"""Length in characters of the encoded score that precedes the member name in a sorted set's sort key."""
 MAX_SUFFIX: Final = "\uffff"
-"""What begins with a text and ends with this comes behind all else that begins so."""
+"""An upper-bound suffix: `prefix + MAX_SUFFIX` sorts after every Latin-1 string that starts with `prefix`."""
 
 _NUMBER: Final = Struct(">d")
 _BITS: Final = Struct(">Q")
@@ -168,7 +167,7 @@ _ALL: Final = (1 << 64) - 1
 
 
 def encode_score(score: float) -> str:
-    """What the ranks of all members with a score begin with: its bits, so that a greater score is a greater text."""
+    """Encode a score as eight characters whose string order equals the numeric order; they start a sort key."""
     bits: int = _BITS.unpack(_NUMBER.pack(score))[0]
     return _BITS.pack(bits ^ (_ALL if bits & _SIGN else _SIGN)).decode("latin-1")
 
@@ -177,7 +176,7 @@ def _by_score(name: str, content: str) -> str:
     return encode_score(float(content)) + name
 
 
-def _by_name(name: str, content: str) -> str:  # noqa: ARG001 - as all ranks
+def _by_name(name: str, content: str) -> str:  # noqa: ARG001 - the signature of a `SortKey`
     return name
 
 
@@ -185,5 +184,5 @@ _RANKS: Final[dict[str, SortKey]] = {SORTED_SET: _by_score, LIST: _by_name}
 
 
 def sort_key_of(collection_id: str) -> SortKey | None:
-    """How what belongs to an owner is put in order; None where it is in none."""
+    """Return the sort key function for a collection ID or type code; None for hashes and sets, which are unordered."""
     return _RANKS.get(collection_id[:1])

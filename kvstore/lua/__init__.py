@@ -1,1 +1,1 @@
-"""Scripts in Lua, in a sandbox: no key, no command and nothing of Raft is known here."""
+"""The Lua script sandbox. It knows nothing of keys, commands or Raft: scripts reach those through a callback."""

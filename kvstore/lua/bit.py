@@ -1,4 +1,4 @@
-"""The library `bit`: numbers of 32 bits with a sign, for which Lua 5.1 has no operators."""
+"""The Lua `bit` library: bitwise operations on signed 32-bit integers, for which Lua 5.1 has no operators."""
 
 import struct
 from collections.abc import Callable, Mapping
@@ -13,13 +13,13 @@ _BITS: Final = 32
 
 
 _SHIFTED: Final = 2.0**52 + 2.0**51
-"""The last bits of a double that is as large count ones."""
+"""Adding this constant to a double leaves its rounded integer value in the low bits of the mantissa."""
 
 
 def _unsigned(number: float) -> int:
-    """Its last 32 bits; what is between two whole numbers is the nearest, of two the even one.
+    """Return the low 32 bits of a number, rounded to the nearest integer with ties to even.
 
-    A number from 2^51 on has other bits at that place, and Redis takes what is there.
+    From 2^51 on, other bits end up in that position; Redis uses them as they are, and so does this.
     """
     bits: int = struct.unpack("<Q", struct.pack("<d", number + _SHIFTED))[0]
     return bits & _ALL
@@ -39,7 +39,7 @@ def _moved(move: Callable[[int, int], int]) -> Callable[..., int]:
 
 
 def _hexadecimal(number: float, digits: float = 8, *_: float) -> str:
-    """As many digits as asked for, from the last one on; in capitals when that is a negative number."""
+    """Implement `bit.tohex`: the last `digits` hex digits, in upper case if `digits` is negative."""
     count = min(abs(_signed(_unsigned(digits))), 8)
     text = f"{_unsigned(number):08x}"[8 - count :]
     return text.upper() if digits < 0 else text
@@ -59,4 +59,4 @@ FUNCTIONS: Final[Mapping[str, Callable[..., int | str]]] = {
     "bswap": lambda number, *_: _signed(int.from_bytes(_unsigned(number).to_bytes(4, "little"), "big")),
     "tohex": _hexadecimal,
 }
-"""By name; the numbers are as many as each takes."""
+"""The functions of the `bit` library, by name. `sandbox.lua` checks the number and types of their arguments."""

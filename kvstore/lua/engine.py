@@ -1,4 +1,4 @@
-"""Runs scripts in Lua 5.1, which is what Redis has: one after the other, each within its bounds."""
+"""The script engine: runs Lua 5.1, as Redis does, one script at a time and within step, time and memory limits."""
 
 import hashlib
 from collections.abc import Callable, Iterable, Iterator
@@ -15,7 +15,7 @@ from kvstore.lua import bit
 from kvstore.resp.replies import Protocol as Version
 
 STEPS_MAX: Final = 5_000_000
-"""A script may take so many instructions of Lua; a command counts as 1,000."""
+"""Maximum number of Lua instructions per script; a Redis command counts as 1,000."""
 
 SECONDS_MAX: Final = 0.2
 """Maximum CPU time of a script, in seconds: a single instruction may copy much memory."""
@@ -24,40 +24,43 @@ _seconds_max: Final = ContextVar("seconds_max", default=SECONDS_MAX)
 
 MEMORY_BYTES_MAX: Final = 64 * 2**20
 FIRST_BYTES_MAX: Final = 2 * 2**20
-"""Nearly all scripts need less. With more, one is looked at often, which is slow, for it may copy much at a time."""
+"""Maximum memory in bytes for a script's first attempt, which nearly all scripts stay within.
+
+With more memory a single instruction can copy much data, so the limits must be checked often, which is slow.
+"""
 
 TEXT_BYTES_MAX: Final = 1_000_000
-"""Nothing ends a compiler that is at work."""
+"""Maximum size of a script's source in bytes, because compilation cannot be interrupted."""
 
 _UNBOUND: Final = 2**40
 _PARTS: Final = ("bounds", "varargs", "guards", "replies", "redis", "patterns", "json", "sandbox")
-"""Files of Lua beside this one; each adds to the table `house`, which no script sees."""
+"""The Lua files in this folder, in load order. Each adds to the table `internal`, which scripts cannot see."""
 
 
 class CommandCallback(Protocol):
-    """Works out a command that a script calls."""
+    """The callback that executes a Redis command for `redis.call` and `redis.pcall`."""
 
     def __call__(self, protocol: Version, arguments: tuple[str, ...], /) -> str:
-        """The answer; what it raises ends the script."""
+        """Execute the command and return its encoded reply. An exception aborts the script."""
 
 
 class ScriptResult(NamedTuple):
-    """What came of a script."""
+    """The result of one run of a script."""
 
     answer: str | None
-    """None when it was ended."""
+    """The encoded reply; None if the script was aborted."""
     stopped: str | None
-    """Why it was: `steps` or `memory`."""
+    """The limit that aborted the script, `steps` or `memory`; None if it ran to its end."""
     steps: int
-    """About so many instructions it took."""
+    """The approximate number of Lua instructions executed."""
 
 
 class Engine:
-    """One interpreter. Its texts are ours: a character for each byte.
+    """One sandboxed Lua interpreter. Strings cross the boundary as Latin-1, one character per byte.
 
-    Python holds no lock while Lua runs, and Lua sees nothing of Python but functions that are upvalues of its own. None
-    of these raises, for scripts could catch that; and none runs while memory is bounded, for an error of memory would
-    leave Python by a jump.
+    The GIL is released while Lua runs. Lua reaches Python only through callbacks that it holds as upvalues. A callback
+    never raises, because a script could catch the error, and never runs under the memory limit, because a Lua memory
+    error would `longjmp` across Python frames.
     """
 
     def __init__(self, version: str) -> None:
@@ -73,7 +76,7 @@ class Engine:
         self._raised: BaseException | None = None
         self._memory_max = 0
         self._arguments: tuple[str, ...] = ()
-        """The first arguments of a command that has too many for one call from Lua."""
+        """The leading arguments of a command that has too many to pass in one call from Lua."""
         house = self._runtime.table_from(
             {
                 "work_out": self._safe(self._execute),
@@ -107,9 +110,9 @@ class Engine:
         self._runtime.set_max_memory(_UNBOUND)
 
     def _safe(self, function: Callable[..., str | int]) -> Callable[..., str | int | None]:
-        """What Lua may call: nothing but None comes of an error, and ends the script."""
+        """Wrap a callback for Lua: an exception is saved and turned into None, which aborts the script."""
 
-        def called(*arguments: Any) -> str | int | None:  # noqa: ANN401 - what Lua gives
+        def called(*arguments: Any) -> str | int | None:  # noqa: ANN401 - arbitrary Lua values
             self._unbind()
             try:
                 return function(*arguments)
@@ -120,7 +123,7 @@ class Engine:
         return called
 
     def compile(self, digest: str, text: str) -> str | None:
-        """Get a script ready to run, by its digest; what is wrong with it, if anything is."""
+        """Compile a script and cache it under its digest. Return the compiler's error message, or None on success."""
         return self._compile(digest, text)
 
     def run(
@@ -134,9 +137,9 @@ class Engine:
         seed: int,
         full_memory: bool,
     ) -> ScriptResult:
-        """Run a script that was compiled; `seed` is for its random numbers.
+        """Run a compiled script; `seed` seeds its `math.random`.
 
-        One that was stopped for its memory may run again with more: let it be `full_memory` then.
+        If it is aborted for lack of memory, the caller may run it again with `full_memory`, which raises the limit.
         """
         self._execute_command, self._raised = execute_command, None
         room = MEMORY_BYTES_MAX if full_memory else FIRST_BYTES_MAX
@@ -181,12 +184,12 @@ def _nobody(_: Version, __: tuple[str, ...]) -> str:
 
 
 def sha1hex(text: str) -> str:
-    """What scripts are known by."""
+    """Return the SHA-1 hex digest that identifies a script."""
     return hashlib.sha1(text.encode("latin-1"), usedforsecurity=False).hexdigest()
 
 
 def engine(version: str) -> Engine:
-    """The one of this thread, made when it is first needed: a process may run several nodes."""
+    """Return this thread's engine, creating it on first use: one process may run several nodes."""
     return _of_thread(version, get_ident())
 
 

@@ -1,7 +1,7 @@
-"""The Redis serialization protocol: bytes to requests, and answers to text, a character a byte.
+"""The Redis serialization protocol (RESP): a request parser and reply encoders. Bytes are held as Latin-1 strings.
 
 ```python
-requests = Requests().receive(b"*2\\r\\n$3\\r\\nGET\\r\\n$8\\r\\ngreeting\\r\\n", Limits())  # [["GET", "greeting"]]
-answer = answers.bulk("hello").encode("latin-1")
+requests = RequestParser().receive(b"*2\\r\\n$3\\r\\nGET\\r\\n$1\\r\\nk\\r\\n", Limits())  # [["GET", "k"]]
+reply = replies.bulk("hello").encode("latin-1")
 ```
 """

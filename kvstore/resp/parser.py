@@ -1,7 +1,4 @@
-"""A client's bytes, in whatever pieces they come, as requests.
-
-Requests that a person types: words in a line, in quotes where they hold spaces.
-"""
+"""An incremental parser of client requests: RESP arrays, and inline commands as typed into telnet."""
 
 import re
 from dataclasses import dataclass
@@ -19,12 +16,12 @@ _PART: Final = re.compile(
     r"""|'(?P<single>(?:[^'\\]|\\'|\\(?!'))*)'(?=\s|\Z)""",
     re.DOTALL | re.ASCII,
 )
-"""A run of characters without quotes, or one in quotes, behind which the word must end."""
+"""One part of an inline argument: unquoted characters, or a quoted string, which must end the argument."""
 _ESCAPE: Final = re.compile(r"\\(?:x(?P<code>[0-9a-fA-F]{2})|(?P<character>.))", re.DOTALL)
 
 
 def split_inline(line: str) -> list[str] | None:
-    """The words of a line; None when a quote is not closed, or something follows one at once."""
+    """Split an inline command into arguments. Return None if a quote is unclosed, or is followed by a non-space."""
     found: list[str] = []
     rest = line.strip(_SPACE)
     while rest:
@@ -41,7 +38,7 @@ def split_inline(line: str) -> list[str] | None:
 
 
 def _meant(part: re.Match[str]) -> str:
-    """What the characters of a part stand for."""
+    """Return the text of one part of an inline argument, without its quotes and with escapes resolved."""
     plain, double, single = part.group("plain", "double", "single")
     if double is not None:
         return _ESCAPE.sub(_unescaped, double)
@@ -54,32 +51,32 @@ def _unescaped(escape: re.Match[str]) -> str:
 
 
 Request: TypeAlias = list[str]
-"""The name of a command and its arguments; at least the name."""
+"""A command name followed by its arguments; never empty."""
 
 _LINE_MAX: Final = 64 * 1024
-"""So long may a line be that a person types, or that announces a length."""
+"""Maximum length in bytes of an inline command or a length header."""
 _SHORT_MAX: Final = 512
-"""More bytes than these are likely to be several requests."""
+"""Maximum input size in bytes for the single-request fast path; longer input is likely to be a pipeline."""
 _PROBE: Final = 7
 _ITEMS_MAX: Final = 10_000
 _LARGE_ARRAY: Final = re.compile(rb"\*([0-9]{3,20})\r\n")
 _OTHER_AGGREGATE: Final = re.compile(rb"[>~|%][0-9]{1,20}\r\n")
 """Headers are searched anywhere: `hiredis` skips the two bytes after a bulk string without checking that they are CRLF.
 
-A value that looks like a header only makes its batch take the slower way.
+A value that looks like a header only makes its batch take the slow path.
 """
 
 
 class ProtocolError(Exception):
-    """What a client sends is no request, so nobody knows where the next one begins; the text says it as Redis does."""
+    """Malformed input, after which the start of the next request is unknown. The text follows Redis' wording."""
 
     found: list[Request]
-    """What was whole before."""
+    """The complete requests that preceded the error."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Limits:
-    """How much one request may hold; whoever announces more is refused at once."""
+    """Size limits of one request. A header that announces more is rejected before the data arrives."""
 
     arguments_max: int = 1_000_000
     argument_bytes_max: int = 8 * 2**20
@@ -87,25 +84,25 @@ class Limits:
 
 
 UNAUTHENTICATED_LIMITS: Final = Limits(arguments_max=10, argument_bytes_max=16 * 1024, request_bytes_max=64 * 1024)
-"""What one may send who has still to give the password, as in Redis."""
+"""The request limits before a client has authenticated, as in Redis."""
 
 
 def _single(data: bytes) -> Request:
-    """The one request that `data` is, if every other line is an argument in ASCII; else nothing.
+    """Parse `data` as exactly one request with ASCII arguments and no CRLF in them; otherwise return an empty list.
 
-    That is what most clients send most of the time. A guess is right if writing it gives the same bytes, and to find
-    that out takes less than half the time of reading them.
+    This is the most common input. Splitting at CRLF and checking that re-encoding gives the same bytes takes less than
+    half the time of parsing.
     """
     guess = data.decode("latin-1").split("\r\n")[2::2]
-    is_right = guess and hiredis.pack_command(tuple(guess)) == data  # type: ignore[arg-type]  # its stub takes but one
+    is_right = guess and hiredis.pack_command(tuple(guess)) == data  # type: ignore[arg-type]  # its stub allows one item
     return guess if is_right else []
 
 
 def _is_suspicious(data: bytes) -> bool:
-    """Whether `data` must be kept from `hiredis`.
+    """Return True if `data` is unsafe to pass to `hiredis`.
 
     It allocates a slot for every announced item, in each of any number of nested arrays, so the total is bounded here
-    by the size of the input. It would take a push, set or attribute for a request, and 3.0.0 fails on nested maps.
+    by the size of the input. It would accept a push, set or attribute as a request, and 3.0.0 fails on nested maps.
     """
     has_marker = 0x3E in data or 0x7E in data or 0x7C in data or 0x25 in data  # > ~ | %; faster than the search
     if has_marker and _OTHER_AGGREGATE.search(data):
@@ -115,24 +112,26 @@ def _is_suspicious(data: bytes) -> bool:
 
 
 class RequestParser:
-    """Takes bytes and gives out the requests that are whole.
+    """The request parser of one connection: it buffers received bytes and returns the complete requests.
 
-    Most of what comes is whole requests, and is left to `hiredis`, which is quick. What is not, or looks as if it could
-    be dangerous, is read step by step.
+    Input that consists of complete requests takes the fast path through `hiredis`. Partial or suspicious input is
+    parsed incrementally in Python.
     """
 
     def __init__(self) -> None:
         self._buffer = bytearray()
         self._arguments: Request = []
         self._missing = 0
-        """So many arguments of the request that has begun are still to come."""
+        """The number of arguments of the current request that have not arrived yet."""
         self._size: int | None = None
-        """The length of the next one, when it is known."""
+        """The length in bytes of the next argument, once its header has been read."""
         self._bytes = 0
         self._reader = hiredis.Reader(encoding="latin-1")
 
     def receive(self, data: bytes, limits: Limits) -> list[Request]:
-        """Take what came; an error's `found` is what was whole before it."""
+        """Consume received bytes and return the complete requests. A `ProtocolError` carries the earlier ones in
+        `found`.
+        """
         if len(data) <= _SHORT_MAX and not self._missing and not self._buffer:
             request = _single(data)
             if 0 < len(request) <= limits.arguments_max and len(data) <= limits.argument_bytes_max:
@@ -155,10 +154,12 @@ class RequestParser:
             raise
         return found
 
-    # --- whole requests, many at a time ------------------------------------------------------------------------
+    # --- fast path: many complete requests at once -------------------------------------------------------------
 
     def _take_whole(self, data: bytes, found: list[Request], limits: Limits) -> int:
-        """Read up to where a request seems to begin, and say where; nothing, when it is not so simple."""
+        """Parse the complete requests at the start of `data`; return the bytes consumed, or 0 if the slow path is
+        needed.
+        """
         end = len(data) if data[-2:] == b"\r\n" else data.rfind(b"\r\n*") + 2
         if data[:1] != b"*" or end < 2 or end > limits.argument_bytes_max or limits.arguments_max < _ITEMS_MAX:
             return 0
@@ -171,14 +172,14 @@ class RequestParser:
         return end
 
     def _read(self, data: bytes) -> list[Request] | None:
-        """The requests that `data` is; None when it is anything else, or more."""
+        """Parse `data` with `hiredis`. Return None unless it consists of complete, well-formed requests only."""
         reader, requests, count = self._reader, [], 0
         gets = reader.gets
         try:
             reader.feed(data)
             while type(request := gets()) is list:
                 if "\r\n$" in "".join(request):
-                    break  # it could stand for the length of something that has none
+                    break  # it would distort the count of bulk string headers below
                 if request:
                     count += len(request)
                     requests.append(request)
@@ -191,10 +192,10 @@ class RequestParser:
         self._reader = hiredis.Reader(encoding="latin-1")
         return None
 
-    # --- step by step ------------------------------------------------------------------------------------------
+    # --- slow path: one argument at a time ---------------------------------------------------------------------
 
     def _take_one(self, found: list[Request], limits: Limits) -> bool:
-        """Read the next request, or what has come of it; whether it was whole."""
+        """Parse as much of the next request as has arrived, and return True if it is complete."""
         if not self._missing and not self._begin(limits):
             return False
         while self._missing:
@@ -206,7 +207,7 @@ class RequestParser:
         return True
 
     def _begin(self, limits: Limits) -> bool:
-        """Read how many arguments there are, or a whole line that a person has typed."""
+        """Parse an array header or a whole inline command; return False if more bytes are needed."""
         if not self._buffer:
             return False
         if self._buffer[0] != 0x2A:
@@ -234,7 +235,7 @@ class RequestParser:
         return True
 
     def _take_argument(self, limits: Limits) -> bool:
-        """Read the next argument, once all of it is there."""
+        """Parse the next argument; return False if it has not fully arrived."""
         if self._size is None:
             self._size = self._announced(limits)
         if self._size is None or len(self._buffer) < self._size + 2:
@@ -245,7 +246,7 @@ class RequestParser:
         return True
 
     def _announced(self, limits: Limits) -> int | None:
-        """How long the next argument is."""
+        """Parse and check the length header of the next argument; return None if it is incomplete."""
         line = self._line("too big bulk count string")
         if line is None:
             return None
@@ -272,8 +273,8 @@ class RequestParser:
         return None
 
     def _cut(self, end: int, next_one: int) -> str:
-        """What is before `end`; reading goes on at `next_one`."""
-        with memoryview(self._buffer) as view, view[:end] as found:  # which copies a long argument only once
+        """Return the buffer's first `end` bytes as text, and discard everything before offset `next_one`."""
+        with memoryview(self._buffer) as view, view[:end] as found:  # copies a long argument only once
             text = str(found, "latin-1")
         del self._buffer[:next_one]
         return text

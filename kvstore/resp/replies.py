@@ -1,6 +1,7 @@
-"""Answers as text, a character a byte: RESP2, and RESP3 where they differ.
+"""Reply encoders for RESP2 and RESP3. Replies are Latin-1 strings, with one character per byte.
 
-What depends on the protocol takes it as its last argument; parts of an array, a map or a set are answers themselves.
+An encoder that depends on the protocol version takes it as its last argument. The items of an array, map or set must
+already be encoded.
 """
 
 import math
@@ -8,7 +9,7 @@ from collections.abc import Collection
 from typing import Final, Literal, TypeAlias
 
 Protocol: TypeAlias = Literal[2, 3]
-"""The version of RESP that a client has asked for."""
+"""The RESP version that a client has negotiated."""
 
 OK: Final = "+OK\r\n"
 QUEUED: Final = "+QUEUED\r\n"
@@ -16,86 +17,86 @@ _LINE_ENDS: Final = str.maketrans("\r\n", "  ")
 
 
 def simple(text: str) -> str:
-    """Answer a word of the server's own."""
+    """Encode a simple string, such as a status; it must not contain line breaks."""
     return f"+{text}\r\n"
 
 
 def error(text: str) -> str:
-    """Refuse; the first word says what kind of error it is, and the text stays in one line."""
+    """Encode an error. The first word is the error code; line breaks are replaced by spaces."""
     return f"-{text.translate(_LINE_ENDS)}\r\n"
 
 
 def integer(number: int) -> str:
-    """Answer an integer of 64 bits."""
+    """Encode a signed 64-bit integer."""
     return f":{number}\r\n"
 
 
 def bulk(text: str) -> str:
-    """Answer any bytes."""
+    """Encode a binary-safe bulk string."""
     return f"${len(text)}\r\n{text}\r\n"
 
 
 def null(protocol: Protocol) -> str:
-    """Answer that there is no value."""
+    """Encode a missing value: the null bulk string in RESP2, null in RESP3."""
     return "$-1\r\n" if protocol == 2 else "_\r\n"
 
 
 def null_array(protocol: Protocol) -> str:
-    """Answer that there is no array."""
+    """Encode a missing array: the null array in RESP2, null in RESP3."""
     return "*-1\r\n" if protocol == 2 else "_\r\n"
 
 
 def bulk_or_null(text: str | None, protocol: Protocol) -> str:
-    """Answer a value that may be missing."""
+    """Encode a bulk string, or null if `text` is None."""
     return null(protocol) if text is None else bulk(text)
 
 
 def array(items: Collection[str]) -> str:
-    """Answer several, in order."""
+    """Encode an array of already encoded items."""
     return f"*{len(items)}\r\n{''.join(items)}"
 
 
 def unordered(items: Collection[str], protocol: Protocol) -> str:
-    """Answer a set; in RESP2 an array."""
+    """Encode a set; in RESP2, an array."""
     return f"{'*' if protocol == 2 else '~'}{len(items)}\r\n{''.join(items)}"
 
 
 def mapping(pairs: Collection[tuple[str, str]], protocol: Protocol) -> str:
-    """Answer a map; in RESP2 an array of names and values in turns."""
+    """Encode a map; in RESP2, a flat array of alternating names and values."""
     head = f"*{2 * len(pairs)}" if protocol == 2 else f"%{len(pairs)}"
     return f"{head}\r\n{''.join(name + value for name, value in pairs)}"
 
 
 def boolean(value: bool, protocol: Protocol) -> str:
-    """Answer yes or no; in RESP2 one or zero."""
+    """Encode a boolean; in RESP2, the integer 1 or 0."""
     if protocol == 2:
         return integer(int(value))
     return "#t\r\n" if value else "#f\r\n"
 
 
 def double(number: float, protocol: Protocol) -> str:
-    """Answer a floating-point number; in RESP2 its text."""
+    """Encode a double; in RESP2, a bulk string."""
     text = _double_text(number)
     return bulk(text) if protocol == 2 else f",{text}\r\n"
 
 
 def _double_text(number: float) -> str:
-    """Redis writes `inf`, `-inf` and `nan`, whole numbers without a point, and others so that they are read back."""
+    """Format a double as Redis does: `inf`, `-inf`, `nan`, integers without a point, others so that they round-trip."""
     if math.isfinite(number) and number == int(number) and abs(number) < 1e17:
         return str(int(number))
     return repr(number)
 
 
 def big_number(number: int, protocol: Protocol) -> str:
-    """Answer an integer of any size; in RESP2 its text."""
+    """Encode an integer of any size; in RESP2, a bulk string."""
     return bulk(str(number)) if protocol == 2 else f"({number}\r\n"
 
 
 def verbatim(text: str, protocol: Protocol) -> str:
-    """Answer text that is to be shown as it is; in RESP2 like any other."""
+    """Encode a verbatim string, which clients display unescaped; in RESP2, a bulk string."""
     return bulk(text) if protocol == 2 else f"={len(text) + 4}\r\ntxt:{text}\r\n"
 
 
 def push(items: Collection[str], protocol: Protocol) -> str:
-    """Tell what was not asked for; in RESP2 an array."""
+    """Encode an out-of-band push, such as a pub/sub message; in RESP2, an array."""
     return f"{'*' if protocol == 2 else '>'}{len(items)}\r\n{''.join(items)}"

@@ -1,22 +1,22 @@
-"""Clients' bytes as text, a character a byte (Latin-1), of which only ASCII has letters and digits."""
+"""Case folding and integer parsing for arguments, which are Latin-1 strings. Only ASCII counts as letters or digits."""
 
 from typing import Final
 
 INTEGER_MIN: Final = -(2**63)
 INTEGER_MAX: Final = 2**63 - 1
 _DIGITS_MAX: Final = 20
-"""So many characters have the longest integers of 64 bits, with their sign."""
+"""Maximum length in characters of a 64-bit integer, including its sign."""
 
 _LOWER: Final = {upper: upper + 32 for upper in range(ord("A"), ord("Z") + 1)}
 
 
 def ascii_lower(text: str) -> str:
-    """What clients' words are compared by; `str.lower` would change characters beyond ASCII, too."""
+    """Convert ASCII letters to lower case; `str.lower` would also change non-ASCII bytes."""
     return text.lower() if text.isascii() else text.translate(_LOWER)
 
 
 def integer(text: str) -> int | None:
-    """The integer of 64 bits that `text` is, written as Redis writes it: no plus, no space, no zero in front."""
+    """Parse a 64-bit integer in Redis' strict form (no plus sign, spaces or leading zeros); return None otherwise."""
     if len(text) > _DIGITS_MAX:
         return None
     try:
