@@ -18,6 +18,7 @@ from typing import Final
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import CommandError
 from kvstore.execution.glob import tokens
+from kvstore.execution.spec import Command
 from kvstore.keyspace.records import USER
 from kvstore.resp import replies
 from messages.call import Call
@@ -36,10 +37,10 @@ DIGEST_CALL: Final = Call(db=0, protocol=2, arguments=("digest of users",))
 """An internal read by which a node compares its users with the leader's. Clients cannot call it: it has no
 table row.
 """
-UNCONFIRMED: Final = "UNAVAILABLE this node cannot confirm the current users: nothing was done"
+UNCONFIRMED: Final = "UNAVAILABLE this node cannot confirm the current users; the command was not executed"
 
 _HASH: Final = re.compile("[0-9a-f]{64}")
-_EVERYTHING: Final = "on ~* &* +@all"
+_DEFAULT_RULES: Final = "on ~* &* +@all"
 """The rules of the user `default` until it is modified."""
 
 _PATTERN: Final = re.compile(r"(?:%(?P<access>[RW]+))?~(?P<glob>\S+)", re.ASCII | re.IGNORECASE)
@@ -65,7 +66,7 @@ class User:
 
     def __str__(self) -> str:
         """Return the user's record content: the ACL rules that recreate the user."""
-        return self._words(map(_stored, self.keys))
+        return self._words(map(_stored_pattern, self.keys))
 
     def described(self) -> str:
         """Format the user's rules as `ACL LIST` shows them."""
@@ -94,11 +95,11 @@ def user_from(content: str) -> User:
     for byte, stored in _AS_CLASS.items():
         content = content.replace(stored, byte)
     for rule in content.split(" "):
-        user = _changed(user, rule)
+        user = _apply_rule(user, rule)
     return user
 
 
-def _stored(pattern: str) -> str:
+def _stored_pattern(pattern: str) -> str:
     return "".join(_AS_CLASS.get(token.removeprefix("\\"), token) for token in tokens(pattern))
 
 
@@ -117,9 +118,9 @@ def password_hash(password: str) -> str:
     return sha256(password.encode("latin-1")).hexdigest()
 
 
-def _changed(user: User, rule: str) -> User:
+def _apply_rule(user: User, rule: str) -> User:
     """Return the user with one more ACL rule applied; raise `CommandError` with the reason if the rule is invalid."""
-    fixed = _FIXED.get(rule.lower())
+    fixed = _KEYWORD_RULES.get(rule.lower())
     if fixed is not None:
         return fixed(user)
     match rule[:1]:
@@ -138,7 +139,7 @@ def _changed(user: User, rule: str) -> User:
             raise CommandError("Syntax error")
 
 
-_FIXED: Final[Mapping[str, Callable[[User], User]]] = {
+_KEYWORD_RULES: Final[Mapping[str, Callable[[User], User]]] = {
     "on": lambda user: replace(user, is_on=True),
     "off": lambda user: replace(user, is_on=False),
     "nopass": lambda user: replace(user, is_nopass=True, passwords=()),
@@ -162,14 +163,14 @@ _FIXED: Final[Mapping[str, Callable[[User], User]]] = {
 
 
 def _with_password(user: User, rule: str) -> User:
-    said = rule[1:] if rule[0] in "#!" else password_hash(rule[1:])
-    if not _HASH.fullmatch(said):
+    digest = rule[1:] if rule[0] in "#!" else password_hash(rule[1:])
+    if not _HASH.fullmatch(digest):
         raise CommandError(
             "The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters"
         )
-    others = tuple(each for each in user.passwords if each != said)
+    others = tuple(each for each in user.passwords if each != digest)
     if rule[0] in ">#":
-        return replace(user, is_nopass=False, passwords=(*others, said))
+        return replace(user, is_nopass=False, passwords=(*others, digest))
     if others == user.passwords:
         raise CommandError("The password you are trying to remove from the user does not exist")
     return replace(user, passwords=others)
@@ -177,7 +178,7 @@ def _with_password(user: User, rule: str) -> User:
 
 def _with_keys(user: User, rule: str) -> User:
     found = _PATTERN.fullmatch(rule)
-    if found is None or re.search(r"\s", _stored(rule)):
+    if found is None or re.search(r"\s", _stored_pattern(rule)):
         raise CommandError("Syntax error")
     if user.keys == ("~*",):
         raise CommandError(_AFTER_ALL)
@@ -204,82 +205,98 @@ def _without_password(rules: Iterable[str], before: User) -> tuple[str, ...]:
 # --- commands --------------------------------------------------------------------------------------------------------
 
 
-def _known(state: ExecutionContext) -> dict[str, str]:
+def _all_users(context: ExecutionContext) -> dict[str, str]:
     """Return the rules of all users, including `default`, sorted by user name."""
-    return dict(sorted({DEFAULT: _EVERYTHING, **state.users()}.items()))
+    return dict(sorted({DEFAULT: _DEFAULT_RULES, **context.users()}.items()))
 
 
-def setuser(state: ExecutionContext, arguments: tuple[str, ...]) -> tuple[str, list[Change]]:
+def setuser(context: ExecutionContext, arguments: tuple[str, ...]) -> tuple[str, list[Change]]:
     """ACL SETUSER name [rule ...]: apply all rules, or none if one is invalid."""
     name, rules = arguments[2], arguments[3:]
     if not name or re.search(r"[\s\0/]", name, re.ASCII):
         raise CommandError("ERR Usernames can't contain spaces or null characters")
-    known = _known(state)
+    known = _all_users(context)
     if name not in known and len(known) >= USERS_MAX:
-        raise CommandError(f"ERR there are {USERS_MAX} users, and no more can be")
+        raise CommandError(f"ERR too many users (maximum {USERS_MAX})")
     before = user_from(known[name]) if name in known else User()
     user = replace(before, passwords=before.real_passwords)
     for rule in rules:
         try:
-            if rule[:1] in {"+", "-"} and not _is_command_rule(state, rule.lower()):
+            if rule[:1] in {"+", "-"} and not _is_command_rule(context, rule.lower()):
                 raise CommandError("Unknown command or category name in ACL")  # noqa: TRY301 - wrapped below
-            user = _changed(user, rule)
-        except CommandError as refusal:
-            raise CommandError(f"ERR Error in ACL SETUSER modifier '{rule}': {refusal}") from None
+            user = _apply_rule(user, rule)
+        except CommandError as error:
+            raise CommandError(f"ERR Error in ACL SETUSER modifier '{rule}': {error}") from None
     if name == DEFAULT and not user.passwords and not user.is_nopass:
         user = replace(user, passwords=_without_password(rules, before))
     content = str(user)
     if len(content) > RULES_CHARACTERS_MAX:
-        raise CommandError(f"ERR the rules of a user have at most {RULES_CHARACTERS_MAX} characters")
+        raise CommandError(f"ERR the user's rules are too long (maximum {RULES_CHARACTERS_MAX} characters)")
     return replies.OK, [(USER + name, content)]
 
 
-def _is_command_rule(state: ExecutionContext, rule: str) -> bool:
+def _is_command_rule(context: ExecutionContext, rule: str) -> bool:
     """Return True if a rule names a command or category, or allows a command with one first argument (`+select|0`)."""
     command, _, first = rule[1:].partition("|")
     if rule[0] == "+" and re.fullmatch(r"[^\s\0|]+", first, re.ASCII) and not command.startswith("@"):
-        has_subcommands = state.is_rule(f"{command}|help") or command == "raft"
+        has_subcommands = context.is_rule(f"{command}|help") or command == "raft"
         if not has_subcommands:
-            return state.is_rule(command)
-    return state.is_rule(rule[1:])
+            return context.is_rule(command)
+    return context.is_rule(rule[1:])
 
 
-def deluser(state: ExecutionContext, arguments: tuple[str, ...]) -> tuple[str, list[Change]]:
+def deluser(context: ExecutionContext, arguments: tuple[str, ...]) -> tuple[str, list[Change]]:
     """ACL DELUSER name [name ...]."""
     if DEFAULT in arguments[2:]:
         raise CommandError("ERR The 'default' user cannot be removed")
-    known = state.users()
-    gone = [name for name in dict.fromkeys(arguments[2:]) if name in known]
-    return replies.integer(len(gone)), [(USER + name, None) for name in gone]
+    known = context.users()
+    removed = [name for name in dict.fromkeys(arguments[2:]) if name in known]
+    return replies.integer(len(removed)), [(USER + name, None) for name in removed]
 
 
-def getuser(state: ExecutionContext, arguments: tuple[str, ...]) -> tuple[str, tuple[Change, ...]]:
+def getuser(context: ExecutionContext, arguments: tuple[str, ...]) -> tuple[str, tuple[Change, ...]]:
     """ACL GETUSER name."""
-    content = _known(state).get(arguments[2])
+    content = _all_users(context).get(arguments[2])
     if content is None:
-        return replies.null(state.protocol), ()
+        return replies.null(context.protocol), ()
     user = user_from(content)
     flags = ("on" if user.is_on else "off", *(("nopass",) if user.is_nopass else ()))
-    said = {
-        "flags": replies.unordered([replies.bulk(flag) for flag in flags], state.protocol),
-        "passwords": _texts(user.real_passwords),
+    fields = {
+        "flags": replies.unordered([replies.bulk(flag) for flag in flags], context.protocol),
+        "passwords": _bulk_array(user.real_passwords),
         "commands": replies.bulk(" ".join(user.rules)),
         "keys": replies.bulk(" ".join(user.described_keys)),
         "channels": replies.bulk(" ".join(user.channels)),
         "selectors": replies.array([]),
     }
-    return replies.mapping([(replies.bulk(key), value) for key, value in said.items()], state.protocol), ()
+    return replies.mapping([(replies.bulk(key), value) for key, value in fields.items()], context.protocol), ()
 
 
-def listed(state: ExecutionContext, arguments: tuple[str, ...]) -> tuple[str, tuple[Change, ...]]:  # noqa: ARG001 - handler signature
+def list_users(context: ExecutionContext, arguments: tuple[str, ...]) -> tuple[str, tuple[Change, ...]]:  # noqa: ARG001 - handler signature
     """ACL LIST: the rules of every user."""
-    return _texts(f"user {name} {user_from(content).described()}" for name, content in _known(state).items()), ()
+    return _bulk_array(
+        f"user {name} {user_from(content).described()}" for name, content in _all_users(context).items()
+    ), ()
 
 
-def names(state: ExecutionContext, arguments: tuple[str, ...]) -> tuple[str, tuple[Change, ...]]:  # noqa: ARG001 - handler signature
+def user_names(context: ExecutionContext, arguments: tuple[str, ...]) -> tuple[str, tuple[Change, ...]]:  # noqa: ARG001 - handler signature
     """ACL USERS: the names of all users."""
-    return _texts(_known(state)), ()
+    return _bulk_array(_all_users(context)), ()
 
 
-def _texts(texts: Iterable[str]) -> str:
+def _bulk_array(texts: Iterable[str]) -> str:
     return replies.array([replies.bulk(text) for text in texts])
+
+
+_LOCAL: Final = "noscript loading stale"
+_ADMIN: Final = "admin noscript loading stale"
+_ACL: Final = (
+    Command("acl|cat", -2, _LOCAL, "6.0.0", "List ACL categories, or the commands in one"),
+    Command("acl|deluser", -3, _ADMIN, "6.0.0", "Delete users", deluser, may_write=True),
+    Command("acl|getuser", 3, _ADMIN, "6.0.0", "Get a user's permissions", getuser),
+    Command("acl|list", 2, _ADMIN, "6.0.0", "List all users with their rules", list_users),
+    Command("acl|setuser", -3, _ADMIN, "6.0.0", "Create or modify a user", setuser, may_write=True),
+    Command("acl|users", 2, _ADMIN, "6.0.0", "List all user names", user_names),
+    Command("acl|whoami", 2, _LOCAL, "6.0.0", "Get the user of this connection"),
+)
+ACL: Final = (Command("acl", -2, "", "6.0.0", "Manage users and permissions", subcommands=_ACL),)

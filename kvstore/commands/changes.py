@@ -30,10 +30,10 @@ CLUSTER_DIGITS: Final = 8
 FROM_NOW_ON: Final = "$"
 INDEX_MAX: Final = 2**53 - 1
 
-_PLACE: Final = "[0-9a-f]{1,9}"
+_SCAN_POSITION: Final = "[0-9a-f]{1,9}"
 _CURSOR: Final = re.compile(
     rf"(?P<index>[0-9]{{1,15}})-(?P<term>[0-9]{{1,19}})-(?P<cluster>[0-9a-f]{{{CLUSTER_DIGITS}}})"
-    rf"(?:-(?P<member>{_PLACE})(?P<pending>(?:-{_PLACE}\.{_PLACE}){{1,{RANGES_MAX}}}))?"
+    rf"(?:-(?P<member>{_SCAN_POSITION})(?P<pending>(?:-{_SCAN_POSITION}\.{_SCAN_POSITION}){{1,{RANGES_MAX}}}))?"
 )
 
 

@@ -9,13 +9,18 @@ from typing import Final
 
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, CommandError, parse_integer
-from kvstore.execution.spec import UNCHANGED, Outcome
+from kvstore.execution.key_specs import READ, UPDATE
+from kvstore.execution.spec import UNCHANGED, Command, Outcome
 from kvstore.keyspace.records import Value
 from kvstore.resp import replies
 from kvstore.resp.text import INTEGER_MAX, ascii_lower
 
 _UNITS: Final = {"ex": (1000, True), "px": (1, True), "exat": (1000, False), "pxat": (1, False)}
 """For each expiry option: milliseconds per unit, and True if the time is relative to now."""
+_UNIT_OF_COMMAND: Final = {"expire": "ex", "pexpire": "px", "expireat": "exat", "pexpireat": "pxat"}
+_CONDITIONS: Final = frozenset({"nx", "xx", "gt", "lt"})
+_NO_KEY: Final = -2
+_NO_TTL: Final = -1
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -29,7 +34,46 @@ class Options:
     amount: str = ""
 
 
-def read(arguments: tuple[str, ...], allowed: frozenset[str]) -> Options:
+def expire(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+    """EXPIRE key seconds [NX | XX | GT | LT], and PEXPIRE, EXPIREAT and PEXPIREAT."""
+    name, key, amount, *rest = arguments
+    conditions = _parse_conditions(rest)
+    end = expiry_time(context, _UNIT_OF_COMMAND[ascii_lower(name)], parse_integer(amount), ascii_lower(name))
+    value = context.value(key)
+    if value is None or not _meets_conditions(value, end, conditions):
+        return ":0\r\n", UNCHANGED
+    return ":1\r\n", (context.put_value(key, value, expires_at_ms=end),)
+
+
+def persist(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+    """PERSIST key: remove the key's TTL."""
+    value = context.value(arguments[1])
+    if value is None or value.expires_at_ms is None:
+        return ":0\r\n", UNCHANGED
+    return ":1\r\n", (context.put_value(arguments[1], value, expires_at_ms=None),)
+
+
+def pexpiretime(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+    """PEXPIRETIME key: the expiry time in Unix milliseconds; -1 without a TTL, -2 for a missing key."""
+    return replies.integer(_expiry_ms(context, arguments[1])), UNCHANGED
+
+
+def expiretime(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+    """EXPIRETIME key: the expiry time in Unix seconds; -1 without a TTL, -2 for a missing key."""
+    return replies.integer(_seconds(_expiry_ms(context, arguments[1]))), UNCHANGED
+
+
+def pttl(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+    """PTTL key: the remaining time to live in milliseconds; -1 without a TTL, -2 for a missing key."""
+    return replies.integer(_ttl_ms(context, arguments[1])), UNCHANGED
+
+
+def ttl(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+    """TTL key: the remaining time to live in seconds; -1 without a TTL, -2 for a missing key."""
+    return replies.integer(_seconds(_ttl_ms(context, arguments[1]))), UNCHANGED
+
+
+def parse_options(arguments: tuple[str, ...], allowed: frozenset[str]) -> Options:
     """Parse the options of SET or GETEX. Conflicting expiry options, or NX with XX, are a syntax error."""
     words, unit, amount = set[str](), "", ""
     at = 0
@@ -48,49 +92,32 @@ def read(arguments: tuple[str, ...], allowed: frozenset[str]) -> Options:
     return Options(words=frozenset(words), unit=unit, amount=amount)
 
 
-def deadline(state: ExecutionContext, unit: str, amount: str, command: str) -> int:
+def parse_expiry(context: ExecutionContext, unit: str, amount: str, command: str) -> int:
     """Convert the amount of an expiry option, which must be positive, into an expiry time in Unix milliseconds."""
     number = parse_integer(amount)
-    end = moment(state, unit, number, command)
+    end = expiry_time(context, unit, number, command)
     if number <= 0:
-        raise invalid(command)
+        raise _invalid_expiry(command)
     return end
 
 
-def moment(state: ExecutionContext, unit: str, number: int, command: str) -> int:
+def expiry_time(context: ExecutionContext, unit: str, number: int, command: str) -> int:
     """Convert an amount of any sign into an expiry time in Unix milliseconds; a time in the past deletes the key."""
     factor, from_now = _UNITS[unit]
-    end = number * factor + (state.now_ms if from_now else 0)
+    end = number * factor + (context.now_ms if from_now else 0)
     if from_now and number > 0:
-        end += state.uncertainty_ms  # so that the TTL is not cut short when the time turns out to be later
+        end += context.uncertainty_ms  # so that the TTL is not cut short when the time turns out to be later
     if abs(number * factor) > INTEGER_MAX or end > INTEGER_MAX:
-        raise invalid(command)
+        raise _invalid_expiry(command)
     return end
 
 
-def invalid(command: str) -> CommandError:
+def _invalid_expiry(command: str) -> CommandError:
     """Return the error for an expiry time that is out of range."""
     return CommandError(f"ERR invalid expire time in '{command}' command")
 
 
-_UNIT_OF_COMMAND: Final = {"expire": "ex", "pexpire": "px", "expireat": "exat", "pexpireat": "pxat"}
-_CONDITIONS: Final = frozenset({"nx", "xx", "gt", "lt"})
-_NOT_THERE: Final = -2
-_WITHOUT_END: Final = -1
-
-
-def expire(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """EXPIRE key seconds [NX | XX | GT | LT], and PEXPIRE, EXPIREAT and PEXPIREAT."""
-    name, key, amount, *rest = arguments
-    conditions = _conditions(rest)
-    end = moment(state, _UNIT_OF_COMMAND[ascii_lower(name)], parse_integer(amount), ascii_lower(name))
-    value = state.value(key)
-    if value is None or not _may_end(value, end, conditions):
-        return ":0\r\n", UNCHANGED
-    return ":1\r\n", (state.keep(key, value, expires_at_ms=end),)
-
-
-def _conditions(words: list[str]) -> frozenset[str]:
+def _parse_conditions(words: list[str]) -> frozenset[str]:
     for word in words:
         if ascii_lower(word) not in _CONDITIONS:
             raise CommandError(f"ERR Unsupported option {word}")
@@ -102,7 +129,7 @@ def _conditions(words: list[str]) -> frozenset[str]:
     return conditions
 
 
-def _may_end(value: Value, end: int, conditions: frozenset[str]) -> bool:
+def _meets_conditions(value: Value, end: int, conditions: frozenset[str]) -> bool:
     """Check NX, XX, GT and LT against the key's current expiry time; no TTL counts as infinitely late."""
     now = value.expires_at_ms
     return not (
@@ -113,46 +140,31 @@ def _may_end(value: Value, end: int, conditions: frozenset[str]) -> bool:
     )
 
 
-def persist(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """PERSIST key: remove the key's TTL."""
-    value = state.value(arguments[1])
-    if value is None or value.expires_at_ms is None:
-        return ":0\r\n", UNCHANGED
-    return ":1\r\n", (state.keep(arguments[1], value, expires_at_ms=None),)
-
-
-def pexpiretime(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """PEXPIRETIME key: the expiry time in Unix milliseconds; -1 without a TTL, -2 for a missing key."""
-    return replies.integer(_end(state, arguments[1])), UNCHANGED
-
-
-def expiretime(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """EXPIRETIME key: the expiry time in Unix seconds; -1 without a TTL, -2 for a missing key."""
-    return replies.integer(_seconds(_end(state, arguments[1]))), UNCHANGED
-
-
-def pttl(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """PTTL key: the remaining time to live in milliseconds; -1 without a TTL, -2 for a missing key."""
-    return replies.integer(_left(state, arguments[1])), UNCHANGED
-
-
-def ttl(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """TTL key: the remaining time to live in seconds; -1 without a TTL, -2 for a missing key."""
-    return replies.integer(_seconds(_left(state, arguments[1]))), UNCHANGED
-
-
-def _end(state: ExecutionContext, key: str) -> int:
-    value = state.value(key)
+def _expiry_ms(context: ExecutionContext, key: str) -> int:
+    value = context.value(key)
     if value is None:
-        return _NOT_THERE
-    return _WITHOUT_END if value.expires_at_ms is None else value.expires_at_ms
+        return _NO_KEY
+    return _NO_TTL if value.expires_at_ms is None else value.expires_at_ms
 
 
-def _left(state: ExecutionContext, key: str) -> int:
-    end = _end(state, key)
-    return end if end < 0 else end - state.now_ms
+def _ttl_ms(context: ExecutionContext, key: str) -> int:
+    end = _expiry_ms(context, key)
+    return end if end < 0 else end - context.now_ms
 
 
 def _seconds(milliseconds: int) -> int:
     """Round milliseconds to the nearest second; the negative status codes pass unchanged."""
     return milliseconds if milliseconds < 0 else (milliseconds + 500) // 1000
+
+
+EXPIRY: Final = (
+    Command("expire", -3, "write fast", "1.0.0", "Set a key's TTL in seconds", expire, UPDATE),
+    Command("expireat", -3, "write fast", "1.2.0", "Set a key's expiry in Unix seconds", expire, UPDATE),
+    Command("expiretime", 2, "readonly fast", "7.0.0", "Get a key's expiry in Unix seconds", expiretime, READ),
+    Command("persist", 2, "write fast", "2.2.0", "Remove a key's TTL", persist, UPDATE),
+    Command("pexpire", -3, "write fast", "2.6.0", "Set a key's TTL in milliseconds", expire, UPDATE),
+    Command("pexpireat", -3, "write fast", "2.6.0", "Set a key's expiry in Unix milliseconds", expire, UPDATE),
+    Command("pexpiretime", 2, "readonly fast", "7.0.0", "Get a key's expiry in Unix milliseconds", pexpiretime, READ),
+    Command("pttl", 2, "readonly fast", "2.6.0", "Get a key's TTL in milliseconds", pttl, READ),
+    Command("ttl", 2, "readonly fast", "1.0.0", "Get a key's TTL in seconds", ttl, READ),
+)

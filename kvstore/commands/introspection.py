@@ -76,13 +76,13 @@ def getkeys(call: tuple[str, ...]) -> str:
         raise CommandError("ERR The command has no key arguments")
     if not command.takes(len(call)):
         raise CommandError("ERR Invalid number of arguments specified for command")
-    places = [at for keys in command.keys for at in key_places(keys, call)]
+    places = [at for keys in command.keys for at in key_positions(keys, call)]
     if not places and "no_mandatory_keys" not in command.flags:
         raise CommandError("ERR Invalid arguments specified for command")
     return replies.array([replies.bulk(call[at]) for at in places])
 
 
-def key_places(keys: KeySpec, call: tuple[str, ...]) -> range:
+def key_positions(keys: KeySpec, call: tuple[str, ...]) -> range:
     """Return the positions of the key arguments that one key specification selects in a call."""
     if keys.are_counted:
         count = integer(call[keys.first]) or 0
@@ -145,8 +145,8 @@ def _keys(keys: KeySpec, protocol: Protocol) -> str:
     """Encode a key specification for `COMMAND INFO`: its access flags, `begin_search` and `find_keys`."""
 
     def spec(type_: str, **numbers: int) -> str:
-        said = [(replies.bulk(name), replies.integer(number)) for name, number in numbers.items()]
-        pairs = [(replies.bulk("type"), replies.bulk(type_)), (replies.bulk("spec"), replies.mapping(said, protocol))]
+        fields = [(replies.bulk(name), replies.integer(number)) for name, number in numbers.items()]
+        pairs = [(replies.bulk("type"), replies.bulk(type_)), (replies.bulk("spec"), replies.mapping(fields, protocol))]
         return replies.mapping(pairs, protocol)
 
     if keys.are_counted:
@@ -166,8 +166,8 @@ def _keys(keys: KeySpec, protocol: Protocol) -> str:
 
 @cache
 def _doc(command: Command, protocol: Protocol) -> tuple[str, str]:
-    said = {"summary": command.summary, "since": command.since, "group": _group(command)}
-    pairs = [(replies.bulk(name), replies.bulk(text)) for name, text in said.items()]
+    fields = {"summary": command.summary, "since": command.since, "group": _group(command)}
+    pairs = [(replies.bulk(name), replies.bulk(text)) for name, text in fields.items()]
     if command.subcommands:
         inner = [_doc(subcommand, protocol) for subcommand in command.subcommands]
         pairs.append((replies.bulk("subcommands"), replies.mapping(inner, protocol)))

@@ -12,9 +12,10 @@ from typing import Final
 from kvstore.execution import collections, errors
 from kvstore.execution.collections import CollectionHandle, parse_mpop
 from kvstore.execution.context import ExecutionContext
-from kvstore.execution.errors import SYNTAX, CommandError, parse_integer, positive, wrong_arity
-from kvstore.execution.ranges import numbers
-from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
+from kvstore.execution.errors import SYNTAX, CommandError, parse_integer, parse_non_negative, wrong_arity
+from kvstore.execution.key_specs import DELETE, INSERT, INSPECT, MOVE, POP, POP_COUNTED, READ, UPDATE
+from kvstore.execution.ranges import index_range
+from kvstore.execution.spec import UNCHANGED, Command, Outcome
 from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.records import LIST
 from kvstore.resp import replies
@@ -22,221 +23,189 @@ from kvstore.resp.replies import OK
 from kvstore.resp.text import INTEGER_MAX, ascii_lower, integer
 from messages.snapshot import Change
 
-_HEAD: Final = 16
-_PART: Final = 4
-FIRST: Final = f"{1 << 63:016x}"
+_POSITION_DIGITS: Final = 16
+_EXTENSION_DIGITS: Final = 4
+FIRST_POSITION: Final = f"{1 << 63:016x}"
 """The position of the first element of a new list: the middle of the range, so that both ends can grow."""
-
-
-def step(name: str, by: int) -> str:
-    """Return the 16-digit position that lies `by` steps from `name`, ignoring any extension."""
-    return f"{int(name[:_HEAD], 16) + by:016x}"
-
-
-def between(low: str, high: str, *, leaves_room_above: bool) -> str:
-    """Return a position between two neighbours, close to one of them to leave space for more inserts near the other."""
-    return _above(low, high) if leaves_room_above else _below(low, high)
-
-
-def _above(low: str, high: str) -> str:
-    """Return the nearest free position after `low` that is still before `high`."""
-    if len(low) == _HEAD:
-        after = step(low, 1)
-    else:
-        after = low if low.endswith("ffff") else f"{low[:-_PART]}{int(low[-_PART:], 16) + 1:04x}"
-    if low < after < high:
-        return after
-    while low + "0001" >= high:
-        low += "0000"
-    return low + "0001"
-
-
-def _below(low: str, high: str) -> str:
-    """Return the nearest free position before `high` that is still after `low`."""
-    before = step(high, -1) if len(high) == _HEAD else f"{high[:-_PART]}{int(high[-_PART:], 16) - 1:04x}"
-    if low < before and (len(high) == _HEAD or not before.endswith("0000")):
-        return before
-    before += "ffff"
-    while before <= low:
-        before += "ffff"
-    return before
-
-
-_AT_ONCE: Final = 500
+_SEARCH_BATCH: Final = 500
 ENDS: Final = ("left", "right")
+_ZERO_RANK: Final = (
+    "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... "
+    "or use negative to start from the end of the list"
+)
 
 
-def elements(there: CollectionView, names: Iterable[str]) -> Iterator[str]:
-    """Yield the elements at these positions, which must exist."""
-    return (there.get(name) or "" for name in names)
-
-
-def ends(there: CollectionView, count: int, *, is_left: bool) -> list[str]:
-    """Return the positions of up to `count` elements at one end of a list, outermost first."""
-    size = there.count
-    return there.order.between(0, count) if is_left else there.order.between(size - min(count, size), size)[::-1]
-
-
-def added(there: CollectionView, words: Sequence[str], *, is_left: bool) -> dict[str, str]:
-    """Assign positions to elements pushed onto one end of a list, each further out than the previous one."""
-    outermost = ends(there, 1, is_left=is_left)
-    by = -1 if is_left else 1
-    start = step(outermost[0], by) if outermost else FIRST
-    return {step(start, by * number): word for number, word in enumerate(words)}
-
-
-def push(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+def push(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """LPUSH key element [element ...], and RPUSH. LPUSHX and RPUSHX push only if the key exists."""
     name, key, *words = arguments
-    there = collections.look(state, key, LIST)
-    if there.value is None and ascii_lower(name).endswith("x"):
+    collection = collections.for_update(context, key, LIST)
+    if collection.value is None and ascii_lower(name).endswith("x"):
         return ":0\r\n", UNCHANGED
-    new = added(there.members, words, is_left=ascii_lower(name).startswith("l"))
-    return replies.integer(there.members.count + len(new)), there.change(new)
+    new = _pushed(collection.members, words, is_left=ascii_lower(name).startswith("l"))
+    return replies.integer(collection.members.count + len(new)), collection.change(new)
 
 
-def taken(there: CollectionHandle, count: int, *, is_left: bool) -> tuple[list[str], Sequence[Change]]:
-    """Return up to `count` elements from one end, outermost first, and the changes that remove them."""
-    names = ends(there.members, count, is_left=is_left)
-    return list(elements(there.members, names)), tuple(there.less(names))
-
-
-def pop(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+def pop(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """LPOP key [count], and RPOP."""
     name, key, *options = arguments
     if len(options) > 1:
         raise wrong_arity(ascii_lower(name))
-    count = positive(options[0]) if options else 1
-    there = collections.look(state, key, LIST)
-    if there.value is None:
-        return (replies.null_array if options else replies.null)(state.protocol), UNCHANGED
-    words, changes = taken(there, count, is_left=ascii_lower(name) == "lpop")
+    count = parse_non_negative(options[0]) if options else 1
+    collection = collections.for_update(context, key, LIST)
+    if collection.value is None:
+        return (replies.null_array if options else replies.null)(context.protocol), UNCHANGED
+    words, changes = pop_elements(collection, count, is_left=ascii_lower(name) == "lpop")
     return errors.array(map(replies.bulk, words)) if options else replies.bulk(words[0]), changes
 
 
-def lmpop(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+def lmpop(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """LMPOP numkeys key [key ...] LEFT | RIGHT [COUNT count]: pop from the first non-empty list."""
     keys, where, count = parse_mpop(arguments[1:], ENDS)
     for key in keys:
-        there = collections.look(state, key, LIST)
-        if there.value is not None:
-            words, changes = taken(there, count, is_left=where == "left")
+        collection = collections.for_update(context, key, LIST)
+        if collection.value is not None:
+            words, changes = pop_elements(collection, count, is_left=where == "left")
             return replies.array([replies.bulk(key), errors.array(map(replies.bulk, words))]), changes
-    return replies.null_array(state.protocol), UNCHANGED
+    return replies.null_array(context.protocol), UNCHANGED
 
 
-def llen(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+def llen(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """LLEN key."""
-    return replies.integer(collections.under(state, arguments[1], LIST).count), UNCHANGED
+    return replies.integer(collections.for_read(context, arguments[1], LIST).count), UNCHANGED
 
 
-def lrange(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+def lrange(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """LRANGE key start stop."""
     _, key, start, stop = arguments
     first, last = parse_integer(start), parse_integer(stop)
-    there = collections.under(state, key, LIST)
-    names = there.order.between(*numbers(first, last, there.count))
-    return errors.array(map(replies.bulk, elements(there, names))), UNCHANGED
+    collection = collections.for_read(context, key, LIST)
+    names = collection.order.between(*index_range(first, last, collection.count))
+    return errors.array(map(replies.bulk, _elements(collection, names))), UNCHANGED
 
 
-def ltrim(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+def ltrim(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """LTRIM key start stop."""
     _, key, start, stop = arguments
     first, last = parse_integer(start), parse_integer(stop)
-    there = collections.look(state, key, LIST)
-    order, count = there.members.order, there.members.count
-    first, end = numbers(first, last, count)
-    gone = [*order.between(0, first), *order.between(end, count)] if first < end else order.between(0, count)
-    return OK, there.less(gone)
+    collection = collections.for_update(context, key, LIST)
+    order, count = collection.members.order, collection.members.count
+    first, end = index_range(first, last, count)
+    removed = [*order.between(0, first), *order.between(end, count)] if first < end else order.between(0, count)
+    return OK, collection.remove(removed)
 
 
-def _at(there: CollectionView, index: int) -> str | None:
-    """Return the position of the element at a list index, or None; a negative index counts from the end."""
-    number = index + there.count if index < 0 else index
-    return there.order.between(number, number + 1)[0] if 0 <= number < there.count else None
-
-
-def lindex(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+def lindex(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """LINDEX key index."""
     _, key, index = arguments
-    there = collections.under(state, key, LIST)
-    name = _at(there, parse_integer(index)) if there.count else None
-    return replies.bulk_or_null(None if name is None else there.get(name), state.protocol), UNCHANGED
+    collection = collections.for_read(context, key, LIST)
+    name = _position_at(collection, parse_integer(index)) if collection.count else None
+    return replies.bulk_or_null(None if name is None else collection.get(name), context.protocol), UNCHANGED
 
 
-def lset(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+def lset(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """LSET key index element."""
     _, key, index, word = arguments
-    there = collections.look(state, key, LIST)
-    if there.value is None:
+    collection = collections.for_update(context, key, LIST)
+    if collection.value is None:
         raise CommandError("ERR no such key")
-    name = _at(there.members, parse_integer(index))
+    name = _position_at(collection.members, parse_integer(index))
     if name is None:
         raise CommandError("ERR index out of range")
-    return OK, there.change({name: word})
+    return OK, collection.change({name: word})
 
 
-def found(there: CollectionView, word: str, *, is_backwards: bool, looks: int) -> Iterator[tuple[int, str]]:
-    """Yield the index and position of each match among `scan_limit` elements from one end, reading in batches."""
-    count = there.count
-    for start in range(0, min(count, looks), _AT_ONCE):
-        end = min(start + _AT_ONCE, count, looks)
-        if is_backwards:
-            names = there.order.between(count - end, count - start)[::-1]
-        else:
-            names = there.order.between(start, end)
-        for number, name in enumerate(names, start):
-            if there.get(name) == word:
-                yield count - 1 - number if is_backwards else number, name
-
-
-def linsert(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+def linsert(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """LINSERT key BEFORE | AFTER pivot element."""
     _, key, where, pivot, word = arguments
     if ascii_lower(where) not in {"before", "after"}:
         raise CommandError(SYNTAX)
-    there = collections.look(state, key, LIST)
-    if there.value is None:
+    collection = collections.for_update(context, key, LIST)
+    if collection.value is None:
         return ":0\r\n", UNCHANGED
-    members, is_before = there.members, ascii_lower(where) == "before"
-    number, name = next(found(members, pivot, is_backwards=False, looks=members.count), (-1, ""))
+    members, is_before = collection.members, ascii_lower(where) == "before"
+    number, name = next(_find(members, pivot, is_reversed=False, scan_limit=members.count), (-1, ""))
     if number < 0:
         return ":-1\r\n", UNCHANGED
-    other = _at(members, number - 1) if is_before and number else None if is_before else _at(members, number + 1)
+    other = (
+        _position_at(members, number - 1)
+        if is_before and number
+        else None
+        if is_before
+        else _position_at(members, number + 1)
+    )
     if other is None:
-        new = step(name, -1 if is_before else 1)
+        new = step_position(name, -1 if is_before else 1)
     else:
-        new = between(*sorted((name, other)), leaves_room_above=is_before)
-    return replies.integer(members.count + 1), there.change({new: word})
+        new = position_between(*sorted((name, other)), leaves_room_above=is_before)
+    return replies.integer(members.count + 1), collection.change({new: word})
 
 
-def lrem(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+def lrem(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """LREM key count element: remove `count` matches from the head, or from the tail if negative; 0 removes all."""
     _, key, amount, word = arguments
     count = parse_integer(amount)
-    there = collections.look(state, key, LIST)
-    all_found = found(there.members, word, is_backwards=count < 0, looks=there.members.count)
-    gone = [name for _, (_, name) in zip(range(abs(count) or there.members.count), all_found, strict=False)]
-    return replies.integer(len(gone)), there.less(gone)
+    collection = collections.for_update(context, key, LIST)
+    all_found = _find(collection.members, word, is_reversed=count < 0, scan_limit=collection.members.count)
+    removed = [name for _, (_, name) in zip(range(abs(count) or collection.members.count), all_found, strict=False)]
+    return replies.integer(len(removed)), collection.remove(removed)
 
 
-def move(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+def move(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """LMOVE source destination LEFT | RIGHT LEFT | RIGHT, and RPOPLPUSH source destination."""
     _, source, destination, *words = arguments
-    from_left, to_left = both_sides(words)
-    there = collections.look(state, source, LIST)
-    if there.value is None:
-        return replies.null(state.protocol), UNCHANGED
-    other = collections.look(state, destination, LIST)
-    (name,) = ends(there.members, 1, is_left=from_left)
-    (word,) = elements(there.members, (name,))
-    new = added(other.members, (word,), is_left=to_left)
+    from_left, to_left = parse_directions(words)
+    collection = collections.for_update(context, source, LIST)
+    if collection.value is None:
+        return replies.null(context.protocol), UNCHANGED
+    other = collections.for_update(context, destination, LIST)
+    (name,) = _end_positions(collection.members, 1, is_left=from_left)
+    (word,) = _elements(collection.members, (name,))
+    new = _pushed(other.members, (word,), is_left=to_left)
     if source == destination:
-        return replies.bulk(word), there.change({name: None, **new})
-    return replies.bulk(word), [*there.change({name: None}), *other.change(new)]
+        return replies.bulk(word), collection.change({name: None, **new})
+    return replies.bulk(word), [*collection.change({name: None}), *other.change(new)]
 
 
-def both_sides(words: Sequence[str]) -> tuple[bool, bool]:
+def lpos(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+    """LPOS key element [RANK rank] [COUNT matches] [MAXLEN length]; 0 means no limit for COUNT and MAXLEN."""
+    _, key, word, *options = arguments
+    rank, count, scan_limit = 1, -1, 0
+    for name, value in zip(options[::2], (*options[1::2], None), strict=False):
+        match ascii_lower(name):
+            case "rank" if value is not None:
+                rank = _parse_rank(value)
+            case "count" if value is not None:
+                count = _parse_lpos_limit(value, "COUNT")
+            case "maxlen" if value is not None:
+                scan_limit = _parse_lpos_limit(value, "MAXLEN")
+            case _:
+                raise CommandError(SYNTAX)
+    collection = collections.for_read(context, key, LIST)
+    matches = (at for at, _ in _find(collection, word, is_reversed=rank < 0, scan_limit=scan_limit or collection.count))
+    some = islice(matches, abs(rank) - 1, None)
+    if count < 0:
+        at = next(some, None)
+        return (replies.null(context.protocol) if at is None else replies.integer(at)), UNCHANGED
+    return replies.array([replies.integer(at) for at in islice(some, count or None)]), UNCHANGED
+
+
+def step_position(name: str, by: int) -> str:
+    """Return the 16-digit position that lies `by` steps from `name`, ignoring any extension."""
+    return f"{int(name[:_POSITION_DIGITS], 16) + by:016x}"
+
+
+def position_between(low: str, high: str, *, leaves_room_above: bool) -> str:
+    """Return a position between two neighbours, close to one of them to leave space for more inserts near the other."""
+    return _position_after(low, high) if leaves_room_above else _position_before(low, high)
+
+
+def pop_elements(collection: CollectionHandle, count: int, *, is_left: bool) -> tuple[list[str], Sequence[Change]]:
+    """Return up to `count` elements from one end, outermost first, and the changes that remove them."""
+    names = _end_positions(collection.members, count, is_left=is_left)
+    return list(_elements(collection.members, names)), tuple(collection.remove(names))
+
+
+def parse_directions(words: Sequence[str]) -> tuple[bool, bool]:
     """Parse LMOVE's two directions into (pop from left, push to left); without any, return those of RPOPLPUSH."""
     if not words:
         return False, True
@@ -245,77 +214,109 @@ def both_sides(words: Sequence[str]) -> tuple[bool, bool]:
     return ascii_lower(words[0]) == "left", ascii_lower(words[1]) == "left"
 
 
-_ZERO: Final = (
-    "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... "
-    "or use negative to start from the end of the list"
-)
+def _position_after(low: str, high: str) -> str:
+    """Return the nearest free position after `low` that is still before `high`."""
+    if len(low) == _POSITION_DIGITS:
+        after = step_position(low, 1)
+    else:
+        after = (
+            low if low.endswith("ffff") else f"{low[:-_EXTENSION_DIGITS]}{int(low[-_EXTENSION_DIGITS:], 16) + 1:04x}"
+        )
+    if low < after < high:
+        return after
+    while low + "0001" >= high:
+        low += "0000"
+    return low + "0001"
 
 
-def lpos(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """LPOS key element [RANK rank] [COUNT matches] [MAXLEN length]; 0 means no limit for COUNT and MAXLEN."""
-    _, key, word, *options = arguments
-    rank, count, looks = 1, -1, 0
-    for name, value in zip(options[::2], (*options[1::2], None), strict=False):
-        match ascii_lower(name):
-            case "rank" if value is not None:
-                rank = _rank(value)
-            case "count" if value is not None:
-                count = _positive(value, "COUNT")
-            case "maxlen" if value is not None:
-                looks = _positive(value, "MAXLEN")
-            case _:
-                raise CommandError(SYNTAX)
-    there = collections.under(state, key, LIST)
-    matches = (at for at, _ in found(there, word, is_backwards=rank < 0, looks=looks or there.count))
-    some = islice(matches, abs(rank) - 1, None)
-    if count < 0:
-        at = next(some, None)
-        return (replies.null(state.protocol) if at is None else replies.integer(at)), UNCHANGED
-    return replies.array([replies.integer(at) for at in islice(some, count or None)]), UNCHANGED
+def _position_before(low: str, high: str) -> str:
+    """Return the nearest free position before `high` that is still after `low`."""
+    before = (
+        step_position(high, -1)
+        if len(high) == _POSITION_DIGITS
+        else f"{high[:-_EXTENSION_DIGITS]}{int(high[-_EXTENSION_DIGITS:], 16) - 1:04x}"
+    )
+    if low < before and (len(high) == _POSITION_DIGITS or not before.endswith("0000")):
+        return before
+    before += "ffff"
+    while before <= low:
+        before += "ffff"
+    return before
 
 
-def _rank(text: str) -> int:
+def _elements(collection: CollectionView, names: Iterable[str]) -> Iterator[str]:
+    """Yield the elements at these positions, which must exist."""
+    return (collection.get(name) or "" for name in names)
+
+
+def _end_positions(collection: CollectionView, count: int, *, is_left: bool) -> list[str]:
+    """Return the positions of up to `count` elements at one end of a list, outermost first."""
+    size = collection.count
+    return (
+        collection.order.between(0, count) if is_left else collection.order.between(size - min(count, size), size)[::-1]
+    )
+
+
+def _pushed(collection: CollectionView, words: Sequence[str], *, is_left: bool) -> dict[str, str]:
+    """Assign positions to elements pushed onto one end of a list, each further out than the previous one."""
+    outermost = _end_positions(collection, 1, is_left=is_left)
+    by = -1 if is_left else 1
+    start = step_position(outermost[0], by) if outermost else FIRST_POSITION
+    return {step_position(start, by * number): word for number, word in enumerate(words)}
+
+
+def _position_at(collection: CollectionView, index: int) -> str | None:
+    """Return the position of the element at a list index, or None; a negative index counts from the end."""
+    number = index + collection.count if index < 0 else index
+    return collection.order.between(number, number + 1)[0] if 0 <= number < collection.count else None
+
+
+def _find(collection: CollectionView, word: str, *, is_reversed: bool, scan_limit: int) -> Iterator[tuple[int, str]]:
+    """Yield the index and position of each match among `scan_limit` elements from one end, reading in batches."""
+    count = collection.count
+    for start in range(0, min(count, scan_limit), _SEARCH_BATCH):
+        end = min(start + _SEARCH_BATCH, count, scan_limit)
+        if is_reversed:
+            names = collection.order.between(count - end, count - start)[::-1]
+        else:
+            names = collection.order.between(start, end)
+        for number, name in enumerate(names, start):
+            if collection.get(name) == word:
+                yield count - 1 - number if is_reversed else number, name
+
+
+def _parse_rank(text: str) -> int:
     rank = parse_integer(text)
     if rank < -INTEGER_MAX:
         return -1  # negating it overflows in C, so Redis returns the first match from the tail
     if not rank:
-        raise CommandError(_ZERO)
+        raise CommandError(_ZERO_RANK)
     return rank
 
 
-def _positive(text: str, name: str) -> int:
+def _parse_lpos_limit(text: str, name: str) -> int:
     number = integer(text)
     if number is None or number < 0:
         raise CommandError(f"ERR {name} can't be negative")
     return number
 
 
-_READ: Final = (KeySpec("RO access"),)
-_LOOK: Final = (KeySpec("RO"),)
-_ADD: Final = (KeySpec("RW insert"),)
-_PUT: Final = (KeySpec("RW update"),)
-_DELETE: Final = (KeySpec("RW delete"),)
-_TAKE: Final = (KeySpec("RW access delete"),)
-_TAKE_COUNTED: Final = (KeySpec("RW access delete", are_counted=True),)
-_MOVE: Final = (*_TAKE, KeySpec("RW insert", first=2))
-
-
 LISTS: Final = (
-    Command("lindex", 3, "readonly", "1.0.0", "The element with a number", lindex, _READ),
-    Command("linsert", 5, "write denyoom", "2.2.0", "Put an element beside another", linsert, _ADD),
-    Command("llen", 2, "readonly fast", "1.0.0", "How many elements there are", llen, _LOOK),
-    Command("lmove", 5, "write denyoom", "6.2.0", "Move an element from one end to another", move, _MOVE),
-    Command("lmpop", -4, "write movablekeys", "7.0.0", "Take from the first list there is", lmpop, _TAKE_COUNTED),
-    Command("lpop", -2, "write fast", "1.0.0", "Take the first elements", pop, _TAKE),
-    Command("lpos", -3, "readonly", "6.0.6", "Where an element is", lpos, _READ),
-    Command("lpush", -3, "write denyoom fast", "1.0.0", "Put elements before all others", push, _ADD),
-    Command("lpushx", -3, "write denyoom fast", "2.2.0", "The same, if there is such a list", push, _ADD),
-    Command("lrange", 4, "readonly", "1.0.0", "A range of elements, by number", lrange, _READ),
-    Command("lrem", 4, "write", "1.0.0", "Remove elements that are equal", lrem, _DELETE),
-    Command("lset", 4, "write denyoom", "1.0.0", "Put an element in the place of another", lset, _PUT),
-    Command("ltrim", 4, "write", "1.0.0", "Remove all but a range", ltrim, _DELETE),
-    Command("rpop", -2, "write fast", "1.0.0", "Take the last elements", pop, _TAKE),
-    Command("rpoplpush", 3, "write denyoom", "1.2.0", "Move the last element before all others", move, _MOVE),
-    Command("rpush", -3, "write denyoom fast", "1.0.0", "Put elements behind all others", push, _ADD),
-    Command("rpushx", -3, "write denyoom fast", "2.2.0", "The same, if there is such a list", push, _ADD),
+    Command("lindex", 3, "readonly", "1.0.0", "Get a list element by index", lindex, READ),
+    Command("linsert", 5, "write denyoom", "2.2.0", "Insert an element before or after another", linsert, INSERT),
+    Command("llen", 2, "readonly fast", "1.0.0", "Get the length of a list", llen, INSPECT),
+    Command("lmove", 5, "write denyoom", "6.2.0", "Move an element between lists", move, MOVE),
+    Command("lmpop", -4, "write movablekeys", "7.0.0", "Pop from the first non-empty list", lmpop, POP_COUNTED),
+    Command("lpop", -2, "write fast", "1.0.0", "Pop the first elements of a list", pop, POP),
+    Command("lpos", -3, "readonly", "6.0.6", "Find the indexes of matching list elements", lpos, READ),
+    Command("lpush", -3, "write denyoom fast", "1.0.0", "Prepend elements to a list", push, INSERT),
+    Command("lpushx", -3, "write denyoom fast", "2.2.0", "Prepend elements if the list exists", push, INSERT),
+    Command("lrange", 4, "readonly", "1.0.0", "Get a range of list elements", lrange, READ),
+    Command("lrem", 4, "write", "1.0.0", "Remove matching elements from a list", lrem, DELETE),
+    Command("lset", 4, "write denyoom", "1.0.0", "Set a list element by index", lset, UPDATE),
+    Command("ltrim", 4, "write", "1.0.0", "Trim a list to a range", ltrim, DELETE),
+    Command("rpop", -2, "write fast", "1.0.0", "Pop the last elements of a list", pop, POP),
+    Command("rpoplpush", 3, "write denyoom", "1.2.0", "Move a list's tail to a list's head", move, MOVE),
+    Command("rpush", -3, "write denyoom fast", "1.0.0", "Append elements to a list", push, INSERT),
+    Command("rpushx", -3, "write denyoom fast", "2.2.0", "Append elements if the list exists", push, INSERT),
 )

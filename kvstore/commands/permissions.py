@@ -6,7 +6,7 @@ from typing import Final
 
 from kvstore.commands.acl_users import DEFAULT, user_from
 from kvstore.commands.changes import parse_changes
-from kvstore.commands.introspection import categories, key_places, with_subcommands
+from kvstore.commands.introspection import categories, key_positions, with_subcommands
 from kvstore.commands.redis_names import REDIS_CATEGORIES, REDIS_COMMANDS
 from kvstore.commands.table import COMMANDS
 from kvstore.execution.errors import CommandError
@@ -70,7 +70,7 @@ class Permissions:
         if not self._any_key and not all(
             self._allows(arguments[place], _access(command, keys, arguments))
             for keys in command.keys
-            for place in key_places(keys, arguments)
+            for place in key_positions(keys, arguments)
         ):
             raise CommandError(_NO_KEY)
         if command.name in _CHANNELS and "*" not in self._channels:

@@ -8,7 +8,14 @@ from typing import Final
 
 from kvstore.execution import collections, errors, scores
 from kvstore.execution.context import ExecutionContext
-from kvstore.execution.errors import SYNTAX, CommandError, TooLargeError, parse_integer, positive
+from kvstore.execution.errors import (
+    REPLY_TOO_LARGE,
+    SYNTAX,
+    CommandError,
+    TooLargeError,
+    parse_integer,
+    parse_non_negative,
+)
 from kvstore.execution.spec import UNCHANGED, Outcome
 from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.records import HASH, SET, SORTED_SET
@@ -20,82 +27,86 @@ from messages.sizes import PART_BYTES_MAX
 _LEAST_BYTES: Final = len(replies.bulk(""))
 
 
-def srandmember(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+def srandmember(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """SRANDMEMBER key [count]; a negative count allows repeated members."""
     _, key, *options = arguments
     if len(options) > 1:
         raise CommandError(SYNTAX)
-    count = _count(options[0]) if options else None
-    there = collections.under(state, key, SET)
+    count = _parse_count(options[0]) if options else None
+    collection = collections.for_read(context, key, SET)
     if count is None:
-        return _one(state, there), UNCHANGED
-    return errors.array(map(replies.bulk, _some(state, there, count))), UNCHANGED
+        return _pick_one(context, collection), UNCHANGED
+    return errors.array(map(replies.bulk, _pick_many(context, collection, count))), UNCHANGED
 
 
-def hrandfield(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+def hrandfield(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """HRANDFIELD key [count [WITHVALUES]]."""
-    return _with_contents(state, arguments, HASH, "withvalues", lambda text, _: replies.bulk(text))
+    return _pick_with_values(context, arguments, HASH, "withvalues", lambda text, _: replies.bulk(text))
 
 
-def zrandmember(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+def zrandmember(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """ZRANDMEMBER key [count [WITHSCORES]]."""
-    return _with_contents(state, arguments, SORTED_SET, "withscores", scores.answer)
+    return _pick_with_values(context, arguments, SORTED_SET, "withscores", scores.score_reply)
 
 
-def _with_contents(
-    state: ExecutionContext, arguments: tuple[str, ...], type_: str, option: str, told: Callable[[str, Protocol], str]
+def _pick_with_values(
+    context: ExecutionContext,
+    arguments: tuple[str, ...],
+    type_: str,
+    option: str,
+    encode_value: Callable[[str, Protocol], str],
 ) -> Outcome:
     """Reply with random members and, if `option` is given, their values or scores as encoded by `encode_value`."""
     _, key, *options = arguments
     if not options:
-        return _one(state, collections.under(state, key, type_)), UNCHANGED
-    count = _count(options[0])
+        return _pick_one(context, collections.for_read(context, key, type_)), UNCHANGED
+    count = _parse_count(options[0])
     if [ascii_lower(word) for word in options[1:]] not in ([], [option]):
         raise CommandError(SYNTAX)
     if options[1:] and abs(count) > INTEGER_MAX // 2:
         raise CommandError("ERR value is out of range")
-    there = collections.under(state, key, type_)
-    names = _some(state, there, count)
+    collection = collections.for_read(context, key, type_)
+    names = _pick_many(context, collection, count)
     if not options[1:]:
         return errors.array(map(replies.bulk, names)), UNCHANGED
-    pairs = ((replies.bulk(name), told(there.get(name) or "", state.protocol)) for name in names)
-    if state.protocol == 2:
+    pairs = ((replies.bulk(name), encode_value(collection.get(name) or "", context.protocol)) for name in names)
+    if context.protocol == 2:
         return errors.array(word for pair in pairs for word in pair), UNCHANGED
     return errors.array(map(replies.array, pairs)), UNCHANGED
 
 
-def _count(text: str) -> int:
+def _parse_count(text: str) -> int:
     count = parse_integer(text)
     if count < -INTEGER_MAX:
         raise CommandError(f"ERR value is out of range, value must between {-INTEGER_MAX} and {INTEGER_MAX}")
     return count
 
 
-def _one(state: ExecutionContext, there: CollectionView) -> str:
-    return replies.bulk(there.draw(state.random)) if there.count else replies.null(state.protocol)
+def _pick_one(context: ExecutionContext, collection: CollectionView) -> str:
+    return replies.bulk(collection.choice(context.random)) if collection.count else replies.null(context.protocol)
 
 
-def _some(state: ExecutionContext, there: CollectionView, count: int) -> list[str]:
+def _pick_many(context: ExecutionContext, collection: CollectionView, count: int) -> list[str]:
     """Pick up to `count` distinct members or, if `count` is negative, exactly `-count` members with repetition."""
-    if count >= 0 or not there.count:
-        return there.sample(state.random, max(count, 0))
+    if count >= 0 or not collection.count:
+        return collection.sample(context.random, max(count, 0))
     if -count * _LEAST_BYTES > PART_BYTES_MAX:
-        raise TooLargeError(f"ERR the answer has more than {PART_BYTES_MAX} bytes, so nothing was done: ask for less")
-    return there.draws(state.random, -count)
+        raise TooLargeError(REPLY_TOO_LARGE)
+    return collection.choices(context.random, -count)
 
 
-def spop(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+def spop(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """SPOP key [count]: remove and return random members."""
     _, key, *options = arguments
     if len(options) > 1:
         raise CommandError(SYNTAX)
-    count = positive(options[0]) if options else 1
-    there = collections.look(state, key, SET)
-    if not options and not there.members.count:
-        return replies.null(state.protocol), UNCHANGED
-    gone = there.members.sample(state.random, count)
+    count = parse_non_negative(options[0]) if options else 1
+    collection = collections.for_update(context, key, SET)
+    if not options and not collection.members.count:
+        return replies.null(context.protocol), UNCHANGED
+    removed = collection.members.sample(context.random, count)
     if options:
-        answer = replies.unordered(errors.bounded(map(replies.bulk, gone)), state.protocol)
+        reply = replies.unordered(errors.bounded(map(replies.bulk, removed)), context.protocol)
     else:
-        answer = replies.bulk(gone[0])
-    return answer, there.change(dict.fromkeys(gone)) if gone else UNCHANGED
+        reply = replies.bulk(removed[0])
+    return reply, collection.change(dict.fromkeys(removed)) if removed else UNCHANGED

@@ -19,46 +19,46 @@ _SCANNED_MAX: Final = 1000
 """Maximum COUNT of one scan step; a larger one is capped so that other clients are not delayed."""
 
 
-def scan(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+def scan(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """SCAN cursor [MATCH pattern] [COUNT count] [TYPE type]; the cursor is a position in the hash order of the keys."""
     start = _cursor(arguments[1])
     options = _options(arguments[2:], {"match", "count", "type"})
     matches, wanted = matcher(options.get("match", "*")), options.get("type")
-    found, next_start = state.scan_keys(start, _count(options))
-    return _step(next_start, (key for key, type_ in found if matches(key) and wanted in {None, type_}))
+    found, next_start = context.scan_keys(start, _count(options))
+    return _scan_reply(next_start, (key for key, type_ in found if matches(key) and wanted in {None, type_}))
 
 
-def hscan(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+def hscan(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """HSCAN key cursor [MATCH pattern] [COUNT count]."""
-    return _scan_members(state, arguments, HASH)
+    return _scan_members(context, arguments, HASH)
 
 
-def sscan(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+def sscan(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """SSCAN key cursor [MATCH pattern] [COUNT count]."""
-    return _scan_members(state, arguments, SET)
+    return _scan_members(context, arguments, SET)
 
 
-def zscan(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+def zscan(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """ZSCAN key cursor [MATCH pattern] [COUNT count]."""
-    return _scan_members(state, arguments, SORTED_SET)
+    return _scan_members(context, arguments, SORTED_SET)
 
 
-def _scan_members(state: ExecutionContext, arguments: tuple[str, ...], type_: str) -> Outcome:
+def _scan_members(context: ExecutionContext, arguments: tuple[str, ...], type_: str) -> Outcome:
     """Run one step of HSCAN, SSCAN or ZSCAN. As in Redis, the options are not validated if the key is missing."""
     _, key, cursor, *rest = arguments
-    start, there = _cursor(cursor), collections.under(state, key, type_)
-    if not there.count:
-        return _step(0, ())
+    start, collection = _cursor(cursor), collections.for_read(context, key, type_)
+    if not collection.count:
+        return _scan_reply(0, ())
     options = _options(tuple(rest), {"match", "count"})
     matches = matcher(options.get("match", "*"))
-    names, next_start = there.scan(start, _count(options))
+    names, next_start = collection.scan(start, _count(options))
     found = filter(matches, names)
     if type_ == SET:
-        return _step(next_start, found)
-    return _step(next_start, (word for name in found for word in (name, there.get(name) or "")))
+        return _scan_reply(next_start, found)
+    return _scan_reply(next_start, (word for name in found for word in (name, collection.get(name) or "")))
 
 
-def _step(next_start: int, found: Iterable[str]) -> Outcome:
+def _scan_reply(next_start: int, found: Iterable[str]) -> Outcome:
     return replies.array([replies.bulk(str(next_start)), errors.array(map(replies.bulk, found))]), UNCHANGED
 
 

@@ -14,10 +14,60 @@ from kvstore.resp import replies
 from kvstore.resp.replies import OK
 from kvstore.resp.text import ascii_lower
 
-_FLAGS: Final = frozenset({"no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"})
+_SHEBANG_FLAGS: Final = frozenset({"no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"})
+_NO_SCRIPT: Final = "NOSCRIPT No matching script. Please use EVAL."
+_DIGEST_LENGTH: Final = 40
+_ABORTED: Final = {
+    "steps": "ERR script exceeded its execution limit, was aborted and changed nothing "
+    f"(at most {STEPS_MAX:,} steps and {SECONDS_MAX} s of CPU time)",
+    "memory": "ERR script exceeded its memory limit, was aborted and changed nothing "
+    f"(at most {MEMORY_BYTES_MAX:,} bytes)",
+}
 
 
-def flags_of(text: str) -> frozenset[str] | None:
+def eval_(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+    """EVAL script numkeys [key ...] [argument ...], and EVAL_RO."""
+    count = _parse_numkeys(arguments)
+    digest, text = sha1hex(arguments[1]), arguments[1]
+    _compile(digest, text)
+    cached = script_cache.cache_evaluated(context, digest, text)
+    return _run(context, digest, text, arguments, count), cached
+
+
+def evalsha(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+    """EVALSHA sha1 numkeys [key ...] [argument ...], and EVALSHA_RO."""
+    digest = ascii_lower(arguments[1])
+    if len(digest) != _DIGEST_LENGTH:
+        raise CommandError(_NO_SCRIPT)
+    count = _parse_numkeys(arguments)
+    text = script_cache.text_of(context, digest)
+    if text is None:
+        raise CommandError(_NO_SCRIPT)
+    _compile(digest, text)
+    return _run(context, digest, text, arguments, count), ()
+
+
+def script_load(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+    """SCRIPT LOAD script."""
+    digest, text = sha1hex(arguments[2]), arguments[2]
+    _compile(digest, text)
+    return replies.bulk(digest), script_cache.load(context, digest, text)
+
+
+def script_exists(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+    """SCRIPT EXISTS sha1 [sha1 ...]."""
+    known = [script_cache.text_of(context, ascii_lower(digest)) is not None for digest in arguments[2:]]
+    return replies.array([replies.integer(int(each)) for each in known]), ()
+
+
+def script_flush(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+    """SCRIPT FLUSH [ASYNC | SYNC]; both modes behave the same."""
+    if len(arguments) > 3 or not {ascii_lower(mode) for mode in arguments[2:]} <= {"async", "sync"}:
+        raise CommandError("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
+    return OK, script_cache.flush(context)
+
+
+def _shebang_flags(text: str) -> frozenset[str] | None:
     """Parse the flags in a script's shebang line. Return None if it has none: then only its command restricts it."""
     if not text.startswith("#!"):
         return None
@@ -32,70 +82,18 @@ def flags_of(text: str) -> frozenset[str] | None:
         if not option.startswith("flags="):
             raise CommandError(f"ERR Unknown lua shebang option: {option}")
         for flag in option.removeprefix("flags=").split(","):
-            if flag not in _FLAGS:
+            if flag not in _SHEBANG_FLAGS:
                 raise CommandError(f"ERR Unexpected flag in script shebang: {flag}")
             flags |= {flag}
     return flags
 
 
-def body_of(text: str) -> str:
+def _without_shebang(text: str) -> str:
     """Return a script's source without the shebang, keeping the line numbers."""
     return text[text.index("\n") :] if text.startswith("#!") else text
 
 
-_NOT_KNOWN: Final = "NOSCRIPT No matching script. Please use EVAL."
-_DIGEST_LENGTH: Final = 40
-_ENDED: Final = {
-    "steps": "ERR this script takes too long, so it was ended and nothing was changed "
-    f"(at most {STEPS_MAX:,} steps and {SECONDS_MAX} s of CPU time)",
-    "memory": "ERR this script needs too much memory, so it was ended and nothing was changed "
-    f"(at most {MEMORY_BYTES_MAX:,} bytes)",
-}
-
-
-def evaluate(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """EVAL script numkeys [key ...] [argument ...], and EVAL_RO."""
-    count = _count(arguments)
-    digest, text = sha1hex(arguments[1]), arguments[1]
-    _compile(digest, text)
-    noted = script_cache.note(state, digest, text)
-    return _run(state, digest, text, arguments, count), noted
-
-
-def evaluate_known(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """EVALSHA sha1 numkeys [key ...] [argument ...], and EVALSHA_RO."""
-    digest = ascii_lower(arguments[1])
-    if len(digest) != _DIGEST_LENGTH:
-        raise CommandError(_NOT_KNOWN)
-    count = _count(arguments)
-    text = script_cache.text_of(state, digest)
-    if text is None:
-        raise CommandError(_NOT_KNOWN)
-    _compile(digest, text)
-    return _run(state, digest, text, arguments, count), ()
-
-
-def load(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """SCRIPT LOAD script."""
-    digest, text = sha1hex(arguments[2]), arguments[2]
-    _compile(digest, text)
-    return replies.bulk(digest), script_cache.load(state, digest, text)
-
-
-def exists(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """SCRIPT EXISTS sha1 [sha1 ...]."""
-    known = [script_cache.text_of(state, ascii_lower(digest)) is not None for digest in arguments[2:]]
-    return replies.array([replies.integer(int(each)) for each in known]), ()
-
-
-def flush(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """SCRIPT FLUSH [ASYNC | SYNC]; both modes behave the same."""
-    if len(arguments) > 3 or not {ascii_lower(mode) for mode in arguments[2:]} <= {"async", "sync"}:
-        raise CommandError("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
-    return OK, script_cache.flush(state)
-
-
-def _count(arguments: tuple[str, ...]) -> int:
+def _parse_numkeys(arguments: tuple[str, ...]) -> int:
     """Parse and validate the `numkeys` argument of EVAL or EVALSHA."""
     count = parse_integer(arguments[2])
     if count > len(arguments) - 3:
@@ -106,67 +104,65 @@ def _count(arguments: tuple[str, ...]) -> int:
 
 
 def _compile(digest: str, text: str) -> None:
-    flags_of(text)
+    _shebang_flags(text)
     if len(text) > TEXT_BYTES_MAX:
-        raise CommandError(f"ERR a script has at most {TEXT_BYTES_MAX} bytes")
-    problem = engine(REDIS_VERSION).compile(digest, body_of(text))
+        raise CommandError(f"ERR script is too large (maximum {TEXT_BYTES_MAX} bytes)")
+    problem = engine(REDIS_VERSION).compile(digest, _without_shebang(text))
     if problem is not None:
         raise CommandError(f"ERR Error compiling script (new function): {problem}")
 
 
-def _run(state: ExecutionContext, digest: str, text: str, arguments: tuple[str, ...], count: int) -> str:
+def _run(context: ExecutionContext, digest: str, text: str, arguments: tuple[str, ...], count: int) -> str:
     """Run a compiled script and return its reply. If the reply is an error, roll back all of the script's writes."""
-    flags, only_reads = flags_of(text), ascii_lower(arguments[0]).endswith("_ro")
+    flags, only_reads = _shebang_flags(text), ascii_lower(arguments[0]).endswith("_ro")
     if flags is not None and only_reads and "no-writes" not in flags:
         raise CommandError("ERR Can not execute a script with write flag using *_ro command.")
     only_reads = only_reads or (flags is not None and "no-writes" in flags)
     keys, rest = arguments[3 : 3 + count], arguments[3 + count :]
-    db, protocol, before = state.db, state.protocol, state.saved()
+    db, protocol, before = context.db, context.protocol, context.savepoint()
 
-    def ended(*, full_memory: bool) -> ScriptResult:
-        calls = state.calls(db, only_reads=only_reads)
+    def attempt(*, full_memory: bool) -> ScriptResult:
+        calls = context.calls(db, only_reads=only_reads)
         return engine(REDIS_VERSION).run(
-            digest, keys, rest, execute_command=calls, protocol=protocol, seed=state.now_ms, full_memory=full_memory
+            digest, keys, rest, execute_command=calls, protocol=protocol, seed=context.now_ms, full_memory=full_memory
         )
 
-    is_whole = False
+    succeeded = False
     try:
-        found = ended(full_memory=False)
-        state.steps += found.steps
+        found = attempt(full_memory=False)
+        context.steps += found.steps
         if found.stopped == "memory":
-            state.restore(before)
-            found = ended(full_memory=True)
-            state.steps += found.steps
-        answer = found.answer or replies.error(_ENDED[found.stopped or "steps"])
-        is_whole = answer[0] != "-"
+            context.rollback_to(before)
+            found = attempt(full_memory=True)
+            context.steps += found.steps
+        reply = found.reply or replies.error(_ABORTED[found.stopped or "steps"])
+        succeeded = reply[0] != "-"
     finally:
-        if not is_whole:
-            state.restore(before)
-        state.use(db, protocol)
-    return answer
+        if not succeeded:
+            context.rollback_to(before)
+        context.use(db, protocol)
+    return reply
 
 
 _EVAL_FLAGS: Final = "noscript stale skip_monitor no_mandatory_keys movablekeys"
-_ANY: Final = (KeySpec("RW access update", first=2, are_counted=True),)
-_READ: Final = (KeySpec("RO access", first=2, are_counted=True),)
-
+_EVAL_KEYS: Final = (KeySpec("RW access update", first=2, are_counted=True),)
+_EVAL_RO_KEYS: Final = (KeySpec("RO access", first=2, are_counted=True),)
 _SCRIPT: Final = (
-    Command("script|exists", -3, "noscript", "2.6.0", "Which of these scripts are known", exists),
-    Command("script|flush", -2, "noscript", "2.6.0", "Know no scripts any more", flush, may_write=True),
-    Command("script|load", 3, "noscript stale", "2.6.0", "Know a script by its SHA-1", load, may_write=True),
+    Command("script|exists", -3, "noscript", "2.6.0", "Check if scripts are cached", script_exists),
+    Command("script|flush", -2, "noscript", "2.6.0", "Empty the script cache", script_flush, may_write=True),
+    Command("script|load", 3, "noscript stale", "2.6.0", "Add a script to the cache", script_load, may_write=True),
 )
-
 SCRIPTS: Final = (
-    Command("eval", -3, _EVAL_FLAGS, "2.6.0", "Run a script in Lua", evaluate, _ANY, may_write=True),
-    Command("evalsha", -3, _EVAL_FLAGS, "2.6.0", "Run a script that is known", evaluate_known, _ANY, may_write=True),
+    Command("eval", -3, _EVAL_FLAGS, "2.6.0", "Run a Lua script", eval_, _EVAL_KEYS, may_write=True),
+    Command("evalsha", -3, _EVAL_FLAGS, "2.6.0", "Run a cached Lua script", evalsha, _EVAL_KEYS, may_write=True),
     Command(
         "eval_ro",
         -3,
         f"readonly {_EVAL_FLAGS}",
         "7.0.0",
-        "EVAL, which only reads",
-        evaluate,
-        _READ,
+        "Run a read-only Lua script",
+        eval_,
+        _EVAL_RO_KEYS,
         may_write=True,
     ),
     Command(
@@ -174,10 +170,10 @@ SCRIPTS: Final = (
         -3,
         f"readonly {_EVAL_FLAGS}",
         "7.0.0",
-        "EVALSHA, which only reads",
-        evaluate_known,
-        _READ,
+        "Run a cached read-only Lua script",
+        evalsha,
+        _EVAL_RO_KEYS,
         may_write=True,
     ),
-    Command("script", -2, "", "2.6.0", "What concerns scripts that are known", subcommands=_SCRIPT),
+    Command("script", -2, "", "2.6.0", "Manage the script cache", subcommands=_SCRIPT),
 )

@@ -2,15 +2,18 @@
 
 from typing import Final
 
+from kvstore.commands.acl_users import ACL
 from kvstore.commands.blocking import BLOCKING_LISTS, BLOCKING_SORTED_SETS
+from kvstore.commands.expire import EXPIRY
 from kvstore.commands.hashes import HASHES
 from kvstore.commands.keys import DATABASE_COMMANDS, KEYS
 from kvstore.commands.lists import LISTS
 from kvstore.commands.scripts import SCRIPTS
-from kvstore.commands.server import CONNECTION, PUBSUB, SERVER, TRANSACTIONS
+from kvstore.commands.server import CONNECTION, PUBSUB, SERVER
 from kvstore.commands.sets import SETS
 from kvstore.commands.sorted_sets import SORTED_SETS
 from kvstore.commands.strings import STRINGS
+from kvstore.commands.transactions import TRANSACTIONS
 from kvstore.execution.errors import CommandError, wrong_arity
 from kvstore.execution.spec import Command
 from kvstore.resp.text import ascii_lower
@@ -22,8 +25,8 @@ GROUPS: Final = {
     "list": (*BLOCKING_LISTS, *LISTS),
     "set": SETS,
     "sorted-set": (*BLOCKING_SORTED_SETS, *SORTED_SETS),
-    "generic": KEYS,
-    "server": (*DATABASE_COMMANDS, *SERVER),
+    "generic": tuple(sorted((*KEYS, *EXPIRY), key=lambda command: command.name)),
+    "server": (*DATABASE_COMMANDS, *ACL, *SERVER),
     "connection": CONNECTION,
     "transactions": TRANSACTIONS,
     "pubsub": PUBSUB,

@@ -1,37 +1,49 @@
 """Transactions on the leader: `WATCH`, and the execution of the commands queued between `MULTI` and `EXEC`."""
 
 from collections.abc import Callable
+from typing import Final
 
 from kvstore.execution import errors
 from kvstore.execution.context import ExecutionContext
-from kvstore.execution.spec import UNCHANGED, Outcome
+from kvstore.execution.key_specs import INSPECT_ALL
+from kvstore.execution.spec import UNCHANGED, Command, Outcome
 from kvstore.resp import replies
 from messages.call import Call, Transaction, Watched
 
-NOT_THERE = "0"
+_NO_VERSION: Final = "0"
 """The version that `WATCH` reports for a missing key; no log entry has this index."""
 
 
-def watch(state: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+def watch(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """WATCH key [key ...]: return the keys' versions to the session, which stores them and replies `OK` to the
     client.
     """
-    return replies.simple(" ".join(_number(state, key) for key in arguments[1:])), UNCHANGED
+    return replies.simple(" ".join(_version(context, key) for key in arguments[1:])), UNCHANGED
 
 
-def _number(state: ExecutionContext, key: str) -> str:
-    value = state.value(key)
-    return NOT_THERE if value is None else value.number
+def _version(context: ExecutionContext, key: str) -> str:
+    value = context.value(key)
+    return _NO_VERSION if value is None else value.number
 
 
-def _has_changed(state: ExecutionContext, watched: Watched) -> bool:
-    state.use(watched.db, state.protocol)
-    return _number(state, watched.key) != watched.number
+def _has_changed(context: ExecutionContext, watched: Watched) -> bool:
+    context.use(watched.db, context.protocol)
+    return _version(context, watched.key) != watched.number
 
 
-def execute_transaction(state: ExecutionContext, transaction: Transaction, execute: Callable[[Call], str]) -> str:
+def execute_transaction(context: ExecutionContext, transaction: Transaction, execute: Callable[[Call], str]) -> str:
     """Execute the queued calls, or reply null if a watched key has changed. A call's error does not stop the others."""
-    protocol = state.protocol
-    if any(_has_changed(state, watched) for watched in transaction.watched):
+    protocol = context.protocol
+    if any(_has_changed(context, watched) for watched in transaction.watched):
         return replies.null_array(protocol)
     return errors.array(call if isinstance(call, str) else execute(call) for call in transaction.calls)
+
+
+_FLAGS: Final = "noscript loading stale fast allow_busy"
+TRANSACTIONS: Final = (
+    Command("discard", 1, _FLAGS, "2.0.0", "Discard the commands queued since MULTI"),
+    Command("exec", 1, "noscript loading stale skip_slowlog", "1.2.0", "Execute the commands queued since MULTI"),
+    Command("multi", 1, _FLAGS, "1.2.0", "Start a transaction"),
+    Command("unwatch", 1, _FLAGS, "2.2.0", "Stop watching all keys"),
+    Command("watch", -2, _FLAGS, "2.2.0", "Abort the next EXEC if a key changes", watch, INSPECT_ALL),
+)

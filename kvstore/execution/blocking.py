@@ -7,7 +7,7 @@ from kvstore.execution import scores
 from kvstore.execution.errors import CommandError
 from kvstore.resp.text import ascii_lower
 
-_FOR_EVER_MS: Final = 2**52
+_TIMEOUT_MS_MAX: Final = 2**52
 """Maximum timeout in milliseconds; a longer one is rejected as out of range."""
 
 
@@ -29,15 +29,15 @@ def timeout_ms_of(arguments: tuple[str, ...]) -> int | None:
     """Return a blocking command's timeout in milliseconds (0: no limit), or None if the timeout is invalid."""
     text = arguments[1] if ascii_lower(arguments[0]) in {"blmpop", "bzmpop"} else arguments[-1]
     try:
-        return milliseconds(text)
+        return parse_timeout_ms(text)
     except CommandError:
         return None
 
 
-def milliseconds(text: str) -> int:
+def parse_timeout_ms(text: str) -> int:
     """Parse a timeout argument in seconds into milliseconds; 0 means no limit."""
-    found = scores.score(text, "ERR timeout is not a float or out of range")
-    if found * 1000 > _FOR_EVER_MS:
+    found = scores.parse_score(text, "ERR timeout is not a float or out of range")
+    if found * 1000 > _TIMEOUT_MS_MAX:
         raise CommandError("ERR timeout is out of range")
     if found < 0:
         raise CommandError("ERR timeout is negative")

@@ -13,8 +13,8 @@ from kvstore.resp import replies
 from kvstore.resp.text import ascii_lower, integer
 from messages.snapshot import Change
 
-_NOTHING: Final = CollectionView()
-_MANY: Final = 1000
+_EMPTY: Final = CollectionView()
+_REWRITE_MIN: Final = 1000
 """Minimum number of removed members at which rewriting the remaining ones is considered instead."""
 
 
@@ -23,7 +23,7 @@ class CollectionHandle(NamedTuple):
     new key.
     """
 
-    state: ExecutionContext
+    context: ExecutionContext
     key: str
     type: str
     value: Value | None
@@ -34,68 +34,68 @@ class CollectionHandle(NamedTuple):
 
         The key is created with its first member, and deleted with its last.
         """
-        state, key, _, value, members = self
-        if members.count <= len(changes) and _are_all(members, changes):
-            return [state.remove(key)]
-        collection_id = state.new_collection_id(self.type) if value is None else value.data
+        context, key, _, value, members = self
+        if members.count <= len(changes) and _removes_all(members, changes):
+            return [context.remove(key)]
+        collection_id = context.new_collection_id(self.type) if value is None else value.data
         return [
-            state.put(key, collection_id, expires_at_ms=value and value.expires_at_ms, type_=self.type),
-            *(state.member(collection_id, name, content) for name, content in changes.items()),
+            context.put(key, collection_id, expires_at_ms=value and value.expires_at_ms, type_=self.type),
+            *(context.member(collection_id, name, content) for name, content in changes.items()),
         ]
 
-    def less(self, gone: Collection_[str]) -> Collection_[Change]:
+    def remove(self, removed: Collection_[str]) -> Collection_[Change]:
         """Return the changes that remove these members. If most of a large collection goes, rewrite the rest
         instead.
         """
-        if not gone:
+        if not removed:
             return UNCHANGED
-        if len(gone) < _MANY or 2 * len(gone) < self.members.count:
-            return self.change(dict.fromkeys(gone))
-        without = frozenset(gone)
+        if len(removed) < _REWRITE_MIN or 2 * len(removed) < self.members.count:
+            return self.change(dict.fromkeys(removed))
+        without = frozenset(removed)
         kept = {name: content for name, content in self.members.items() if name not in without}
-        return replace(self.state, self.key, self.type, kept, self.value and self.value.expires_at_ms)
+        return replace(self.context, self.key, self.type, kept, self.value and self.value.expires_at_ms)
 
 
-def _are_all(members: CollectionView, changes: Mapping[str, str | None]) -> bool:
+def _removes_all(members: CollectionView, changes: Mapping[str, str | None]) -> bool:
     """Return True if the changes leave the collection empty."""
     return all(content is None for content in changes.values()) and all(name in changes for name in members)
 
 
-def look(state: ExecutionContext, key: str, type_: str) -> CollectionHandle:
+def for_update(context: ExecutionContext, key: str, type_: str) -> CollectionHandle:
     """Look up a collection in order to modify it. A missing key counts as empty; another type raises `WRONGTYPE`."""
-    value = state.value(key)
+    value = context.value(key)
     if value is None:
-        return CollectionHandle(state, key, type_, None, _NOTHING)
+        return CollectionHandle(context, key, type_, None, _EMPTY)
     if value.type != type_:
         raise CommandError(WRONG_TYPE)
-    return CollectionHandle(state, key, type_, value, state.collection(value.data))
+    return CollectionHandle(context, key, type_, value, context.collection(value.data))
 
 
-def under(state: ExecutionContext, key: str, type_: str) -> CollectionView:
+def for_read(context: ExecutionContext, key: str, type_: str) -> CollectionView:
     """Look up a collection in order to read it. A missing key counts as empty; another type raises `WRONGTYPE`."""
-    return look(state, key, type_).members
+    return for_update(context, key, type_).members
 
 
 def replace(
-    state: ExecutionContext, key: str, type_: str, contents: Mapping[str, str], expires_at_ms: int | None = None
+    context: ExecutionContext, key: str, type_: str, contents: Mapping[str, str], expires_at_ms: int | None = None
 ) -> list[Change]:
     """Return the changes that overwrite a key of any type with a new collection, or delete it if `contents` is
     empty.
     """
     if not contents:
-        return [state.remove(key)] if state.has(key) else []
-    collection_id = state.new_collection_id(type_)
+        return [context.remove(key)] if context.has(key) else []
+    collection_id = context.new_collection_id(type_)
     return [
-        state.put(key, collection_id, expires_at_ms=expires_at_ms, type_=type_),
-        *(state.member(collection_id, name, content) for name, content in contents.items()),
+        context.put(key, collection_id, expires_at_ms=expires_at_ms, type_=type_),
+        *(context.member(collection_id, name, content) for name, content in contents.items()),
     ]
 
 
-def without(state: ExecutionContext, key: str, type_: str, names: Iterable[str]) -> Outcome:
+def remove_members(context: ExecutionContext, key: str, type_: str, names: Iterable[str]) -> Outcome:
     """Remove members for HDEL, SREM and ZREM, and reply with the number that existed."""
-    there = look(state, key, type_)
-    gone = {name: None for name in names if there.members.get(name) is not None}
-    return replies.integer(len(gone)), there.change(gone) if gone else UNCHANGED
+    collection = for_update(context, key, type_)
+    removed = {name: None for name in names if collection.members.get(name) is not None}
+    return replies.integer(len(removed)), collection.change(removed) if removed else UNCHANGED
 
 
 def parse_mpop(arguments: tuple[str, ...], ends: tuple[str, str]) -> tuple[tuple[str, ...], str, int]:

@@ -34,15 +34,15 @@ from kvstore.resp.replies import Protocol as Version
 from messages.sizes import PART_BYTES_MAX, change_bytes
 from messages.snapshot import Change
 
-_OVERDUE_MAX: Final = 10_000
+_EXPIRED_MAX: Final = 10_000
 """Maximum number of expired keys that one command deletes while it iterates over keys; this bounds the log entry."""
-_OVERDUE_BYTES_MAX: Final = 8_000_000
-_TOGETHER_MAX: Final = 1_000
+_EXPIRED_BYTES_MAX: Final = 8_000_000
+_SCAN_STEP_MAX: Final = 1_000
 _UNCHANGED: Final = ""
 """Sentinel for a record that the batch has not changed; no key, script, user or setting has empty content."""
 
 
-Saved: TypeAlias = tuple[int, int]
+Savepoint: TypeAlias = tuple[int, int]
 """A point to roll back to: the length of the undo log, and the size of the changes in bytes."""
 
 
@@ -53,7 +53,7 @@ class ScriptCallsFactory(Protocol):
         """Create the callback for one run of a script that starts in database `db`."""
 
 
-_Before: TypeAlias = tuple[str, str | dict[str, str | None] | UnsetType | None]
+_UndoEntry: TypeAlias = tuple[str, str | dict[str, str | None] | UnsetType | None]
 """An undo log entry: a record name and its previous content in the overlay (UNSET if it had none), or the number of a
 flushed database and the whole previous overlay.
 """
@@ -86,7 +86,7 @@ class ExecutionContext:
         deferred.
         """
         self._changes: dict[str, str | None] = {}
-        self._before: Final[list[_Before]] = []
+        self._undo_log: Final[list[_UndoEntry]] = []
         """The undo log of the current request."""
         self.bytes = 0
         """The size in bytes that the batch's changes take in a message between nodes."""
@@ -109,16 +109,16 @@ class ExecutionContext:
     def begin(self) -> None:
         """Start the next request, with an empty undo log and its own allowance for the size of changes."""
         self._bytes_before = self.bytes
-        self._before.clear()
+        self._undo_log.clear()
         self.blocked = None
 
     def abandon(self) -> None:
         """Roll back all changes of the current request."""
-        self.restore((0, self._bytes_before))
+        self.rollback_to((0, self._bytes_before))
 
     def touched(self) -> Iterator[tuple[int, str]]:
         """Iterate over the (database, key) pairs that the current request has changed or deleted, in order."""
-        for name in dict.fromkeys(name for name, _ in self._before if name.startswith(KEY)):
+        for name in dict.fromkeys(name for name, _ in self._undo_log if name.startswith(KEY)):
             yield records.database_of(name), name.split("/", 2)[2]
 
     def use(self, db: int, protocol: Version) -> None:
@@ -163,7 +163,7 @@ class ExecutionContext:
     def users(self) -> dict[str, str]:
         """Return the ACL rules of all stored users, by user name."""
         changed = {name[len(USER) :]: content for name, content in self._changes.items() if name.startswith(USER)}
-        return {name: says for name, says in {**self._keyspace.users, **changed}.items() if says is not None}
+        return {name: rules for name, rules in {**self._keyspace.users, **changed}.items() if rules is not None}
 
     def string(self, key: str) -> str | None:
         """Return a key's string value, or None if the key does not exist. Another type raises `WRONGTYPE`."""
@@ -239,7 +239,7 @@ class ExecutionContext:
         """Iterate over all (key, type) pairs. Nothing but lazy expiry may change the database during the iteration."""
         committed = self._committed.names() if self._committed.prefix == self._prefix else ()
         new = [name for name in self._changed_names() if self._committed.get(name) is None]
-        return self._there(chain(committed, new))
+        return self._live_keys(chain(committed, new))
 
     def scan_keys(self, start: int, count: int) -> tuple[Iterator[tuple[str, str]], int]:
         """Return about `count` (key, type) pairs from scan position `start` on, and the next position (0 at the
@@ -249,7 +249,7 @@ class ExecutionContext:
             self._committed.scan(start, count) if self._committed.prefix == self._prefix else ([], SCAN_POSITIONS)
         )
         new = [name for name in self._changed_names() if start <= scan_position(name) < end]
-        return self._there(dict.fromkeys(chain(names, new))), end % SCAN_POSITIONS
+        return self._live_keys(dict.fromkeys(chain(names, new))), end % SCAN_POSITIONS
 
     def random_key(self) -> str | None:
         """Return a random key, or None if the database is empty."""
@@ -267,26 +267,26 @@ class ExecutionContext:
             keys, start = self.scan_keys(start, count)
             for key, _ in keys:
                 return key
-            self._check_overdue(before)
+            self._check_expired_limit(before)
             if not start:
                 return None
-            count = min(2 * count, _TOGETHER_MAX)
+            count = min(2 * count, _SCAN_STEP_MAX)
 
     def _changed_names(self) -> list[str]:
         return [name for name in self._changes if name.startswith(self._prefix)]
 
-    def _there(self, names: Iterable[str]) -> Iterator[tuple[str, str]]:
+    def _live_keys(self, names: Iterable[str]) -> Iterator[tuple[str, str]]:
         before = self._expired_count
         for name in names:
             parts = self._parts(name)
             if parts is not None:
                 yield name[len(self._prefix) :], TYPES[parts[0][0]]
             else:
-                self._check_overdue(before)
+                self._check_expired_limit(before)
 
-    def _check_overdue(self, before: int) -> None:
-        if self._expired_count - before > _OVERDUE_MAX or self.bytes - self._bytes_before > _OVERDUE_BYTES_MAX:
-            raise CommandError("ERR too many keys have expired just now, which is still being noted: ask again")
+    def _check_expired_limit(self, before: int) -> None:
+        if self._expired_count - before > _EXPIRED_MAX or self.bytes - self._bytes_before > _EXPIRED_BYTES_MAX:
+            raise CommandError("ERR too many keys have expired just now and are still being deleted; try again")
 
     # --- writing -----------------------------------------------------------------------------------------------
 
@@ -300,7 +300,7 @@ class ExecutionContext:
         name = self._prefix + key
         return name, f"{type_}{self._index}:{'' if expires_at_ms is None else expires_at_ms}:{data}"
 
-    def keep(self, key: str, value: Value, *, expires_at_ms: int | None) -> Change:
+    def put_value(self, key: str, value: Value, *, expires_at_ms: int | None) -> Change:
         """Return the change that stores an existing value under `key` with this expiry time, as EXPIRE and
         RENAME do.
         """
@@ -328,7 +328,7 @@ class ExecutionContext:
         """Return the change that deletes a key."""
         return self._prefix + key, None
 
-    def empty(self, db: int) -> list[Change]:
+    def flush_db(self, db: int) -> list[Change]:
         """Return the change that flushes a database of any size by starting a new generation; none if it is empty."""
         prefix, committed = self._prefixes[db], self._keyspace.database(db)
         if (committed.prefix == prefix and committed.count) or any(name.startswith(prefix) for name in self._changes):
@@ -349,7 +349,7 @@ class ExecutionContext:
         self._check_change(size)
         self.bytes = size
         for name, content in last.items():
-            self._before.append((name, self._changes.get(name, UNSET)))
+            self._undo_log.append((name, self._changes.get(name, UNSET)))
             self._changes[name] = content
             if name[0] == MEMBER[0]:
                 collection_id, member = records.member_of(name)
@@ -367,27 +367,27 @@ class ExecutionContext:
             size -= change_bytes((name, before))
         self._check_change(size)
         self.bytes = size
-        self._before.append((name, before))
+        self._undo_log.append((name, before))
         self._changes[name] = content
 
     def _check_change(self, size: int) -> None:
         if size - self._bytes_before > PART_BYTES_MAX:
             raise TooLargeError(
-                f"ERR this would change more than {PART_BYTES_MAX} bytes at once, so nothing was changed"
+                f"ERR write is too large (maximum {PART_BYTES_MAX} bytes per request); nothing was changed"
             )
 
-    def saved(self) -> Saved:
+    def savepoint(self) -> Savepoint:
         """Return the current position in the undo log, for `rollback_to`."""
-        return len(self._before), self.bytes
+        return len(self._undo_log), self.bytes
 
-    def restore(self, saved: Saved) -> None:
+    def rollback_to(self, savepoint: Savepoint) -> None:
         """Undo all changes since the savepoint. Collection IDs and message numbers are not reused."""
-        count, self.bytes = saved
-        while len(self._before) > count:
-            self._take_back(*self._before.pop())
+        count, self.bytes = savepoint
+        while len(self._undo_log) > count:
+            self._undo(*self._undo_log.pop())
         self.use(self.db, self.protocol)
 
-    def _take_back(self, what: str, before: str | dict[str, str | None] | UnsetType | None) -> None:
+    def _undo(self, what: str, before: str | dict[str, str | None] | UnsetType | None) -> None:
         if isinstance(before, dict):
             self._changes = before
             self._set_generation(int(what), self._generations[int(what)] - 1)
@@ -403,7 +403,7 @@ class ExecutionContext:
     def _begin_generation(self, db: int) -> None:
         """Start a database's next generation, and drop the batch's changes to the previous one from the log entry."""
         formers = self._prefixes[db], records.members_prefix(db, self._generations[db])
-        self._before.append((str(db), self._changes))
+        self._undo_log.append((str(db), self._changes))
         self._changes = {name: content for name, content in self._changes.items() if not name.startswith(formers)}
         self.bytes = sum(map(change_bytes, self._changes.items()))
         self._set_generation(db, self._generations[db] + 1)

@@ -10,6 +10,12 @@ from kvstore.resp import replies
 from kvstore.resp.text import integer
 from messages.sizes import PART_BYTES_MAX
 
+WRONG_TYPE: Final = "WRONGTYPE Operation against a key holding the wrong kind of value"
+NOT_AN_INTEGER: Final = "ERR value is not an integer or out of range"
+SYNTAX: Final = "ERR syntax error"
+REPLY_TOO_LARGE: Final = f"ERR reply is too large (maximum {PART_BYTES_MAX} bytes); nothing was changed"
+OUT_OF_MEMORY: Final = "OOM command not allowed when used memory > 'maxmemory'."
+
 
 class CommandError(Exception):
     """An error reply to a command, such as a syntax error or a wrong type. The command changes nothing."""
@@ -17,12 +23,6 @@ class CommandError(Exception):
 
 class TooLargeError(Exception):
     """The changes or the reply of a request exceed the size of a message between nodes; the whole request fails."""
-
-
-WRONG_TYPE: Final = "WRONGTYPE Operation against a key holding the wrong kind of value"
-NOT_AN_INTEGER: Final = "ERR value is not an integer or out of range"
-SYNTAX: Final = "ERR syntax error"
-OUT_OF_MEMORY: Final = "OOM command not allowed when used memory > 'maxmemory'."
 
 
 def wrong_arity(name: str) -> CommandError:
@@ -38,7 +38,7 @@ def parse_integer(text: str) -> int:
     return number
 
 
-def positive(text: str) -> int:
+def parse_non_negative(text: str) -> int:
     """Parse an argument as a non-negative 64-bit integer, or raise `CommandError`."""
     number = integer(text)
     if number is None or number < 0:
@@ -53,9 +53,7 @@ def bounded(parts: Iterable[str]) -> list[str]:
     for part in parts:
         size += len(part)
         if size > PART_BYTES_MAX:
-            raise TooLargeError(
-                f"ERR the answer has more than {PART_BYTES_MAX} bytes, so nothing was done: ask for less"
-            )
+            raise TooLargeError(REPLY_TOO_LARGE)
         made.append(part)
     return made
 

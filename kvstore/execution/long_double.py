@@ -18,33 +18,33 @@ _LIMIT: Final = 10**4000
 """Upper bound on the magnitude of a sum, because the reply spells out every digit."""
 
 NOT_A_NUMBER: Final = "ERR value is not a valid float"
-_NO_SUM: Final = "ERR increment would produce NaN or Infinity"
+_NOT_FINITE: Final = "ERR increment would produce NaN or Infinity"
 
 
-def added(text: str | None, increment: str, not_a_number: str) -> str:
+def add(text: str | None, increment: str, not_a_number: str) -> str:
     """Add `increment` to a stored number (None counts as 0). `not_a_number` is the error if `text` is no number."""
-    old = Fraction(0) if text is None else _number(text, not_a_number)
-    total = _rounded(old + _number(increment, NOT_A_NUMBER))
+    old = Fraction(0) if text is None else _parse(text, not_a_number)
+    total = _rounded(old + _parse(increment, NOT_A_NUMBER))
     if abs(total) >= _LIMIT:
-        raise CommandError(_NO_SUM)
-    return _text(total)
+        raise CommandError(_NOT_FINITE)
+    return _format(total)
 
 
-def check(increment: str) -> None:
+def check_increment(increment: str) -> None:
     """Raise `CommandError` unless the increment is a finite number."""
     if _is_infinite(increment):
         raise CommandError("ERR value is NaN or Infinity")
-    _number(increment, NOT_A_NUMBER)
+    _parse(increment, NOT_A_NUMBER)
 
 
 def _is_infinite(text: str) -> bool:
     return ascii_lower(text).lstrip("+-") in {"inf", "infinity"}
 
 
-def _number(text: str, not_a_number: str) -> Fraction:
+def _parse(text: str, not_a_number: str) -> Fraction:
     """Parse a decimal number, rounded to the nearest 80-bit float."""
     if _is_infinite(text):
-        raise CommandError(_NO_SUM)
+        raise CommandError(_NOT_FINITE)
     number = Fraction(text) if len(text) <= _TEXT_MAX and _NUMBER.fullmatch(text) else None
     if number is None or (number and not _LEAST <= abs(number) < _GREATEST):
         raise CommandError(not_a_number)
@@ -62,7 +62,7 @@ def _rounded(number: Fraction) -> Fraction:
     return round(number / unit) * unit
 
 
-def _text(number: Fraction) -> str:
+def _format(number: Fraction) -> str:
     """Format a number with up to 17 decimal places and no trailing zeros."""
     digits = str(round(abs(number) * 10**_DECIMALS)).zfill(_DECIMALS + 1)
     text = f"{digits[:-_DECIMALS]}.{digits[-_DECIMALS:]}".rstrip("0").rstrip(".")

@@ -16,20 +16,20 @@ _CLASSES: Final = "g$lshzxetd"
 _KNOWN: Final = frozenset(f"{_CLASSES}AKEmn")
 
 
-class Changed(NamedTuple):
+class ChangedKey(NamedTuple):
     """A key that a command has changed; `exists` is False if the command deleted it."""
 
     db: int
     key: str
-    is_there: bool
+    exists: bool
 
 
-_Told: TypeAlias = tuple[str, str, Changed]
+_Event: TypeAlias = tuple[str, str, ChangedKey]
 """A keyspace event: its class flag, its name, and the key."""
-_Way: TypeAlias = Callable[[tuple[str, ...], Sequence[Changed]], Iterable[_Told]]
+_Rule: TypeAlias = Callable[[tuple[str, ...], Sequence[ChangedKey]], Iterable[_Event]]
 
 
-def flags_of(text: str) -> str | None:
+def normalize_flags(text: str) -> str | None:
     """Return `notify-keyspace-events` flags in Redis' canonical form, or None if a flag is unknown."""
     if not _KNOWN.issuperset(text):
         return None
@@ -38,9 +38,9 @@ def flags_of(text: str) -> str | None:
     return classes + "".join(each for each in others if each in text)
 
 
-def messages(told: Iterable[_Told], flags: str) -> Iterator[tuple[str, str]]:
+def messages(found: Iterable[_Event], flags: str) -> Iterator[tuple[str, str]]:
     """Yield the (channel, message) pairs to publish for the events that `flags` enable."""
-    for kind, event, (db, key, _) in told:
+    for kind, event, (db, key, _) in found:
         if kind in flags or "A" in flags:
             if "K" in flags:
                 yield f"__keyspace@{db}__:{key}", event
@@ -50,7 +50,7 @@ def messages(told: Iterable[_Told], flags: str) -> Iterator[tuple[str, str]]:
 
 def expired(names: Iterable[str], flags: str) -> Iterator[tuple[str, str]]:
     """Yield the (channel, message) pairs of the `expired` events for these key record names."""
-    keys = (Changed(records.database_of(name), name.split("/", 2)[2], False) for name in names)
+    keys = (ChangedKey(records.database_of(name), name.split("/", 2)[2], False) for name in names)
     return messages((("x", "expired", key) for key in keys), flags)
 
 
@@ -58,48 +58,48 @@ def expiry_notifications(changes: Sequence[Change], flags: str) -> tuple[Change,
     """Return the `expired` notifications for the deletions of active expiry, named so as not to clash with a
     batch's.
     """
-    said = expired((name for name, _ in changes), flags) if flags else ()
-    return tuple((f"{MESSAGE}x{number}/{channel}", text) for number, (channel, text) in enumerate(said))
+    published = expired((name for name, _ in changes), flags) if flags else ()
+    return tuple((f"{MESSAGE}x{number}/{channel}", text) for number, (channel, text) in enumerate(published))
 
 
-def events(arguments: tuple[str, ...], changes: Iterable[Change]) -> Iterable[_Told]:
+def events(arguments: tuple[str, ...], changes: Iterable[Change]) -> Iterable[_Event]:
     """Derive a command's keyspace events from its arguments and the changes that it made."""
     changed = [
-        Changed(records.database_of(name), name.split("/", 2)[2], content is not None)
+        ChangedKey(records.database_of(name), name.split("/", 2)[2], content is not None)
         for name, content in changes
         if name.startswith(KEY)
     ]
-    way = _WAYS.get(ascii_lower(arguments[0]))
-    return () if way is None or not changed else way(arguments, changed)
+    rule = _RULES.get(ascii_lower(arguments[0]))
+    return () if rule is None or not changed else rule(arguments, changed)
 
 
-def _each(kind: str, event: str) -> _Way:
+def _each(kind: str, event: str) -> _Rule:
     """Make a rule that emits one event per changed key, followed by `del` if the key lost its last member."""
 
-    def told(_: tuple[str, ...], changed: Sequence[Changed]) -> Iterator[_Told]:
+    def emit(_: tuple[str, ...], changed: Sequence[ChangedKey]) -> Iterator[_Event]:
         for each in changed:
             yield kind, event, each
-            if not each.is_there:
+            if not each.exists:
                 yield "g", "del", each
 
-    return told
+    return emit
 
 
-def _gone(_: tuple[str, ...], changed: Sequence[Changed]) -> Iterator[_Told]:
+def _deleted(_: tuple[str, ...], changed: Sequence[ChangedKey]) -> Iterator[_Event]:
     return (("g", "del", each) for each in changed)
 
 
-def _stored(kind: str) -> _Way:
+def _stored(kind: str) -> _Rule:
     """Make the rule for a `*STORE` command: its own name as the event, or `del` if an empty result deleted the key."""
 
-    def told(arguments: tuple[str, ...], changed: Sequence[Changed]) -> Iterator[_Told]:
+    def emit(arguments: tuple[str, ...], changed: Sequence[ChangedKey]) -> Iterator[_Event]:
         for each in changed:
-            yield (kind, ascii_lower(arguments[0]), each) if each.is_there else ("g", "del", each)
+            yield (kind, ascii_lower(arguments[0]), each) if each.exists else ("g", "del", each)
 
-    return told
+    return emit
 
 
-def _set(arguments: tuple[str, ...], changed: Sequence[Changed]) -> Iterator[_Told]:
+def _set(arguments: tuple[str, ...], changed: Sequence[ChangedKey]) -> Iterator[_Event]:
     ends = ascii_lower(arguments[0]) in {"setex", "psetex"} or not {"ex", "px", "exat", "pxat"}.isdisjoint(
         map(ascii_lower, arguments[3:])
     )
@@ -109,28 +109,28 @@ def _set(arguments: tuple[str, ...], changed: Sequence[Changed]) -> Iterator[_To
             yield "g", "expire", each
 
 
-def _ended(arguments: tuple[str, ...], changed: Sequence[Changed]) -> Iterator[_Told]:
+def _ttl_changed(arguments: tuple[str, ...], changed: Sequence[ChangedKey]) -> Iterator[_Event]:
     """Emit the event of EXPIRE or GETEX: `expire`, `persist`, or `del` if the expiry time has already passed."""
     event = "persist" if ascii_lower(arguments[-1]) == "persist" else "expire"
-    return (("g", event if each.is_there else "del", each) for each in changed)
+    return (("g", event if each.exists else "del", each) for each in changed)
 
 
-def _renamed(_: tuple[str, ...], changed: Sequence[Changed]) -> Iterator[_Told]:
+def _renamed(_: tuple[str, ...], changed: Sequence[ChangedKey]) -> Iterator[_Event]:
     return zip("gg", ("rename_from", "rename_to"), changed, strict=True)
 
 
-def _zadded(arguments: tuple[str, ...], changed: Sequence[Changed]) -> Iterator[_Told]:
+def _zadded(arguments: tuple[str, ...], changed: Sequence[ChangedKey]) -> Iterator[_Event]:
     is_sum = ascii_lower(arguments[0]) == "zincrby" or "incr" in map(ascii_lower, arguments[2:-2])
     return (("z", "zincr" if is_sum else "zadd", each) for each in changed)
 
 
-def _member_moved(_: tuple[str, ...], changed: Sequence[Changed]) -> Iterator[_Told]:
+def _member_moved(_: tuple[str, ...], changed: Sequence[ChangedKey]) -> Iterator[_Event]:
     source, *destination = changed
     yield from _each("s", "srem")((), [source])
     yield from (("s", "sadd", each) for each in destination)
 
 
-def _popped(arguments: tuple[str, ...], changed: Sequence[Changed]) -> Iterable[_Told]:
+def _popped(arguments: tuple[str, ...], changed: Sequence[ChangedKey]) -> Iterable[_Event]:
     """Emit the events of a pop command; blocking and multi-key forms report the plain pop, such as `lpop`."""
     name = ascii_lower(arguments[0]).removeprefix("b")
     if name in {"lmpop", "zmpop"}:
@@ -139,20 +139,20 @@ def _popped(arguments: tuple[str, ...], changed: Sequence[Changed]) -> Iterable[
     return _each("z" if name.startswith("z") else "l", name)((), changed)
 
 
-def _element_moved(arguments: tuple[str, ...], changed: Sequence[Changed]) -> Iterator[_Told]:
+def _element_moved(arguments: tuple[str, ...], changed: Sequence[ChangedKey]) -> Iterator[_Event]:
     sides = [ascii_lower(word) for word in arguments[3:5]] if "move" in ascii_lower(arguments[0]) else ["right", "left"]
     source, destination = changed[0], changed[-1]
     yield "l", f"{sides[1][0]}push", destination
     yield from _each("l", f"{sides[0][0]}pop")((), [source])
 
 
-_WAYS: Final[Mapping[str, _Way]] = {
+_RULES: Final[Mapping[str, _Rule]] = {
     **{name: _each("$", name) for name in ("append", "incrbyfloat", "setrange")},
     **dict.fromkeys(("incr", "incrby", "decr", "decrby"), _each("$", "incrby")),
     **dict.fromkeys(("getset", "mset", "msetnx", "setnx"), _each("$", "set")),
     **dict.fromkeys(("set", "setex", "psetex"), _set),
-    **dict.fromkeys(("del", "unlink", "getdel"), _gone),
-    **dict.fromkeys(("expire", "pexpire", "expireat", "pexpireat", "getex"), _ended),
+    **dict.fromkeys(("del", "unlink", "getdel"), _deleted),
+    **dict.fromkeys(("expire", "pexpire", "expireat", "pexpireat", "getex"), _ttl_changed),
     **dict.fromkeys(("rename", "renamenx"), _renamed),
     "persist": _each("g", "persist"),
     "copy": _each("g", "copy_to"),

@@ -9,65 +9,65 @@ from kvstore.execution import scores
 from kvstore.execution.errors import CommandError, parse_integer
 from kvstore.keyspace.sorted_index import MAX_SUFFIX, SCORE_LENGTH, SortedIndex, encode_score
 
-Span: TypeAlias = Callable[[SortedIndex], tuple[SortedIndex, int, int]]
+RangeSelector: TypeAlias = Callable[[SortedIndex], tuple[SortedIndex, int, int]]
 """A function that selects a range: it returns an index in which the range is contiguous, and its start and end.
 
 The end is exclusive; the range is empty unless the end is greater than the start.
 """
 
-NOT_A_NAME: Final = "ERR min or max not valid string range item"
+INVALID_LEX_RANGE: Final = "ERR min or max not valid string range item"
 
 
-def by_number(start: str, end: str) -> Span:
+def by_rank(start: str, end: str) -> RangeSelector:
     """Parse an inclusive range of ranks; negative ranks count from the end."""
     first, last = parse_integer(start), parse_integer(end)
 
-    def span(order: SortedIndex) -> tuple[SortedIndex, int, int]:
-        return order, *numbers(first, last, order.count)
+    def selector(order: SortedIndex) -> tuple[SortedIndex, int, int]:
+        return order, *index_range(first, last, order.count)
 
-    return span
+    return selector
 
 
-def numbers(first: int, last: int, count: int) -> tuple[int, int]:
+def index_range(first: int, last: int, count: int) -> tuple[int, int]:
     """Convert inclusive, possibly negative indexes into a half-open range within `count` items."""
     return max(first + count if first < 0 else first, 0), min(last + count if last < 0 else last, count - 1) + 1
 
 
-def by_score(least: str, greatest: str) -> Span:
+def by_score(least: str, greatest: str) -> RangeSelector:
     """Parse a range of scores; a bound such as `(1.5` is exclusive."""
-    low, high = scores.bound(least), scores.bound(greatest)
+    low, high = scores.parse_bound(least), scores.parse_bound(greatest)
 
-    def span(order: SortedIndex) -> tuple[SortedIndex, int, int]:
+    def selector(order: SortedIndex) -> tuple[SortedIndex, int, int]:
         return (
             order,
-            order.before(encode_score(low.score) + (MAX_SUFFIX if low.is_open else "")),
-            order.before(encode_score(high.score) + ("" if high.is_open else MAX_SUFFIX)),
+            order.count_before(encode_score(low.score) + (MAX_SUFFIX if low.is_open else "")),
+            order.count_before(encode_score(high.score) + ("" if high.is_open else MAX_SUFFIX)),
         )
 
-    return span
+    return selector
 
 
-def by_name(least: str, greatest: str) -> Span:
+def by_lex(least: str, greatest: str) -> RangeSelector:
     """Parse a lexicographic range with bounds such as `[a`, `(b`, `-` and `+`.
 
     If all members have the same score, the range is found by bisection. Otherwise its members need not be adjacent, so
     every name is compared.
     """
-    low, high = _edge(least, is_high=False), _edge(greatest, is_high=True)
+    low, high = _lex_bound(least, is_high=False), _lex_bound(greatest, is_high=True)
 
-    def span(order: SortedIndex) -> tuple[SortedIndex, int, int]:
+    def selector(order: SortedIndex) -> tuple[SortedIndex, int, int]:
         if not order.count or (low, high) == ("", MAX_SUFFIX):
             return order, 0, order.count
         score = order.between(0, 1)[0][:SCORE_LENGTH]
-        if order.before(score + MAX_SUFFIX) == order.count:
-            return order, order.before(score + low), order.before(score + high)
+        if order.count_before(score + MAX_SUFFIX) == order.count:
+            return order, order.count_before(score + low), order.count_before(score + high)
         found = [rank for rank in order.between(0, order.count) if low <= rank[SCORE_LENGTH:] < high]
         return SortedIndex.of(found), 0, len(found)
 
-    return span
+    return selector
 
 
-def _edge(text: str, *, is_high: bool) -> str:
+def _lex_bound(text: str, *, is_high: bool) -> str:
     """Convert an argument into a bound of the half-open range `low <= name < high`."""
     match text[:1], text[1:2]:
         case "-", "" | "\0":
@@ -77,4 +77,4 @@ def _edge(text: str, *, is_high: bool) -> str:
         case ("(" | "[") as kind, _:
             return text[1:] + ("\0" if (kind == "[") == is_high else "")
         case _:
-            raise CommandError(NOT_A_NAME)
+            raise CommandError(INVALID_LEX_RANGE)

@@ -26,7 +26,7 @@ class Bound(NamedTuple):
     is_open: bool
 
 
-def _read(text: str) -> tuple[float, bool] | None:
+def _parse_float(text: str) -> tuple[float, bool] | None:
     """Parse a float, and report whether it overflowed or underflowed 64 bits. Return None if the text is no number."""
     if infinite := _INFINITE.fullmatch(text):
         return (-math.inf if infinite["sign"] == "-" else math.inf), False
@@ -43,19 +43,19 @@ def _read(text: str) -> tuple[float, bool] | None:
     return number + 0.0, is_lost  # normalizes -0.0 to 0.0
 
 
-def score(text: str, refusal: str = NOT_A_FLOAT) -> float:
+def parse_score(text: str, error: str = NOT_A_FLOAT) -> float:
     """Parse a score argument, or raise `CommandError` with the given text."""
-    found = _read(text)
+    found = _parse_float(text)
     if found is None or found[1]:
-        raise CommandError(refusal)
+        raise CommandError(error)
     return found[0]
 
 
-def bound(text: str) -> Bound:
+def parse_bound(text: str) -> Bound:
     """Parse a bound of a score range, such as `1.5` or `(1.5`. An empty number counts as zero, as in C."""
     text = text.partition("\0")[0]
     number = text.removeprefix("(").lstrip(_SPACE)
-    found = _read(number) if number else (0.0, False)
+    found = _parse_float(number) if number else (0.0, False)
     if found is None:
         raise CommandError(NOT_A_BOUND)
     return Bound(found[0], text.startswith("("))
@@ -66,6 +66,6 @@ def format_score(number: float) -> str:
     return f"{number + 0.0:.17g}"
 
 
-def answer(text: str, protocol: Protocol) -> str:
+def score_reply(text: str, protocol: Protocol) -> str:
     """Encode a formatted score as a reply: a bulk string in RESP2, a double in RESP3."""
     return replies.bulk(text) if protocol == 2 else f",{text}\r\n"

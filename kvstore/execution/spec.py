@@ -11,7 +11,7 @@ from messages.versions import FIRST
 Outcome: TypeAlias = tuple[str, Collection[Change]]
 """The result of a handler: the encoded reply, and the record changes to apply."""
 
-Run: TypeAlias = Callable[[ExecutionContext, tuple[str, ...]], Outcome]
+Handler: TypeAlias = Callable[[ExecutionContext, tuple[str, ...]], Outcome]
 """A command handler. It takes the context and the arguments, command name first, and may raise `CommandError`."""
 
 REDIS_VERSION: Final = "7.2.4"
@@ -49,7 +49,7 @@ class Command:
     since: str
     """The Redis version that introduced the command."""
     summary: str
-    run: Run | None = None
+    run: Handler | None = None
     """The handler; None for a command that the connected node handles locally, because it touches no data."""
     keys: tuple[KeySpec, ...] = ()
     categories: str = ""

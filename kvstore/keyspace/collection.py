@@ -13,14 +13,14 @@ from kvstore.keyspace.sorted_index import SortedIndex, SortKey
 MEMBER_BYTES: Final = 140
 COLLECTION_BYTES: Final = 500
 """Estimated memory overhead in bytes: per member, in addition to its name and value, and per collection."""
-RANK_BYTES: Final = 70
+SORT_KEY_BYTES: Final = 70
 """Estimated memory overhead in bytes of one entry in a sorted index, in addition to the member's name."""
 
 _BITS: Final = 4
 _CHILDREN: Final = 2**_BITS
 _TOP_SHIFT: Final = 32 - _BITS
 _LEAF_MAX: Final = 512
-_LEAF_AGAIN: Final = 128
+_MERGE_MAX: Final = 128
 
 
 class _Branch:
@@ -33,7 +33,7 @@ class _Branch:
         self.children: list[_Node] = [{} for _ in range(_CHILDREN)]
         for name, content in leaf.items():
             child = self.children[(scan_cursor.scan_position(name) >> shift) % _CHILDREN]
-            assert isinstance(child, dict), "they were made a moment ago"
+            assert isinstance(child, dict), "a new branch has only leaves"
             child[name] = content
 
 
@@ -50,16 +50,16 @@ class CommittedCollection:
     lists also keep their members' sort keys in `order`.
     """
 
-    __slots__ = ("_rank", "_root", "bytes", "keys", "order")
+    __slots__ = ("_root", "_sort_key", "bytes", "keys", "order")
 
-    def __init__(self, rank: SortKey | None = None) -> None:
+    def __init__(self, sort_key: SortKey | None = None) -> None:
         self.keys = 0
         """Reference count: the number of keys that refer to this collection."""
         self.bytes = COLLECTION_BYTES
         """Estimated memory use in bytes."""
         self._root: _Node = {}
-        self._rank: Final = rank
-        self.order: Final = _NO_ORDER if rank is None else SortedIndex()
+        self._sort_key: Final = sort_key
+        self.order: Final = _NO_ORDER if sort_key is None else SortedIndex()
 
     @property
     def count(self) -> int:
@@ -78,18 +78,18 @@ class CommittedCollection:
 
     def _leaf(self, at: int) -> tuple[list[_Branch], dict[str, str]]:
         """Return the branches on the path to a scan position, and the leaf dictionary that covers it."""
-        way: list[_Branch] = []
+        path: list[_Branch] = []
         node, shift = self._root, _TOP_SHIFT
         while isinstance(node, _Branch):
-            way.append(node)
+            path.append(node)
             node = node.children[(at >> shift) % _CHILDREN]
             shift -= _BITS
-        return way, node
+        return path, node
 
     def put(self, name: str, content: str | None) -> None:
         """Set a member's value, or remove the member if `content` is None."""
         at = scan_cursor.scan_position(name) if isinstance(self._root, _Branch) else 0
-        way, leaf = self._leaf(at)
+        path, leaf = self._leaf(at)
         old = leaf.get(name)
         if old is not None:
             self.bytes -= len(name) + len(old) + MEMBER_BYTES
@@ -98,39 +98,39 @@ class CommittedCollection:
             self.bytes += len(name) + len(content) + MEMBER_BYTES
         elif old is not None:
             del leaf[name]
-        if self._rank is not None:
-            self._put_in_order(self._rank, name, old, content)
+        if self._sort_key is not None:
+            self._put_in_order(self._sort_key, name, old, content)
         difference = (content is not None) - (old is not None)
         if difference:
-            for branch in way:
+            for branch in path:
                 branch.count += difference
-            self._fit(way, leaf, at)
+            self._rebalance(path, leaf, at)
 
-    def _put_in_order(self, rank: SortKey, name: str, old: str | None, content: str | None) -> None:
-        before = None if old is None else rank(name, old)
-        after = None if content is None else rank(name, content)
+    def _put_in_order(self, sort_key: SortKey, name: str, old: str | None, content: str | None) -> None:
+        before = None if old is None else sort_key(name, old)
+        after = None if content is None else sort_key(name, content)
         if before == after:
             return
         if before is not None:
             self.order.remove(before)
-            self.bytes -= len(name) + RANK_BYTES
+            self.bytes -= len(name) + SORT_KEY_BYTES
         if after is not None:
             self.order.add(after)
-            self.bytes += len(name) + RANK_BYTES
+            self.bytes += len(name) + SORT_KEY_BYTES
 
-    def _fit(self, way: list[_Branch], leaf: dict[str, str], at: int) -> None:
+    def _rebalance(self, path: list[_Branch], leaf: dict[str, str], at: int) -> None:
         """Split a leaf that has grown too large, and merge a subtree that has become small into one leaf."""
-        shift = _TOP_SHIFT - _BITS * len(way)
+        shift = _TOP_SHIFT - _BITS * len(path)
         if len(leaf) > _LEAF_MAX and shift >= 0:
-            self._replace(way, at, _Branch(leaf, shift))
-        small = next((depth for depth, branch in enumerate(way) if branch.count <= _LEAF_AGAIN), None)
+            self._replace(path, at, _Branch(leaf, shift))
+        small = next((depth for depth, branch in enumerate(path) if branch.count <= _MERGE_MAX), None)
         if small is not None:
-            together = {name: content for part in _leaves(way[small]) for name, content in part.items()}
-            self._replace(way[:small], at, together)
+            together = {name: content for part in _leaves(path[small]) for name, content in part.items()}
+            self._replace(path[:small], at, together)
 
-    def _replace(self, way: list[_Branch], at: int, node: _Node) -> None:
-        if way:
-            way[-1].children[(at >> (_TOP_SHIFT - _BITS * (len(way) - 1))) % _CHILDREN] = node
+    def _replace(self, path: list[_Branch], at: int, node: _Node) -> None:
+        if path:
+            path[-1].children[(at >> (_TOP_SHIFT - _BITS * (len(path) - 1))) % _CHILDREN] = node
         else:
             self._root = node
 

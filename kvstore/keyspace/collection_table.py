@@ -20,9 +20,9 @@ class CollectionTable:
         self.bytes = 0
         """Estimated memory use of all collections, in bytes."""
         self._members: Final[dict[str, CommittedCollection]] = {}
-        self._doubtful: Final[dict[str, None]] = {}
+        self._maybe_unreferenced: Final[dict[str, None]] = {}
         """IDs of the collections whose reference count may be zero; `collect_garbage` checks them."""
-        self._taken_apart: CollectionGarbage | None = None
+        self._freeing: CollectionGarbage | None = None
         """The collection that is being freed, after the database was flushed."""
 
     def of(self, collection_id: str) -> CommittedCollection | None:
@@ -32,7 +32,7 @@ class CollectionTable:
     def _begin(self, collection_id: str) -> CommittedCollection:
         """Create an empty collection. Either its key's record or its first member's record may be applied first."""
         members = self._members[collection_id] = CommittedCollection(sort_key_of(collection_id))
-        self._doubtful[collection_id] = None
+        self._maybe_unreferenced[collection_id] = None
         self.bytes += members.bytes
         return members
 
@@ -58,19 +58,19 @@ class CollectionTable:
     def release(self, collection_id: str) -> None:
         """Decrement a collection's reference count: a key no longer refers to it."""
         self._members[collection_id].keys -= 1
-        self._doubtful[collection_id] = None
+        self._maybe_unreferenced[collection_id] = None
 
     def collect_garbage(self) -> list[CollectionGarbage]:
         """Remove the collections that no key refers to, and return them for lazy freeing."""
-        given_up = []
-        for collection_id in self._doubtful:
+        garbage = []
+        for collection_id in self._maybe_unreferenced:
             members = self._members[collection_id]
             if not members.keys:
                 del self._members[collection_id]
                 self.bytes -= members.bytes
-                given_up.append(members.to_garbage(self._prefix_of(collection_id)))
-        self._doubtful.clear()
-        return given_up
+                garbage.append(members.to_garbage(self._prefix_of(collection_id)))
+        self._maybe_unreferenced.clear()
+        return garbage
 
     def _prefix_of(self, collection_id: str) -> str:
         return f"{self.prefix}{collection_id}/"
@@ -85,17 +85,17 @@ class CollectionTable:
     def take(self, limit: int) -> list[str]:
         """Free up to `limit` members of a flushed database, and return their record names."""
         taken: list[str] = []
-        while self._members or self._taken_apart is not None:
-            if self._taken_apart is None:
+        while self._members or self._freeing is not None:
+            if self._freeing is None:
                 collection_id, members = self._members.popitem()
-                self._taken_apart = members.to_garbage(self._prefix_of(collection_id))
-            taken += self._taken_apart.take(limit - len(taken))
-            if not self._taken_apart.is_drained:
+                self._freeing = members.to_garbage(self._prefix_of(collection_id))
+            taken += self._freeing.take(limit - len(taken))
+            if not self._freeing.is_drained:
                 break
-            self._taken_apart = None
+            self._freeing = None
         return taken
 
     @property
     def is_drained(self) -> bool:
         """True once `take` has returned all record names."""
-        return not self._members and self._taken_apart is None
+        return not self._members and self._freeing is None

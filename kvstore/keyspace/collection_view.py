@@ -9,35 +9,35 @@ from kvstore.keyspace.collection import CommittedCollection
 from kvstore.keyspace.scan_cursor import SCAN_POSITIONS, scan_position
 from kvstore.keyspace.sorted_index import SortedIndex, SortKey
 
-AT_ONCE: Final = 512
-AT_ONCE_BYTES: Final = 160_000
+FULL_SCAN_MEMBERS_MAX: Final = 512
+FULL_SCAN_BYTES_MAX: Final = 160_000
 """Maximum members and bytes of a collection that is scanned in one step whatever COUNT says, as in Redis."""
 
-_FEW: Final = 16
+_SAMPLE_RATIO: Final = 16
 """Sampling threshold: to pick more than one member in this many, listing all members is faster than single picks."""
 _TRIES: Final = 64
 
-_NOTHING: Final = CommittedCollection()
+_EMPTY: Final = CommittedCollection()
 
 
 class CollectionView:
     """The fields, members or elements of one key, by name. Writes go to an overlay, never to the committed data."""
 
-    def __init__(self, committed: CommittedCollection | None = None, rank: SortKey | None = None) -> None:
-        self._committed: Final = _NOTHING if committed is None else committed
+    def __init__(self, committed: CommittedCollection | None = None, sort_key: SortKey | None = None) -> None:
+        self._committed: Final = _EMPTY if committed is None else committed
         self._changes: Final[dict[str, str | None]] = {}
         self._new: Final[dict[str, None]] = {}
         """Names that exist now but not in the committed collection."""
-        self._gone = 0
+        self._removed_count = 0
         """The number of committed members that the overlay has removed."""
-        self._rank: Final = rank
+        self._sort_key: Final = sort_key
         self._order: SortedIndex | None = None
         """A copy-on-write view of the committed sorted index, created by the first write to a sorted set or list."""
 
     @property
     def count(self) -> int:
         """The number of members, including uncommitted changes."""
-        return self._committed.count - self._gone + len(self._new)
+        return self._committed.count - self._removed_count + len(self._new)
 
     def get(self, name: str) -> str | None:
         """Return a member's value, or None if there is no such member."""
@@ -50,23 +50,23 @@ class CollectionView:
 
     def change(self, name: str, content: str | None) -> None:
         """Record an uncommitted write of one member; None removes it."""
-        if self._rank is not None:
-            self._put_in_order(self._rank, name, content)
-        is_there = content is not None
+        if self._sort_key is not None:
+            self._put_in_order(self._sort_key, name, content)
+        exists = content is not None
         if self._committed.get(name) is not None:
-            self._gone += (self._changes.get(name, "") is not None) - is_there
-        elif is_there:
+            self._removed_count += (self._changes.get(name, "") is not None) - exists
+        elif exists:
             self._new[name] = None
         else:
             self._new.pop(name, None)
         self._changes[name] = content
 
-    def _put_in_order(self, rank: SortKey, name: str, content: str | None) -> None:
+    def _put_in_order(self, sort_key: SortKey, name: str, content: str | None) -> None:
         if self._order is None:
             self._order = self._committed.order.view()
         old = self.get(name)
-        before = None if old is None else rank(name, old)
-        after = None if content is None else rank(name, content)
+        before = None if old is None else sort_key(name, old)
+        after = None if content is None else sort_key(name, content)
         if before == after:
             return
         if before is not None:
@@ -86,7 +86,7 @@ class CollectionView:
                 yield name, content
         for name in self._new:
             content = changes[name]
-            assert content is not None, "it is there now"
+            assert content is not None, "a new member has a value"
             yield name, content
 
     def __iter__(self) -> Iterator[str]:
@@ -98,7 +98,7 @@ class CollectionView:
 
         A small collection is returned whole.
         """
-        if self.count <= AT_ONCE and self._committed.bytes <= AT_ONCE_BYTES:
+        if self.count <= FULL_SCAN_MEMBERS_MAX and self._committed.bytes <= FULL_SCAN_BYTES_MAX:
             return list(self), 0
         names, end = self._committed.scan(start, count)
         new = [name for name in self._new if start <= scan_position(name) < end]
@@ -106,9 +106,9 @@ class CollectionView:
 
     # --- random sampling ---------------------------------------------------------------------------------------
 
-    def draw(self, random: Random) -> str:
+    def choice(self, random: Random) -> str:
         """Pick one member uniformly at random. The collection must not be empty."""
-        tries = max(_TRIES, self._committed.count // _FEW)
+        tries = max(_TRIES, self._committed.count // _SAMPLE_RATIO)
         for _ in range(tries):
             number = random.randrange(self._committed.count + len(self._new))
             if number >= self._committed.count:
@@ -122,15 +122,15 @@ class CollectionView:
         """Pick `size` distinct members at random, or all members if there are no more than that."""
         if size >= self.count:
             return list(self)
-        if size * _FEW > self.count:
+        if size * _SAMPLE_RATIO > self.count:
             return random.sample(list(self), size)
         found: dict[str, None] = {}
         while len(found) < size:
-            found[self.draw(random)] = None
+            found[self.choice(random)] = None
         return list(found)
 
-    def draws(self, random: Random, size: int) -> list[str]:
+    def choices(self, random: Random, size: int) -> list[str]:
         """Pick `size` members at random, with repetition. The collection must not be empty."""
-        if size * _FEW > self.count:
+        if size * _SAMPLE_RATIO > self.count:
             return random.choices(list(self), k=size)
-        return [self.draw(random) for _ in range(size)]
+        return [self.choice(random) for _ in range(size)]

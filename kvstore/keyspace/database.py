@@ -38,7 +38,7 @@ class Database:
         self.count = 0
         self.bytes = 0
         self._shards = _NO_SHARDS
-        self._taken_apart: SortedDrain | None = None
+        self._freeing: SortedDrain | None = None
         """The keys that are being freed, after the database was flushed."""
 
     def get(self, name: str) -> str | None:
@@ -87,12 +87,12 @@ class Database:
 
     def take(self, limit: int) -> list[str]:
         """Free up to `limit` records of a flushed database and return their names; none while they are being sorted."""
-        if self._taken_apart is None:
-            self._taken_apart = SortedDrain(self._shards)
-        taken = [] if self._taken_apart.is_drained else self._taken_apart.take(limit)
-        return taken + self.collections.take(limit - len(taken)) if self._taken_apart.is_drained else taken
+        if self._freeing is None:
+            self._freeing = SortedDrain(self._shards)
+        taken = [] if self._freeing.is_drained else self._freeing.take(limit)
+        return taken + self.collections.take(limit - len(taken)) if self._freeing.is_drained else taken
 
     @property
     def is_drained(self) -> bool:
         """True once `take` has returned the names of all key and member records."""
-        return self._taken_apart is not None and self._taken_apart.is_drained and self.collections.is_drained
+        return self._freeing is not None and self._freeing.is_drained and self.collections.is_drained

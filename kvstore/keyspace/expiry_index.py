@@ -4,7 +4,7 @@ import heapq
 from itertools import islice
 from typing import Final
 
-_IDLE_SECONDS_MAX: Final = 1000
+_STALE_SECONDS_MAX: Final = 1000
 
 
 class ExpiryIndex:
@@ -35,7 +35,7 @@ class ExpiryIndex:
         """Push a second onto the heap; rebuild the heap if repeated TTL updates have left too many stale
         seconds in it.
         """
-        if len(self._seconds) > 2 * len(self._names) + _IDLE_SECONDS_MAX:
+        if len(self._seconds) > 2 * len(self._names) + _STALE_SECONDS_MAX:
             self._seconds = list(self._names)
             heapq.heapify(self._seconds)
         else:
@@ -53,13 +53,13 @@ class ExpiryIndex:
     def expired(self, now_ms: int, limit: int) -> list[str]:
         """Return up to `limit` record names from the seconds that have fully elapsed, oldest second first."""
         found: list[str] = []
-        looked_at: list[int] = []
+        visited: list[int] = []
         while self._seconds and self._seconds[0] < now_ms // 1000 and len(found) < limit:
             second = heapq.heappop(self._seconds)
-            if second in self._names and second not in looked_at[-1:]:
-                looked_at.append(second)
+            if second in self._names and second not in visited[-1:]:
+                visited.append(second)
                 found += self._last(second, limit - len(found))
-        for second in looked_at:
+        for second in visited:
             heapq.heappush(self._seconds, second)
         return found
 

@@ -40,7 +40,7 @@ class Keyspace:
             self._enter(database)
         self.bytes = 0
         """Estimated memory use of all keys and collections, in bytes."""
-        self._given_up: Final[deque[Garbage]] = deque()
+        self._garbage: Final[deque[Garbage]] = deque()
         self._stale_names: Final[deque[str]] = deque()
         """Names of records that a loaded snapshot still held from earlier generations of a database."""
         self.scripts: Final[dict[str, str]] = {}
@@ -62,13 +62,13 @@ class Keyspace:
         """Apply the changes of a log entry, or load the records of a snapshot, which must be sorted by name."""
         by_prefix = self._by_prefix
         for name, content in changes:
-            place = by_prefix.get(name[: name.find("/", 2) + 1])
-            if place is not None:
-                place.put(name, content)
+            table = by_prefix.get(name[: name.find("/", 2) + 1])
+            if table is not None:
+                table.put(name, content)
             elif name.startswith(GENERATION):
                 self._begin_generation(int(name.removeprefix(GENERATION)), int(content or 0))
             elif name.startswith((SCRIPT, SETTING)):
-                self._put_apart(self.scripts if name.startswith(SCRIPT) else self.settings, name, content)
+                self._put_plain(self.scripts if name.startswith(SCRIPT) else self.settings, name, content)
             elif name.startswith(USER):
                 self._put_user(name.removeprefix(USER), content)
             elif name.startswith((KEY, MEMBER)) and content is not None:
@@ -76,17 +76,17 @@ class Keyspace:
         self.bytes = 0
         for database in self._databases:
             if database.collections.bytes:
-                self._given_up.extend(database.collections.collect_garbage())
+                self._garbage.extend(database.collections.collect_garbage())
             self.bytes += database.bytes + database.collections.bytes
 
-    def _put_apart(self, place: dict[str, str], name: str, content: str | None) -> None:
+    def _put_plain(self, table: dict[str, str], name: str, content: str | None) -> None:
         if content is None:
-            place.pop(name, None)
+            table.pop(name, None)
         else:
-            place[name] = content
+            table[name] = content
 
     def _put_user(self, name: str, content: str | None) -> None:
-        others = {each: says for each, says in self.users.items() if each != name}
+        others = {each: rules for each, rules in self.users.items() if each != name}
         self.users = others if content is None else {**others, name: content}
 
     def _begin_generation(self, db: int, generation: int) -> None:
@@ -96,13 +96,13 @@ class Keyspace:
         del self._by_prefix[old.prefix], self._by_prefix[old.collections.prefix]
         self._enter(new)
         if old.count or old.collections.bytes:
-            self._given_up.append(old)
+            self._garbage.append(old)
 
     def content(self, name: str) -> str | None:
         """Return the content of a record of any kind, or None if there is no such record."""
-        place = self._by_prefix.get(name[: name.find("/", 2) + 1])
-        if place is not None:
-            return place.get(name)
+        table = self._by_prefix.get(name[: name.find("/", 2) + 1])
+        if table is not None:
+            return table.get(name)
         if name.startswith((SCRIPT, SETTING)):
             return self.scripts.get(name) or self.settings.get(name)
         if name.startswith(USER):
@@ -139,9 +139,9 @@ class Keyspace:
     def take_garbage(self, limit: int) -> list[str]:
         """Return up to `limit` names of records that belong to no database any more. Each name is returned once."""
         taken = [self._stale_names.popleft() for _ in range(min(limit, len(self._stale_names)))]
-        while self._given_up and len(taken) < limit:
-            taken += self._given_up[0].take(limit - len(taken))
-            if not self._given_up[0].is_drained:
+        while self._garbage and len(taken) < limit:
+            taken += self._garbage[0].take(limit - len(taken))
+            if not self._garbage[0].is_drained:
                 break
-            self._given_up.popleft()
+            self._garbage.popleft()
         return taken

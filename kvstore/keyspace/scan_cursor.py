@@ -13,7 +13,7 @@ def scan_position(name: str) -> int:
     return crc32(name.encode("latin-1"))
 
 
-def scan(shelves: Iterable[Iterable[str]], start: int, count: int) -> tuple[list[str], int]:
+def scan(shards: Iterable[Iterable[str]], start: int, count: int) -> tuple[list[str], int]:
     """Return at least `count` names (or all that remain) from scan position `start` on, and the next position.
 
     Each shard holds the names of one range of positions, and the shards come in ascending order. Names with the same
@@ -21,8 +21,8 @@ def scan(shelves: Iterable[Iterable[str]], start: int, count: int) -> tuple[list
     """
     found: list[str] = []
     last = start - 1
-    for shelf in shelves:
-        for at, name in sorted((scan_position(name), name) for name in shelf):
+    for shard in shards:
+        for at, name in sorted((scan_position(name), name) for name in shard):
             if len(found) >= count and at != last:
                 return found, at
             if at >= start:

@@ -10,148 +10,6 @@ from typing import Final, TypeAlias
 
 from kvstore.keyspace.records import LIST, SORTED_SET
 
-_PIECE_MAX: Final = 1024
-_PIECE_MIN: Final = 128
-
-
-class SortedIndex:
-    """A sorted sequence of distinct strings, stored in chunks of up to 1,024 so that an update touches only one chunk.
-
-    `view` returns a copy-on-write copy, which copies a chunk when it first changes it. A view is valid only until the
-    original index changes.
-    """
-
-    __slots__ = ("_lasts", "_own", "_pieces", "count")
-
-    def __init__(self) -> None:
-        self.count = 0
-        """The number of strings in the index."""
-        self._pieces: list[list[str]] = []
-        self._lasts: list[str] = []
-        """The last string of each chunk, for bisection."""
-        self._own: set[int] | None = None
-        """In a view, the `id()` of each chunk that it has copied and may mutate; None in the original index."""
-
-    @classmethod
-    def of(cls, texts: list[str]) -> SortedIndex:
-        """Build an index from strings that are already sorted and distinct."""
-        made = cls()
-        made.count = len(texts)
-        made._pieces = [texts[at : at + _PIECE_MAX] for at in range(0, len(texts), _PIECE_MAX)]
-        made._lasts = [piece[-1] for piece in made._pieces]
-        return made
-
-    def view(self) -> SortedIndex:
-        """Return a copy-on-write copy, for uncommitted changes."""
-        made = SortedIndex()
-        made.count, made._own = self.count, set()
-        made._pieces, made._lasts = self._pieces.copy(), self._lasts.copy()
-        return made
-
-    def add(self, text: str) -> None:
-        """Insert a string that is not in the index yet."""
-        self.count += 1
-        if not self._pieces:
-            self._insert(0, [text])
-            return
-        at = min(bisect_left(self._lasts, text), len(self._pieces) - 1)
-        piece = self._changing(at)
-        insort(piece, text)
-        self._lasts[at] = piece[-1]
-        if len(piece) > _PIECE_MAX:
-            self._divide(at, piece)
-
-    def remove(self, text: str) -> None:
-        """Remove a string that is in the index."""
-        self.count -= 1
-        at = bisect_left(self._lasts, text)
-        piece = self._changing(at)
-        del piece[bisect_left(piece, text)]
-        if piece:
-            self._lasts[at] = piece[-1]
-        if len(piece) < _PIECE_MIN:
-            self._join(at, piece)
-
-    def _changing(self, at: int) -> list[str]:
-        """Return a chunk for mutation; a view copies it first if it is still shared."""
-        piece = self._pieces[at]
-        if self._own is not None and id(piece) not in self._own:
-            piece = self._pieces[at] = piece.copy()
-            self._own.add(id(piece))
-        return piece
-
-    def _insert(self, at: int, piece: list[str]) -> None:
-        self._pieces.insert(at, piece)
-        self._lasts.insert(at, piece[-1])
-        if self._own is not None:
-            self._own.add(id(piece))
-
-    def _drop(self, at: int) -> None:
-        """Remove a chunk and forget its `id()`, which Python may reuse for another list."""
-        piece = self._pieces.pop(at)
-        del self._lasts[at]
-        if self._own is not None:
-            self._own.discard(id(piece))
-
-    def _divide(self, at: int, piece: list[str]) -> None:
-        half = piece[_PIECE_MAX // 2 :]
-        del piece[_PIECE_MAX // 2 :]
-        self._lasts[at] = piece[-1]
-        self._insert(at + 1, half)
-
-    def _join(self, at: int, piece: list[str]) -> None:
-        """Merge an undersized chunk into its predecessor, if there is one; drop the chunk if it is empty."""
-        if at and piece:
-            before = self._changing(at - 1)
-            before += piece
-            self._lasts[at - 1] = before[-1]
-            self._drop(at)
-            if len(before) > _PIECE_MAX:
-                self._divide(at - 1, before)
-        elif not piece:
-            self._drop(at)
-
-    def before(self, text: str) -> int:
-        """Count the strings that sort before `text`, which need not be in the index."""
-        at = bisect_left(self._lasts, text)
-        if at == len(self._pieces):
-            return self.count
-        return sum(map(len, islice(self._pieces, at))) + bisect_left(self._pieces[at], text)
-
-    def between(self, start: int, end: int) -> list[str]:
-        """Return the strings with zero-based ranks from `start` (inclusive) to `end` (exclusive)."""
-        end = min(end, self.count)
-        if start >= end:
-            return []
-        at, number = self._find(start)
-        found = self._pieces[at][number : number + end - start]
-        while len(found) < end - start:
-            at += 1
-            found += self._pieces[at][: end - start - len(found)]
-        return found
-
-    def _find(self, number: int) -> tuple[int, int]:
-        """Return the chunk and offset of a rank. The search starts from the nearer end, where queues are pushed and
-        popped.
-        """
-        if 2 * number < self.count:
-            for at, piece in enumerate(self._pieces):
-                if number < len(piece):
-                    return at, number
-                number -= len(piece)
-        left = self.count - number
-        for at in range(len(self._pieces) - 1, -1, -1):
-            left -= len(self._pieces[at])
-            if left <= 0:
-                return at, -left
-        raise IndexError(number)
-
-    def forget(self, count: int) -> None:
-        """Free at least `count` strings, or all that remain. The index must not be queried afterwards."""
-        while self._pieces and count > 0:
-            count -= len(self._pieces.pop())
-
-
 SortKey: TypeAlias = Callable[[str, str], str]
 """A function from a member's name and value to its sort key: a string that sorts in the collection's order."""
 
@@ -164,6 +22,146 @@ _NUMBER: Final = Struct(">d")
 _BITS: Final = Struct(">Q")
 _SIGN: Final = 1 << 63
 _ALL: Final = (1 << 64) - 1
+_CHUNK_MAX: Final = 1024
+_CHUNK_MIN: Final = 128
+
+
+class SortedIndex:
+    """A sorted sequence of distinct strings, stored in chunks of up to 1,024 so that an update touches only one chunk.
+
+    `view` returns a copy-on-write copy, which copies a chunk when it first changes it. A view is valid only until the
+    original index changes.
+    """
+
+    __slots__ = ("_chunks", "_lasts", "_own", "count")
+
+    def __init__(self) -> None:
+        self.count = 0
+        """The number of strings in the index."""
+        self._chunks: list[list[str]] = []
+        self._lasts: list[str] = []
+        """The last string of each chunk, for bisection."""
+        self._own: set[int] | None = None
+        """In a view, the `id()` of each chunk that it has copied and may mutate; None in the original index."""
+
+    @classmethod
+    def of(cls, texts: list[str]) -> SortedIndex:
+        """Build an index from strings that are already sorted and distinct."""
+        made = cls()
+        made.count = len(texts)
+        made._chunks = [texts[at : at + _CHUNK_MAX] for at in range(0, len(texts), _CHUNK_MAX)]
+        made._lasts = [chunk[-1] for chunk in made._chunks]
+        return made
+
+    def view(self) -> SortedIndex:
+        """Return a copy-on-write copy, for uncommitted changes."""
+        made = SortedIndex()
+        made.count, made._own = self.count, set()
+        made._chunks, made._lasts = self._chunks.copy(), self._lasts.copy()
+        return made
+
+    def add(self, text: str) -> None:
+        """Insert a string that is not in the index yet."""
+        self.count += 1
+        if not self._chunks:
+            self._insert(0, [text])
+            return
+        at = min(bisect_left(self._lasts, text), len(self._chunks) - 1)
+        chunk = self._writable_chunk(at)
+        insort(chunk, text)
+        self._lasts[at] = chunk[-1]
+        if len(chunk) > _CHUNK_MAX:
+            self._split(at, chunk)
+
+    def remove(self, text: str) -> None:
+        """Remove a string that is in the index."""
+        self.count -= 1
+        at = bisect_left(self._lasts, text)
+        chunk = self._writable_chunk(at)
+        del chunk[bisect_left(chunk, text)]
+        if chunk:
+            self._lasts[at] = chunk[-1]
+        if len(chunk) < _CHUNK_MIN:
+            self._join(at, chunk)
+
+    def _writable_chunk(self, at: int) -> list[str]:
+        """Return a chunk for mutation; a view copies it first if it is still shared."""
+        chunk = self._chunks[at]
+        if self._own is not None and id(chunk) not in self._own:
+            chunk = self._chunks[at] = chunk.copy()
+            self._own.add(id(chunk))
+        return chunk
+
+    def _insert(self, at: int, chunk: list[str]) -> None:
+        self._chunks.insert(at, chunk)
+        self._lasts.insert(at, chunk[-1])
+        if self._own is not None:
+            self._own.add(id(chunk))
+
+    def _drop(self, at: int) -> None:
+        """Remove a chunk and forget its `id()`, which Python may reuse for another list."""
+        chunk = self._chunks.pop(at)
+        del self._lasts[at]
+        if self._own is not None:
+            self._own.discard(id(chunk))
+
+    def _split(self, at: int, chunk: list[str]) -> None:
+        half = chunk[_CHUNK_MAX // 2 :]
+        del chunk[_CHUNK_MAX // 2 :]
+        self._lasts[at] = chunk[-1]
+        self._insert(at + 1, half)
+
+    def _join(self, at: int, chunk: list[str]) -> None:
+        """Merge an undersized chunk into its predecessor, if there is one; drop the chunk if it is empty."""
+        if at and chunk:
+            before = self._writable_chunk(at - 1)
+            before += chunk
+            self._lasts[at - 1] = before[-1]
+            self._drop(at)
+            if len(before) > _CHUNK_MAX:
+                self._split(at - 1, before)
+        elif not chunk:
+            self._drop(at)
+
+    def count_before(self, text: str) -> int:
+        """Count the strings that sort before `text`, which need not be in the index."""
+        at = bisect_left(self._lasts, text)
+        if at == len(self._chunks):
+            return self.count
+        return sum(map(len, islice(self._chunks, at))) + bisect_left(self._chunks[at], text)
+
+    def between(self, start: int, end: int) -> list[str]:
+        """Return the strings with zero-based ranks from `start` (inclusive) to `end` (exclusive)."""
+        end = min(end, self.count)
+        if start >= end:
+            return []
+        at, number = self._find(start)
+        found = self._chunks[at][number : number + end - start]
+        while len(found) < end - start:
+            at += 1
+            found += self._chunks[at][: end - start - len(found)]
+        return found
+
+    def _find(self, number: int) -> tuple[int, int]:
+        """Return the chunk and offset of a rank. The search starts from the nearer end, where queues are pushed and
+        popped.
+        """
+        if 2 * number < self.count:
+            for at, chunk in enumerate(self._chunks):
+                if number < len(chunk):
+                    return at, number
+                number -= len(chunk)
+        left = self.count - number
+        for at in range(len(self._chunks) - 1, -1, -1):
+            left -= len(self._chunks[at])
+            if left <= 0:
+                return at, -left
+        raise IndexError(number)
+
+    def forget(self, count: int) -> None:
+        """Free at least `count` strings, or all that remain. The index must not be queried afterwards."""
+        while self._chunks and count > 0:
+            count -= len(self._chunks.pop())
 
 
 def encode_score(score: float) -> str:
@@ -180,9 +178,9 @@ def _by_name(name: str, content: str) -> str:  # noqa: ARG001 - the signature of
     return name
 
 
-_RANKS: Final[dict[str, SortKey]] = {SORTED_SET: _by_score, LIST: _by_name}
+_SORT_KEYS: Final[dict[str, SortKey]] = {SORTED_SET: _by_score, LIST: _by_name}
 
 
 def sort_key_of(collection_id: str) -> SortKey | None:
     """Return the sort key function for a collection ID or type code; None for hashes and sets, which are unordered."""
-    return _RANKS.get(collection_id[:1])
+    return _SORT_KEYS.get(collection_id[:1])

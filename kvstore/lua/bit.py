@@ -30,11 +30,11 @@ def _signed(number: int) -> int:
     return number - 2**_BITS if number >= 2 ** (_BITS - 1) else number
 
 
-def _joined(join: Callable[[int, int], int]) -> Callable[..., int]:
+def _variadic(join: Callable[[int, int], int]) -> Callable[..., int]:
     return lambda *numbers: _signed(reduce(join, map(_unsigned, numbers)))
 
 
-def _moved(move: Callable[[int, int], int]) -> Callable[..., int]:
+def _shift(move: Callable[[int, int], int]) -> Callable[..., int]:
     return lambda number, by, *_: _signed(move(_unsigned(number), _unsigned(by) % _BITS))
 
 
@@ -48,14 +48,14 @@ def _hexadecimal(number: float, digits: float = 8, *_: float) -> str:
 FUNCTIONS: Final[Mapping[str, Callable[..., int | str]]] = {
     "tobit": lambda number, *_: _signed(_unsigned(number)),
     "bnot": lambda number, *_: _signed(~_unsigned(number)),
-    "band": _joined(and_),
-    "bor": _joined(or_),
-    "bxor": _joined(xor),
-    "lshift": _moved(lambda number, by: number << by),
-    "rshift": _moved(lambda number, by: number >> by),
-    "arshift": _moved(lambda number, by: _signed(number) >> by),
-    "rol": _moved(lambda number, by: number << by | number >> (_BITS - by)),
-    "ror": _moved(lambda number, by: number >> by | number << (_BITS - by)),
+    "band": _variadic(and_),
+    "bor": _variadic(or_),
+    "bxor": _variadic(xor),
+    "lshift": _shift(lambda number, by: number << by),
+    "rshift": _shift(lambda number, by: number >> by),
+    "arshift": _shift(lambda number, by: _signed(number) >> by),
+    "rol": _shift(lambda number, by: number << by | number >> (_BITS - by)),
+    "ror": _shift(lambda number, by: number >> by | number << (_BITS - by)),
     "bswap": lambda number, *_: _signed(int.from_bytes(_unsigned(number).to_bytes(4, "little"), "big")),
     "tohex": _hexadecimal,
 }

@@ -1,68 +1,68 @@
--- What ends a script that takes too much: it cannot catch that, and nothing of it is kept.
-local house = ...
+-- Script limits on steps, CPU time and memory. A script cannot catch an abort, and its writes are discarded.
+local internal = ...
 
 local error, gcinfo, pcall, type = error, gcinfo, pcall, type
 local clock, getinfo, sethook = os.clock, debug.getinfo, debug.sethook
 local create, resume, wrap = coroutine.create, coroutine.resume, coroutine.wrap
 
 local NO_MEMORY = "not enough memory"
-local SELDOM, OFTEN = 1000, 20 -- instructions between two looks at what is left
-local LARGE_KB = 2000 -- so much garbage is not left to the next script
+local SELDOM, OFTEN = 1000, 20 -- instructions between two checks of the limits
+local LARGE_KB = 2000 -- memory growth, in KB, at which garbage is collected before the next script
 
--- Memory has a bound that garbage counts for, too: so it is collected soon, and in few steps.
+-- Garbage counts towards the memory limit, so it is collected early and in large steps.
 collectgarbage("setpause", 150)
 collectgarbage("setstepmul", 1000)
 
 local left, ends, stopped, every = 0, 0, nil, SELDOM
-local kept = 0 -- what was there when garbage was collected last
+local kept = 0 -- memory in use after the last full collection, in KB
 
-function house.stop(why)
+function internal.stop(why)
   stopped = stopped or why
   error(stopped, 0)
 end
 
-local function look()
+local function check_limits()
   left = left - every
   if stopped or left <= 0 or clock() > ends then
-    sethook(look, "", 1) -- whoever catches this gets no further
+    sethook(check_limits, "", 1) -- a script that catches this error fails again at its next instruction
     local running = getinfo(2, "f").func
-    if running ~= house.run and running ~= house.finish then -- these are there to end it
-      house.stop("steps")
+    if running ~= internal.run and running ~= internal.finish then -- these two must be able to finish the abort
+      internal.stop("steps")
     end
   end
 end
 
-function house.spend(steps) -- for what is done in one instruction, and takes as long as so many
+function internal.spend(steps) -- charges steps for work that runs as a single instruction
   left = left - steps
   if left <= 0 or clock() > ends then
-    house.stop("steps")
+    internal.stop("steps")
   end
 end
 
-function house.go_on(answer) -- behind a function of Python, which has lifted the bound, and may have failed
-  house.bound()
-  house.spend(100)
-  if answer == nil then
-    house.stop("raised")
+function internal.after_callback(reply) -- after a Python callback: restores the memory limit, and aborts if it failed
+  internal.bound()
+  internal.spend(100)
+  if reply == nil then
+    internal.stop("raised")
   end
 end
 
-function house.begin(is_roomy, seconds_max) -- with much memory, a single instruction may copy much, too
-  left, ends, stopped = house.steps_max, clock() + seconds_max, nil
-  every = is_roomy and OFTEN or SELDOM
-  sethook(look, "", every)
+function internal.begin(full_memory, seconds_max) -- with much memory, one instruction can copy much: check often
+  left, ends, stopped = internal.steps_max, clock() + seconds_max, nil
+  every = full_memory and OFTEN or SELDOM
+  sethook(check_limits, "", every)
 end
 
-function house.finish() -- why it was ended, if it was, and how many steps it has taken
+function internal.finish() -- returns the reason for an abort, if any, and the steps used
   sethook()
   if gcinfo() > kept + LARGE_KB then
     collectgarbage()
     kept = gcinfo()
   end
-  return stopped, house.steps_max - left
+  return stopped, internal.steps_max - left
 end
 
-local function caught(fine, problem, ...) -- what a script may go on with
+local function caught(fine, problem, ...) -- passes on the results of a protected call, unless it was aborted
   if not fine and problem == NO_MEMORY then
     stopped = stopped or "memory"
   end
@@ -71,25 +71,25 @@ local function caught(fine, problem, ...) -- what a script may go on with
   end
   return fine, problem, ...
 end
-house.caught = caught
+internal.caught = caught
 
-function house.handling(handle) -- what is raised by `look` is handled without hooks, and so must not be by a script
+function internal.handling(handle) -- errors of `check_limits` are handled with hooks off: skip the script's handler
   return function(problem)
     return stopped or handle(problem)
   end
 end
 
-local function watched(run) -- each coroutine has a hook of its own
+local function watched(run) -- hooks are per coroutine, so each must install its own
   if type(run) ~= "function" then
     return run
   end
   return function(...)
-    sethook(look, "", every)
+    sethook(check_limits, "", every)
     return run(...)
   end
 end
 
-local function passed(fine, problem, ...) -- what comes out of a coroutine, or its error
+local function passed(fine, problem, ...) -- returns a coroutine's results, or raises its error again
   if fine then
     return problem, ...
   elseif type(problem) == "string" and string.find(problem, NO_MEMORY, 1, true) then
@@ -98,19 +98,19 @@ local function passed(fine, problem, ...) -- what comes out of a coroutine, or i
   error(stopped or problem, 0)
 end
 
-house.coroutine = {
-  create = function(run) return house.named("create", pcall(create, watched(run))) end,
+internal.coroutine = {
+  create = function(run) return internal.named("create", pcall(create, watched(run))) end,
   resume = function(...) return caught(resume(...)) end,
   running = coroutine.running,
   status = coroutine.status,
   wrap = function(run)
-    local go_on = house.named("wrap", pcall(wrap, watched(run)))
-    return function(...) return passed(pcall(go_on, ...)) end
+    local continue = internal.named("wrap", pcall(wrap, watched(run)))
+    return function(...) return passed(pcall(continue, ...)) end
   end,
   yield = coroutine.yield,
 }
 
-function house.named(name, fine, ...) -- what a function of C gives, or its error, as if a script had called it
+function internal.named(name, fine, ...) -- returns a C function's results or error, as if the script had called it
   if fine then
     return ...
   end

@@ -23,7 +23,7 @@ SECONDS_MAX: Final = 0.2
 _seconds_max: Final = ContextVar("seconds_max", default=SECONDS_MAX)
 
 MEMORY_BYTES_MAX: Final = 64 * 2**20
-FIRST_BYTES_MAX: Final = 2 * 2**20
+FIRST_ATTEMPT_BYTES_MAX: Final = 2 * 2**20
 """Maximum memory in bytes for a script's first attempt, which nearly all scripts stay within.
 
 With more memory a single instruction can copy much data, so the limits must be checked often, which is slow.
@@ -32,8 +32,8 @@ With more memory a single instruction can copy much data, so the limits must be 
 TEXT_BYTES_MAX: Final = 1_000_000
 """Maximum size of a script's source in bytes, because compilation cannot be interrupted."""
 
-_UNBOUND: Final = 2**40
-_PARTS: Final = ("bounds", "varargs", "guards", "replies", "redis", "patterns", "json", "sandbox")
+_UNLIMITED_BYTES: Final = 2**40
+_LUA_FILES: Final = ("bounds", "varargs", "guards", "replies", "redis", "patterns", "json", "sandbox")
 """The Lua files in this folder, in load order. Each adds to the table `internal`, which scripts cannot see."""
 
 
@@ -47,7 +47,7 @@ class CommandCallback(Protocol):
 class ScriptResult(NamedTuple):
     """The result of one run of a script."""
 
-    answer: str | None
+    reply: str | None
     """The encoded reply; None if the script was aborted."""
     stopped: str | None
     """The limit that aborted the script, `steps` or `memory`; None if it ran to its end."""
@@ -67,19 +67,19 @@ class Engine:
         self._runtime: Final = lua51.LuaRuntime(
             encoding="latin-1",
             source_encoding="latin-1",
-            attribute_filter=_refuse,
+            attribute_filter=_deny_attribute,
             register_eval=False,
             register_builtins=False,
-            max_memory=_UNBOUND,
+            max_memory=_UNLIMITED_BYTES,
         )
-        self._execute_command: CommandCallback = _nobody
+        self._execute_command: CommandCallback = _no_script_running
         self._raised: BaseException | None = None
         self._memory_max = 0
         self._arguments: tuple[str, ...] = ()
         """The leading arguments of a command that has too many to pass in one call from Lua."""
-        house = self._runtime.table_from(
+        internal = self._runtime.table_from(
             {
-                "work_out": self._safe(self._execute),
+                "execute_command": self._safe(self._execute),
                 "add_arguments": self._safe(self._add_arguments),
                 "bound": lambda: self._runtime.set_max_memory(self._memory_max),
                 "unbound": self._unbind,
@@ -91,12 +91,12 @@ class Engine:
                 "text_max": TEXT_BYTES_MAX,
             }
         )
-        for part in _PARTS:
-            self._runtime.execute(Path(__file__).with_name(f"{part}.lua").read_text("latin-1"), house)
-        self._compile: Final[Callable[[str, str], str | None]] = house["compile"]
-        self._run: Final = house["run"]
-        self._finish: Final = house["finish"]
-        self._reset: Final = house["reset"]
+        for part in _LUA_FILES:
+            self._runtime.execute(Path(__file__).with_name(f"{part}.lua").read_text("latin-1"), internal)
+        self._compile: Final[Callable[[str, str], str | None]] = internal["compile"]
+        self._run: Final = internal["run"]
+        self._finish: Final = internal["finish"]
+        self._reset: Final = internal["reset"]
 
     def _add_arguments(self, *arguments: str) -> int:
         self._arguments += arguments
@@ -107,7 +107,7 @@ class Engine:
         return self._execute_command(protocol, arguments)
 
     def _unbind(self) -> None:
-        self._runtime.set_max_memory(_UNBOUND)
+        self._runtime.set_max_memory(_UNLIMITED_BYTES)
 
     def _safe(self, function: Callable[..., str | int]) -> Callable[..., str | int | None]:
         """Wrap a callback for Lua: an exception is saved and turned into None, which aborts the script."""
@@ -142,11 +142,11 @@ class Engine:
         If it is aborted for lack of memory, the caller may run it again with `full_memory`, which raises the limit.
         """
         self._execute_command, self._raised = execute_command, None
-        room = MEMORY_BYTES_MAX if full_memory else FIRST_BYTES_MAX
-        self._memory_max = self._runtime.get_memory_used() + room
+        allowance = MEMORY_BYTES_MAX if full_memory else FIRST_ATTEMPT_BYTES_MAX
+        self._memory_max = self._runtime.get_memory_used() + allowance
         table = self._runtime.table_from
         try:
-            answer, stopped, steps = self._run(
+            reply, stopped, steps = self._run(
                 digest, table(tuple(keys)), table(tuple(arguments)), protocol, seed, full_memory, _seconds_max.get()
             )
         except BaseException:
@@ -155,11 +155,11 @@ class Engine:
             self._reset()
             raise
         finally:
-            self._execute_command, self._arguments = _nobody, ()
+            self._execute_command, self._arguments = _no_script_running, ()
             self._unbind()
         if self._raised is not None:
             raise self._raised
-        return ScriptResult(answer=None if stopped else answer, stopped=stopped, steps=int(steps))
+        return ScriptResult(reply=None if stopped else reply, stopped=stopped, steps=int(steps))
 
 
 @contextmanager
@@ -175,12 +175,12 @@ def cpu_time_limit(seconds: float) -> Iterator[None]:
         _seconds_max.reset(token)
 
 
-def _refuse(_: object, name: object, __: bool) -> str:
-    raise AttributeError(f"Lua asks a Python object for {name!r}")
+def _deny_attribute(_: object, name: object, __: bool) -> str:
+    raise AttributeError(f"Lua may not access the Python attribute {name!r}")
 
 
-def _nobody(_: Version, __: tuple[str, ...]) -> str:
-    raise AssertionError("no script runs")
+def _no_script_running(_: Version, __: tuple[str, ...]) -> str:
+    raise AssertionError("no script is running")
 
 
 def sha1hex(text: str) -> str:

@@ -1,9 +1,9 @@
 -- Guards around the parts of Lua 5.1.5 that have known memory-safety bugs. SECURITY.md lists them.
-local house = ...
+local internal = ...
 
 local error, loadstring, pcall, tonumber, type, unpack = error, loadstring, pcall, tonumber, type, unpack
 local byte, dump, find, match = string.byte, string.dump, string.find, string.match
-local named = house.named
+local named = internal.named
 
 -- unpack (CVE-2025-46817) ---------------------------------------------------------------------------------------------
 
@@ -14,7 +14,7 @@ local function refuse_range()
   error("too many results to unpack", 0)
 end
 
-function house.unpack(...) -- C gets only ranges whose bounds and length fit into an int
+function internal.unpack(...) -- C gets only ranges whose bounds and length fit into an int
   local list, first, last = ...
   if type(list) == "table" then
     first, last = first == nil and 1 or tonumber(first), last == nil and #list or tonumber(last)
@@ -91,12 +91,12 @@ end
 
 -- Compiling -----------------------------------------------------------------------------------------------------------
 
-function house.loadstring(text, name) -- the only way from a script's text to a function; or nil and an error message
+function internal.loadstring(text, name) -- the only way from a script's text to a function; or nil and an error message
   if type(text) == "string" then
     if byte(text) == 27 then
-      return nil, "bytecode is not loaded"
-    elseif #text > house.text_max then -- also keeps the lexer's counters far from overflow (CVE-2025-46819)
-      return nil, "a chunk has at most " .. house.text_max .. " bytes"
+      return nil, "loading bytecode is not allowed"
+    elseif #text > internal.text_max then -- also keeps the lexer's counters far from overflow (CVE-2025-46819)
+      return nil, "chunk is too large (maximum " .. internal.text_max .. " bytes)"
     elseif name == nil then
       name = text
     end
@@ -112,7 +112,7 @@ function house.loadstring(text, name) -- the only way from a script's text to a 
   end
   local line = chunk and find(text, "...", 1, true) and unsafe_line(chunk)
   if line then
-    chunk, problem = loadstring(house.rewrite_varargs(text, PARAMETERS_MAX), name)
+    chunk, problem = loadstring(internal.rewrite_varargs(text, PARAMETERS_MAX), name)
     line = chunk and unsafe_line(chunk) -- safety does not depend on the rewriting being correct
   end
   if line then

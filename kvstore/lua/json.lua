@@ -1,20 +1,20 @@
--- The table `cjson`: JSON as scripts have it in Redis, down to the words of its errors.
-local house = ...
+-- The `cjson` table: JSON encoding and decoding as in Redis, including the error messages.
+local internal = ...
 
 local error, next, pcall, select, tonumber, tostring, type = error, next, pcall, select, tonumber, tostring, type
 local byte, char, find, floor, format, gsub, match, sub =
   string.byte, string.char, string.find, math.floor, string.format, string.gsub, string.match, string.sub
-local concat, huge, named, rawget = table.concat, math.huge, house.named, rawget
+local concat, huge, named, rawget = table.concat, math.huge, internal.named, rawget
 
 local NESTED_MAX = 1000
-local SPARSE_RATIO, SPARSE_SAFE = 2, 10 -- an array may lack more than half of its items only while it is short
+local SPARSE_RATIO, SPARSE_SAFE = 2, 10 -- only a short array may have more than half of its items missing
 
 local null = newproxy(true)
 local about_null = getmetatable(null)
 about_null.__tostring = function() return "userdata: (nil)" end
 about_null.__metatable = false
 
--- Writing -------------------------------------------------------------------------------------------------------------
+-- Encoding ------------------------------------------------------------------------------------------------------------
 
 local ESCAPES = {['"'] = '\\"', ["\\"] = "\\\\", ["/"] = "\\/", ["\b"] = "\\b", ["\f"] = "\\f", ["\n"] = "\\n",
                  ["\r"] = "\\r", ["\t"] = "\\t", ["\127"] = "\\u007f"}
@@ -33,7 +33,7 @@ local function number(given)
   return format("%.14g", given)
 end
 
-local function array_length(given) -- nothing, unless all keys are places in an array that is not too sparse
+local function array_length(given) -- returns nil unless all keys are indexes of a dense enough array
   local length, count = 0, 0
   for key in next, given do
     if type(key) ~= "number" or key < 1 or floor(key) ~= key then
@@ -87,7 +87,7 @@ function write(pieces, given, depth)
     if depth == NESTED_MAX then
       error("Cannot serialise, excessive nesting (" .. NESTED_MAX + 1 .. ")", 0)
     end
-    given = house.behind[given] or given
+    given = internal.contents_of[given] or given
     local length = array_length(given)
     if length then
       write_array(pieces, given, length, depth + 1)
@@ -108,7 +108,7 @@ local function encode(...)
   return concat(pieces)
 end
 
--- Reading -------------------------------------------------------------------------------------------------------------
+-- Decoding ------------------------------------------------------------------------------------------------------------
 
 local SIGNS = {["{"] = "T_OBJ_BEGIN", ["}"] = "T_OBJ_END", ["["] = "T_ARR_BEGIN", ["]"] = "T_ARR_END",
                [":"] = "T_COLON", [","] = "T_COMMA", [""] = "T_END"}
@@ -127,7 +127,7 @@ local function utf8(code)
               0x80 + code % 0x40)
 end
 
-local function unicode(text, at) -- the character that `\uXXXX` at a place stands for, and where it is over
+local function unicode(text, at) -- decodes the `\uXXXX` escape at `at`; returns the character and its end
   local code = tonumber(match(text, "^\\u(%x%x%x%x)", at) or "", 16)
   if not code or (code >= 0xDC00 and code < 0xE000) then
     return nil
@@ -141,7 +141,7 @@ local function unicode(text, at) -- the character that `\uXXXX` at a place stand
   return utf8(0x10000 + (code - 0xD800) * 0x400 + low - 0xDC00), at + 12
 end
 
-local function read_string(text, first) -- the text, and where it is over; or nothing, what is wrong, and where
+local function read_string(text, first) -- returns the string and its end, or nil, an error and its offset
   local pieces, at = {}, first + 1
   while true do
     local stop = find(text, '["\\]', at) or #text + 1
@@ -183,7 +183,7 @@ local function read_number(text, at)
   return nil
 end
 
-local function token(text, at) -- its kind, what it stands for, where it begins, and where it is over
+local function token(text, at) -- returns the next token's kind, value, start and end
   at = find(text, "[^ \t\r\n]", at) or #text + 1
   local letter = sub(text, at, at)
   if SIGNS[letter] then
@@ -294,7 +294,7 @@ local function decode(...)
   return value
 end
 
-house.json = {
+internal.json = {
   _NAME = "cjson",
   _VERSION = "2.1.0",
   null = null,

@@ -1,13 +1,13 @@
--- Patterns that end in time. Those of C may try more ways than anybody can wait for, and nothing stops them meanwhile.
--- So they are used where that is known to be short; elsewhere the same is done here, where each step counts.
-local house = ...
+-- Interruptible pattern matching. Lua's C matcher can backtrack almost without limit, and cannot be stopped.
+-- It is used only where it is known to finish quickly; otherwise this Lua version runs, whose steps are counted.
+local internal = ...
 
 local error, pcall, select, tonumber, tostring, type, unpack = error, pcall, select, tonumber, tostring, type, unpack
 local find, gmatch, gsub, match, sub = string.find, string.gmatch, string.gsub, string.match, string.sub
-local concat, named = table.concat, house.named
+local concat, named = table.concat, internal.named
 
-local SHORT = 1e6 -- characters that C may look at: some milliseconds
-local PATTERN_MAX = 1000 -- for C goes one call deeper with each `?`
+local SHORT = 1e6 -- maximum characters that the C matcher may examine: a few milliseconds
+local PATTERN_MAX = 1000 -- maximum pattern length for the C matcher, which recurses for each `?`
 local CAPTURES_MAX = 32
 local SPECIAL = "[%^%$%*%+%?%.%(%[%%%-]"
 
@@ -16,8 +16,8 @@ local function count_of(text, pattern)
   return count
 end
 
-local function is_short(text, pattern) -- whether C is done soon, whatever there is in the text
-  house.spend(#text / 10)
+local function is_short(text, pattern) -- true if the C matcher finishes quickly on any text of this length
+  internal.spend(#text / 10)
   if #pattern > PATTERN_MAX then
     return false
   end
@@ -28,9 +28,9 @@ local function is_short(text, pattern) -- whether C is done soon, whatever there
   return ways * (sub(pattern, 1, 1) == "^" and 1 or length) * #pattern <= SHORT
 end
 
--- Matching, as C does it ----------------------------------------------------------------------------------------------
+-- The matcher, ported from C ------------------------------------------------------------------------------------------
 
-local function item_end(pattern, at) -- where what matches one character is over
+local function item_end(pattern, at) -- returns the end of the single-character pattern item at `at`
   local first = sub(pattern, at, at)
   if first == "%" then
     if at == #pattern then
@@ -50,10 +50,10 @@ local function item_end(pattern, at) -- where what matches one character is over
   return at + 1
 end
 
-local function matcher(text, pattern) -- what matches at a place: from which pattern's character on
+local function matcher(text, pattern) -- builds a matcher for one text and pattern
   pattern = match(pattern, "^%Z*")
-  local starts, lengths, level = {}, {}, 0 -- of captures; the length is "open", or "place" where only that is wanted
-  local fits = {} -- by item, which characters it matches
+  local starts, lengths, level = {}, {}, 0 -- captures; a length is "open" if unclosed, or "place" for a position
+  local fits = {} -- cache of the characters that each pattern item matches
   local from
 
   local function single(at, item)
@@ -120,7 +120,7 @@ local function matcher(text, pattern) -- what matches at a place: from which pat
     return last
   end
 
-  local function repeated(at, item, after, least) -- as often as may be
+  local function repeated(at, item, after, least) -- greedy repetition
     local most = at
     while single(most, item) do
       most = most + 1
@@ -134,7 +134,7 @@ local function matcher(text, pattern) -- what matches at a place: from which pat
     return nil
   end
 
-  local function escaped(at, place) -- true where a class follows, like any other item
+  local function escaped(at, place) -- handles a `%` escape; true if it is an ordinary character class
     local letter = sub(pattern, place + 1, place + 1)
     if letter == "b" then
       if place + 3 > #pattern then
@@ -225,7 +225,7 @@ local function matcher(text, pattern) -- what matches at a place: from which pat
       or sub(text, starts[number], starts[number] + lengths[number] - 1)
   end
 
-  local function captures(first, last, is_whole) -- all of them; all that matched, if there are none and it `is_whole`
+  local function captures(first, last, is_whole) -- all captures; if none and `is_whole`, the whole match
     local found = {}
     for number = 1, level == 0 and is_whole and 1 or level do
       found[number] = capture(number, first, last)
@@ -239,7 +239,7 @@ local function matcher(text, pattern) -- what matches at a place: from which pat
   end, captures, capture
 end
 
--- The functions of scripts --------------------------------------------------------------------------------------------
+-- The string functions that scripts see -------------------------------------------------------------------------------
 
 local function beginning(text, init)
   init = tonumber(init) or 1
@@ -266,7 +266,7 @@ end
 
 local function find_plain(text, wanted, init)
   for at = beginning(text, init), #text - #wanted + 1 do
-    house.spend(#wanted / 100)
+    internal.spend(#wanted / 100)
     if sub(text, at, at + #wanted - 1) == wanted then
       return at, at + #wanted - 1
     end
@@ -341,7 +341,7 @@ local function text_of(given)
   return type(given) == "number" and tostring(given) or given
 end
 
-local function guarded(name, of_c, of_ours) -- C refuses what is no text, in its own words
+local function guarded(name, of_c, of_ours) -- non-string arguments go to C, for its error messages
   return function(...)
     local text, pattern = text_of((...)), text_of((select(2, ...)))
     if type(text) ~= "string" or type(pattern) ~= "string" or is_short(text, pattern) then
@@ -365,13 +365,13 @@ local slow = {
   gsub = function(text, pattern, by, most)
     local kind = type(by)
     if kind ~= "string" and kind ~= "number" and kind ~= "table" and kind ~= "function" then
-      return gsub("", "", by) -- which says what is wrong
+      return gsub("", "", by) -- raises the C function's error message
     end
     return replace(text, pattern, text_of(by), most)
   end,
 }
-house.slow_patterns = slow
-house.patterns = {
+internal.slow_patterns = slow
+internal.patterns = {
   find = guarded("find", find, slow.find),
   match = guarded("match", match, slow.match),
   gmatch = guarded("gmatch", gmatch, slow.gmatch),

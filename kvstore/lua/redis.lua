@@ -1,11 +1,11 @@
--- The table `redis`: the way to the commands, and what belongs to it.
-local house = ...
+-- The `redis` table: `redis.call`, `redis.pcall` and the helper functions of Redis' scripting API.
+local internal = ...
 
 local error, select, tonumber, tostring, type, unpack = error, select, tonumber, tostring, type, unpack
 local floor, format, sub = math.floor, string.format, string.sub
-local failure, value = house.failure, house.value
+local failure, value = internal.failure, internal.value
 
-local CALL_STEPS = 1000 -- about as long as a command takes, in instructions
+local CALL_STEPS = 1000 -- approximate cost of a command, in instructions
 local WORDS_MAX = 4000 -- arguments passed to Python at a time: `unpack` returns fewer than 8,000 values
 
 local redis = {
@@ -18,15 +18,15 @@ local redis = {
   REPL_SLAVE = 2,
   REPL_REPLICA = 2,
   REPL_ALL = 3,
-  REDIS_VERSION = house.version,
+  REDIS_VERSION = internal.version,
   REDIS_VERSION_NUM = 0,
 }
-for part in string.gmatch(house.version, "%d+") do
+for part in string.gmatch(internal.version, "%d+") do
   redis.REDIS_VERSION_NUM = redis.REDIS_VERSION_NUM * 256 + tonumber(part)
 end
-house.redis = redis
+internal.redis = redis
 
-local function wanted(...) -- the words of a command, and how many; or nothing, and what is wrong
+local function wanted(...) -- returns a command's arguments and their count, or nil and an error message
   local number = select("#", ...)
   if number == 0 then
     return nil, "Please specify at least one argument for this redis lib call"
@@ -43,28 +43,28 @@ local function wanted(...) -- the words of a command, and how many; or nothing, 
   return words, number
 end
 
-local function call(...) -- what a command answers, and whether that is an error
+local function call(...) -- returns a command's reply, and true if it is an error
   local words, number = wanted(...)
   if not words then
     return failure(number), true
   end
   local first = 1
   while number - first >= WORDS_MAX do
-    house.go_on(house.add_arguments(unpack(words, first, first + WORDS_MAX - 1)))
+    internal.after_callback(internal.add_arguments(unpack(words, first, first + WORDS_MAX - 1)))
     first = first + WORDS_MAX
   end
-  local answer = house.work_out(house.resp, unpack(words, first, number))
-  house.go_on(answer)
-  house.spend(CALL_STEPS + #answer / 4)
-  return (value(answer, 1)), sub(answer, 1, 1) == "-"
+  local reply = internal.execute_command(internal.resp, unpack(words, first, number))
+  internal.after_callback(reply)
+  internal.spend(CALL_STEPS + #reply / 4)
+  return (value(reply, 1)), sub(reply, 1, 1) == "-"
 end
 
 function redis.call(...)
-  local answer, has_failed = call(...)
+  local reply, has_failed = call(...)
   if has_failed then
-    error(answer)
+    error(reply)
   end
-  return answer
+  return reply
 end
 
 function redis.pcall(...)
@@ -76,8 +76,8 @@ function redis.sha1hex(...)
   if select("#", ...) ~= 1 then
     error(failure("wrong number of arguments"))
   end
-  local digest = house.sha1hex((type(text) == "string" or type(text) == "number") and tostring(text) or "")
-  house.go_on(digest)
+  local digest = internal.sha1hex((type(text) == "string" or type(text) == "number") and tostring(text) or "")
+  internal.after_callback(digest)
   return digest
 end
 
@@ -86,7 +86,7 @@ function redis.error_reply(...)
   if select("#", ...) ~= 1 or type(text) ~= "string" then
     return failure("wrong number or type of arguments")
   end
-  return {err = house.line(failure(sub(text, 1, 1) == "-" and text or "-" .. text).err)}
+  return {err = internal.line(failure(sub(text, 1, 1) == "-" and text or "-" .. text).err)}
 end
 
 function redis.status_reply(...)
@@ -104,10 +104,10 @@ function redis.setresp(...)
   elseif protocol ~= 2 and protocol ~= 3 then
     error(failure("RESP version must be 2 or 3."))
   end
-  house.resp = protocol
+  internal.resp = protocol
 end
 
--- A node has no log for clients, and nothing is replicated but what has changed: these only look at their arguments.
+-- These only validate their arguments: scripts cannot write to the log, and only their effects are replicated.
 
 function redis.log(...)
   local level = tonumber((...))

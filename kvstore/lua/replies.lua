@@ -1,5 +1,5 @@
--- Answers in RESP to values of Lua, and what a script returns to an answer (as Redis' manual has it).
-local house = ...
+-- Conversion of RESP replies to Lua values, and of a script's return value to a reply, by Redis' rules.
+local internal = ...
 
 local next, rawget, tonumber, type = next, rawget, tonumber, type
 local ceil, concat, find, floor, format, gsub, match, sub =
@@ -7,22 +7,22 @@ local ceil, concat, find, floor, format, gsub, match, sub =
 
 local DEPTH_MAX = 1000
 
-local behind = {} -- the contents of each read-only table, by the empty proxy that scripts see
-house.behind = behind
+local contents_of = {} -- the contents of each read-only table, by the empty proxy that scripts see
+internal.contents_of = contents_of
 
 -- Errors --------------------------------------------------------------------------------------------------------------
 
-local function line(text) -- up to a zero, without line ends around it, and in one line
+local function line(text) -- truncates at the first NUL, trims line breaks, and replaces inner ones by spaces
   return (gsub(gsub(gsub(gsub(text, "%z.*", ""), "^[\r\n]+", ""), "[\r\n]+$", ""), "[\r\n]", " "))
 end
-house.line = line
+internal.line = line
 
-function house.failure(text) -- "-CODE what" with its own code, all else with the common one
+function internal.failure(text) -- makes an error table: "-CODE message" keeps its code, other text gets ERR
   local code, what = match(text, "^%-([^ ]*) (.*)$")
   return {err = code and code .. " " .. what or "ERR " .. gsub(text, "^%-", "")}
 end
 
--- To values -----------------------------------------------------------------------------------------------------------
+-- RESP to Lua ---------------------------------------------------------------------------------------------------------
 
 local value
 
@@ -54,7 +54,7 @@ local function set(text, at, length)
   return {set = made}, at
 end
 
-function value(text, at) -- what stands at some place, and where the next one begins
+function value(text, at) -- decodes the reply at offset `at`; returns its value and the next offset
   local kind, last = sub(text, at, at), find(text, "\r\n", at, true)
   local head, after = sub(text, at + 1, last - 1), last + 2
   if head == "-1" and (kind == "$" or kind == "*") then
@@ -67,7 +67,7 @@ function value(text, at) -- what stands at some place, and where the next one be
   elseif kind == "+" then
     return {ok = head}, after
   elseif kind == "-" then
-    local failure = house.failure("-" .. head)
+    local failure = internal.failure("-" .. head)
     failure.ignore_error_stats_update = true
     return failure, after
   elseif kind == "*" then
@@ -86,14 +86,14 @@ function value(text, at) -- what stands at some place, and where the next one be
     return {big_number = head}, after
   end
   local length = tonumber(head)
-  local told = {format = sub(text, after, after + 2), string = sub(text, after + 4, after + length - 1)}
-  return {verbatim_string = told}, after + length + 2
+  local payload = {format = sub(text, after, after + 2), string = sub(text, after + 4, after + length - 1)}
+  return {verbatim_string = payload}, after + length + 2
 end
-house.value = value
+internal.value = value
 
--- From values ---------------------------------------------------------------------------------------------------------
+-- Lua to RESP ---------------------------------------------------------------------------------------------------------
 
-local function integer(number) -- as C makes one of 64 bits
+local function integer(number) -- converts as a C cast to a 64-bit integer does
   if not (number >= -2 ^ 63 and number < 2 ^ 63) then
     return "-9223372036854775808"
   end
@@ -104,14 +104,14 @@ local function bulk(text)
   return "$" .. #text .. "\r\n" .. text .. "\r\n"
 end
 
--- Pieces of an answer are added to a list: `protocol` is the client's, `resp` what the script has chosen.
+-- Appends the parts of a reply to a list. `protocol` is the client's RESP version, `resp` the script's.
 -- Tables are read raw, as in Redis: the script has ended, so none of its metamethods may run.
 local add
 
 local function add_all(pieces, entries, head, with_values, protocol, resp, depth)
   local at, length = #pieces + 1, 0
   pieces[at] = ""
-  for key, each in next, behind[entries] or entries do
+  for key, each in next, contents_of[entries] or entries do
     length = length + 1
     add(pieces, key, protocol, resp, depth)
     if with_values then
@@ -153,8 +153,8 @@ local function add_table(pieces, given, protocol, resp, depth)
   elseif type(verbatim) == "table" and type(rawget(verbatim, "format")) == "string"
     and type(rawget(verbatim, "string")) == "string" then
     local text = verbatim.string
-    local told = sub(verbatim.format .. "   ", 1, 3) .. ":" .. text
-    pieces[#pieces + 1] = protocol == 2 and bulk(text) or "=" .. #told .. "\r\n" .. told .. "\r\n"
+    local payload = sub(verbatim.format .. "   ", 1, 3) .. ":" .. text
+    pieces[#pieces + 1] = protocol == 2 and bulk(text) or "=" .. #payload .. "\r\n" .. payload .. "\r\n"
   elseif type(rawget(given, "map")) == "table" then
     add_all(pieces, given.map, "%", true, protocol, resp, depth)
   elseif type(rawget(given, "set")) == "table" then
@@ -181,7 +181,7 @@ function add(pieces, given, protocol, resp, depth)
   end
 end
 
-function house.answer(given, protocol, resp)
+function internal.reply(given, protocol, resp)
   local pieces = {}
   add(pieces, given, protocol, resp, 0)
   return concat(pieces)

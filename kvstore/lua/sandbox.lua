@@ -1,19 +1,19 @@
--- What scripts see, and how one is run: an environment that they cannot change, so none leaves anything behind.
-local house = ...
+-- The script environment and runner. The environment is read-only, so no script can leave state behind.
+local internal = ...
 
 local error, next, pairs, pcall, rawget, rawset, select, type, xpcall =
   error, next, pairs, pcall, rawget, rawset, select, type, xpcall
 local getmetatable, setfenv, setmetatable, tonumber, tostring = getmetatable, setfenv, setmetatable, tonumber, tostring
-local loadstring, unpack = house.loadstring, house.unpack
-local floor, getinfo, named = math.floor, debug.getinfo, house.named
+local loadstring, unpack = internal.loadstring, internal.unpack
+local floor, getinfo, named = math.floor, debug.getinfo, internal.named
 
 local READ_ONLY = "Attempt to modify a readonly table"
 local NAME = "@user_script"
-local KNOWN_MAX, KNOWN_BYTES_MAX = 1000, 4e6 -- scripts that are kept compiled, and their texts
+local KNOWN_MAX, KNOWN_BYTES_MAX = 1000, 4e6 -- maximum count and source bytes of cached compiled scripts
 
--- Tables that are only read -------------------------------------------------------------------------------------------
+-- Read-only tables ----------------------------------------------------------------------------------------------------
 
-local behind = house.behind
+local contents_of = internal.contents_of
 
 local function refuse()
   error(READ_ONLY, 2)
@@ -21,12 +21,12 @@ end
 
 local function protected(table)
   local shown = setmetatable({}, {__index = table, __newindex = refuse, __metatable = false})
-  behind[shown] = table
+  contents_of[shown] = table
   return shown
 end
 
-local function clean() -- functions of C write past a metatable
-  for shown in next, behind do
+local function clean() -- C functions bypass `__newindex`, so remove what they wrote into the proxies
+  for shown in next, contents_of do
     for key in next, shown do
       rawset(shown, key, nil)
     end
@@ -40,10 +40,10 @@ end
 local globals = setmetatable({}, {__index = missing})
 local environment = protected(globals)
 
--- Functions that differ from those of Lua -----------------------------------------------------------------------------
+-- Replacements for standard Lua functions -----------------------------------------------------------------------------
 
 local function next_(...)
-  local table = behind[(...)]
+  local table = contents_of[(...)]
   if table then
     return next(table, (select(2, ...)))
   end
@@ -52,13 +52,13 @@ end
 
 local function pairs_(...)
   local table = ...
-  if behind[table] then
+  if contents_of[table] then
     return next_, table, nil
   end
   return named("pairs", pcall(pairs, ...))
 end
 
-local function message(fine, problem, ...) -- errors of commands are tables, which scripts expect as text
+local function message(fine, problem, ...) -- command errors are tables, but scripts expect strings
   if not fine and type(problem) == "table" then
     local text = problem.err
     if type(text) == "string" or type(text) == "number" then
@@ -70,11 +70,11 @@ end
 
 local function load_text(text, name)
   local chunk, problem = loadstring(text, name)
-  house.spend(#tostring(text))
+  internal.spend(#tostring(text))
   if chunk then
     return setfenv(chunk, environment)
   elseif problem == "not enough memory" then
-    house.stop("memory")
+    internal.stop("memory")
   end
   return nil, problem
 end
@@ -84,30 +84,30 @@ local functions = {
   pairs = pairs_,
   unpack = unpack,
   pcall = function(...)
-    return message(house.caught(pcall(...)))
+    return message(internal.caught(pcall(...)))
   end,
   xpcall = function(...)
     local run, handle = ...
     if type(handle) ~= "function" then
-      return house.caught(named("xpcall", pcall(xpcall, ...)))
+      return internal.caught(named("xpcall", pcall(xpcall, ...)))
     end
-    return house.caught(xpcall(run, house.handling(handle)))
+    return internal.caught(xpcall(run, internal.handling(handle)))
   end,
   rawget = function(...)
-    local table = behind[(...)]
+    local table = contents_of[(...)]
     if table then
       return rawget(table, (select(2, ...)))
     end
     return named("rawget", pcall(rawget, ...))
   end,
   rawset = function(...)
-    if behind[(...)] then
+    if contents_of[(...)] then
       error({err = "ERR " .. READ_ONLY})
     end
     return named("rawset", pcall(rawset, ...))
   end,
   setmetatable = function(...)
-    if behind[(...)] then
+    if contents_of[(...)] then
       error({err = "ERR " .. READ_ONLY})
     end
     return named("setmetatable", pcall(setmetatable, ...))
@@ -130,12 +130,12 @@ local functions = {
   end,
 }
 
--- Random numbers that depend on the script's entry alone (Park and Miller's generator).
-local drawn = 1
+-- Deterministic random numbers (Park-Miller generator), seeded from the script's log entry alone.
+local random_state = 1
 
 local function random(low, high, ...)
-  drawn = drawn * 16807 % 2147483647
-  local share = (drawn - 1) / 2147483646
+  random_state = random_state * 16807 % 2147483647
+  local share = (random_state - 1) / 2147483646
   if low == nil then
     return share
   elseif high == nil then
@@ -153,8 +153,8 @@ local function random(low, high, ...)
 end
 
 local function seed(number)
-  drawn = floor(number) % 2147483646 + 1
-  for _ = 1, 3 do -- seeds that are close to one another begin alike
+  random_state = floor(number) % 2147483646 + 1
+  for _ = 1, 3 do -- similar seeds give similar first values, so discard those
     random()
   end
 end
@@ -180,15 +180,15 @@ for name, each in next, functions do
   globals[name] = each
 end
 globals._G = environment
-globals.coroutine = protected(house.coroutine)
-globals.redis = protected(house.redis)
-globals.cjson = protected(house.json)
+globals.coroutine = protected(internal.coroutine)
+globals.redis = protected(internal.redis)
+globals.cjson = protected(internal.json)
 
 local bits = {}
-local one, two, any = {1, 1}, {2, 2}, {1, math.huge}  -- so many numbers at least, and at most: what follows is ignored
+local one, two, any = {1, 1}, {2, 2}, {1, math.huge}  -- minimum and maximum argument counts; extra ones are ignored
 for name, taken in next, {tobit = one, bnot = one, bswap = one, band = any, bor = any, bxor = any, tohex = {1, 2},
                           lshift = two, rshift = two, arshift = two, rol = two, ror = two} do
-  local function work_out(...)
+  local function call_bit(...)
     local numbers, given = {}, select("#", ...)
     for at = 1, math.max(taken[1], math.min(taken[2], given)) do
       local each = select(at, ...)
@@ -198,11 +198,11 @@ for name, taken in next, {tobit = one, bnot = one, bswap = one, band = any, bor 
         error("bad argument #" .. at .. " to '?' (number expected, got " .. got .. ")", 0)
       end
     end
-    local found = house.bits(name, unpack(numbers))
-    house.go_on(found)
+    local found = internal.bits(name, unpack(numbers))
+    internal.after_callback(found)
     return found
   end
-  bits[name] = function(...) return named(name, pcall(work_out, ...)) end
+  bits[name] = function(...) return named(name, pcall(call_bit, ...)) end
 end
 globals.bit = protected(bits)
 globals.table = protected(copy(table))
@@ -210,16 +210,16 @@ globals.math = protected(copy(math, {
   random = function(...) return named("random", pcall(random, ...)) end,
   randomseed = function(...) return named("randomseed", pcall(seed, ...)) end,
 }))
-local strings = copy(string, house.patterns)
+local strings = copy(string, internal.patterns)
 globals.string = protected(strings)
 local texts = getmetatable("")
 texts.__index = strings
 texts.__metatable = protected({__index = globals.string})
 
--- What is not there is refused by its name.
+-- Unsupported libraries raise an error that names them.
 for _, name in next, {"cmsgpack", "struct"} do
   globals[name] = protected(setmetatable({}, {__index = function()
-    error("'" .. name .. "' is not there", 2)
+    error("'" .. name .. "' is not supported", 2)
   end}))
 end
 
@@ -232,7 +232,7 @@ end
 
 local known, number_known, bytes_known = {}, 0, 0
 
-function house.compile(digest, text) -- what is wrong with a script, if anything is
+function internal.compile(digest, text) -- returns the compiler's error message, or nil on success
   if known[digest] then
     return nil
   end
@@ -247,55 +247,55 @@ function house.compile(digest, text) -- what is wrong with a script, if anything
   return nil
 end
 
-local running -- the digest of the script that is run
+local running -- the digest of the running script
 
-local function explained(problem) -- an error as text, with the place where the script has caused it
+local function explained(problem) -- the error handler: adds the position in the script to the message
   local text = type(problem) == "table" and rawget(problem, "err") or problem
   if type(problem) ~= "table" then
     text = "ERR " .. tostring(problem)
   end
   local level = 2
   local place = getinfo(level, "Sl")
-  while place and (place.what == "C" or place.source == house.source or place.source == "=(tail call)") do
+  while place and (place.what == "C" or place.source == internal.source or place.source == "=(tail call)") do
     level = level + 1
     place = getinfo(level, "Sl")
   end
   local where = place and " script: " .. running .. ", on " .. place.source .. ":" .. place.currentline .. "." or ""
-  return {err = (type(text) == "table" and "ERR an error without a text" or text) .. where}
+  return {err = (type(text) == "table" and "ERR error object without a message" or text) .. where}
 end
 
-local function refusal(problem) -- an answer, where something is wrong with what a script returns
-  return "-" .. house.line(type(problem) == "table" and problem.err or "ERR " .. problem) .. "\r\n"
+local function encoding_error(problem) -- the error reply for a return value that cannot be encoded
+  return "-" .. internal.line(type(problem) == "table" and problem.err or "ERR " .. problem) .. "\r\n"
 end
 
-function house.reset() -- removes all that a script has left in the shared environment
+function internal.reset() -- removes all that a script has left in the shared environment
   globals.KEYS, globals.ARGV = nil, nil
   clean()
 end
 
--- What a script answers, if it was not ended; why it was; and how many steps it took. Nothing of the script's own is
--- called here but within `xpcall` and `pcall`.
-function house.run(digest, keys, arguments, protocol, chance, is_roomy, seconds_max)
+-- Returns the script's reply (unless aborted), the reason for an abort, and the steps used. Script code is
+-- called only inside `xpcall` and `pcall`.
+function internal.run(digest, keys, arguments, protocol, random_seed, full_memory, seconds_max)
   globals.KEYS, globals.ARGV = keys, arguments
-  house.resp, running = 2, digest
-  seed(chance)
-  house.bound()
-  house.begin(is_roomy, seconds_max)
+  internal.resp, running = 2, digest
+  seed(random_seed)
+  internal.bound()
+  internal.begin(full_memory, seconds_max)
   local fine, given = xpcall(known[digest], explained)
   if not fine then
-    house.unbound()
-    pcall(house.caught, fine, given)
+    internal.unbound()
+    pcall(internal.caught, fine, given)
     given = type(given) == "table" and given or {err = "ERR " .. tostring(given)}
   end
-  local whole, answer = pcall(house.answer, given, protocol, house.resp)
+  local whole, reply = pcall(internal.reply, given, protocol, internal.resp)
   if not whole then
-    pcall(house.caught, whole, answer)
+    pcall(internal.caught, whole, reply)
   end
-  local stopped, steps = house.finish()
-  house.unbound()
+  local stopped, steps = internal.finish()
+  internal.unbound()
   if not whole then
-    answer = refusal(answer)
+    reply = encoding_error(reply)
   end
-  house.reset()
-  return answer, stopped, steps
+  internal.reset()
+  return reply, stopped, steps
 end

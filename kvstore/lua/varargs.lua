@@ -4,7 +4,7 @@
 --     function(...) local a, b, c, d = ...; return a, select(5, ...) end
 --
 -- Tokens are replaced in place, so error messages keep their line numbers.
-local house = ...
+local internal = ...
 
 local concat, find, match, sub = table.concat, string.find, string.match, string.sub
 
@@ -100,7 +100,7 @@ local function replacement(edit, select_name) -- the new text of a token, or nil
 end
 
 -- Rewrites each function that uses `...` and has more than `parameters_max` parameters. The text must be valid Lua.
-function house.rewrite_varargs(text, parameters_max)
+function internal.rewrite_varargs(text, parameters_max)
   local edits, seen = parse(text)
   local suffix = 1
   while seen["select_" .. suffix] do -- a name that the script does not use, and so cannot shadow

@@ -10,7 +10,7 @@ from kvstore.resp.text import integer
 
 _SPACE: Final = " \t\n\r\v\f"
 _ESCAPES: Final = {"n": "\n", "r": "\r", "t": "\t", "b": "\b", "a": "\a"}
-_PART: Final = re.compile(
+_INLINE_PART: Final = re.compile(
     r"""(?P<plain>[^\s"']+)"""
     r"""|"(?P<double>(?:[^"\\]|\\.)*)"(?=\s|\Z)"""
     r"""|'(?P<single>(?:[^'\\]|\\'|\\(?!'))*)'(?=\s|\Z)""",
@@ -18,41 +18,8 @@ _PART: Final = re.compile(
 )
 """One part of an inline argument: unquoted characters, or a quoted string, which must end the argument."""
 _ESCAPE: Final = re.compile(r"\\(?:x(?P<code>[0-9a-fA-F]{2})|(?P<character>.))", re.DOTALL)
-
-
-def split_inline(line: str) -> list[str] | None:
-    """Split an inline command into arguments. Return None if a quote is unclosed, or is followed by a non-space."""
-    found: list[str] = []
-    rest = line.strip(_SPACE)
-    while rest:
-        word = ""
-        while rest and rest[0] not in _SPACE:
-            part = _PART.match(rest)
-            if part is None:
-                return None
-            word += _meant(part)
-            rest = rest[part.end() :]
-        found.append(word)
-        rest = rest.lstrip(_SPACE)
-    return found
-
-
-def _meant(part: re.Match[str]) -> str:
-    """Return the text of one part of an inline argument, without its quotes and with escapes resolved."""
-    plain, double, single = part.group("plain", "double", "single")
-    if double is not None:
-        return _ESCAPE.sub(_unescaped, double)
-    return str(plain) if single is None else str(single).replace("\\'", "'")
-
-
-def _unescaped(escape: re.Match[str]) -> str:
-    code, character = escape.group("code", "character")
-    return chr(int(code, 16)) if code else _ESCAPES.get(character, str(character))
-
-
 Request: TypeAlias = list[str]
 """A command name followed by its arguments; never empty."""
-
 _LINE_MAX: Final = 64 * 1024
 """Maximum length in bytes of an inline command or a length header."""
 _SHORT_MAX: Final = 512
@@ -87,30 +54,6 @@ UNAUTHENTICATED_LIMITS: Final = Limits(arguments_max=10, argument_bytes_max=16 *
 """The request limits before a client has authenticated, as in Redis."""
 
 
-def _single(data: bytes) -> Request:
-    """Parse `data` as exactly one request with ASCII arguments and no CRLF in them; otherwise return an empty list.
-
-    This is the most common input. Splitting at CRLF and checking that re-encoding gives the same bytes takes less than
-    half the time of parsing.
-    """
-    guess = data.decode("latin-1").split("\r\n")[2::2]
-    is_right = guess and hiredis.pack_command(tuple(guess)) == data  # type: ignore[arg-type]  # its stub allows one item
-    return guess if is_right else []
-
-
-def _is_suspicious(data: bytes) -> bool:
-    """Return True if `data` is unsafe to pass to `hiredis`.
-
-    It allocates a slot for every announced item, in each of any number of nested arrays, so the total is bounded here
-    by the size of the input. It would accept a push, set or attribute as a request, and 3.0.0 fails on nested maps.
-    """
-    has_marker = 0x3E in data or 0x7E in data or 0x7C in data or 0x25 in data  # > ~ | %; faster than the search
-    if has_marker and _OTHER_AGGREGATE.search(data):
-        return True
-    counts: list[bytes] = _LARGE_ARRAY.findall(data)
-    return bool(counts) and sum(map(int, counts)) > len(data)
-
-
 class RequestParser:
     """The request parser of one connection: it buffers received bytes and returns the complete requests.
 
@@ -133,7 +76,7 @@ class RequestParser:
         `found`.
         """
         if len(data) <= _SHORT_MAX and not self._missing and not self._buffer:
-            request = _single(data)
+            request = _parse_single(data)
             if 0 < len(request) <= limits.arguments_max and len(data) <= limits.argument_bytes_max:
                 return [request]
         found: list[Request] = []
@@ -144,7 +87,7 @@ class RequestParser:
                 data = b""
             if not self._missing:
                 data = bytes(self._buffer) + data if self._buffer else data
-                end = self._take_whole(data, found, limits)
+                end = self._take_complete(data, found, limits)
                 if end < len(data) or self._buffer:
                     self._buffer = bytearray(data[end:])
             while self._buffer and self._take_one(found, limits):
@@ -156,7 +99,7 @@ class RequestParser:
 
     # --- fast path: many complete requests at once -------------------------------------------------------------
 
-    def _take_whole(self, data: bytes, found: list[Request], limits: Limits) -> int:
+    def _take_complete(self, data: bytes, found: list[Request], limits: Limits) -> int:
         """Parse the complete requests at the start of `data`; return the bytes consumed, or 0 if the slow path is
         needed.
         """
@@ -217,8 +160,8 @@ class RequestParser:
             return False
         count = integer(line[1:])
         if count is None or count > limits.arguments_max:
-            strange = limits is UNAUTHENTICATED_LIMITS and count is not None
-            raise ProtocolError(f"{'unauthenticated' if strange else 'invalid'} multibulk length")
+            is_unauthenticated = limits is UNAUTHENTICATED_LIMITS and count is not None
+            raise ProtocolError(f"{'unauthenticated' if is_unauthenticated else 'invalid'} multibulk length")
         self._missing = max(count, 0)
         return True
 
@@ -237,7 +180,7 @@ class RequestParser:
     def _take_argument(self, limits: Limits) -> bool:
         """Parse the next argument; return False if it has not fully arrived."""
         if self._size is None:
-            self._size = self._announced(limits)
+            self._size = self._argument_length(limits)
         if self._size is None or len(self._buffer) < self._size + 2:
             return False
         self._arguments.append(self._cut(self._size, self._size + 2))
@@ -245,7 +188,7 @@ class RequestParser:
         self._missing -= 1
         return True
 
-    def _announced(self, limits: Limits) -> int | None:
+    def _argument_length(self, limits: Limits) -> int | None:
         """Parse and check the length header of the next argument; return None if it is incomplete."""
         line = self._line("too big bulk count string")
         if line is None:
@@ -257,11 +200,11 @@ class RequestParser:
             if limits is UNAUTHENTICATED_LIMITS and size is not None and size > 0:
                 raise ProtocolError("unauthenticated bulk length")
             is_long = size is not None and size > 0
-            most = f" (an argument has at most {limits.argument_bytes_max} bytes)" if is_long else ""
+            most = f" (maximum {limits.argument_bytes_max} bytes)" if is_long else ""
             raise ProtocolError(f"invalid bulk length{most}")
         self._bytes += size
         if self._bytes > limits.request_bytes_max:
-            raise ProtocolError(f"a request of more than {limits.request_bytes_max} bytes")
+            raise ProtocolError(f"request is too large (maximum {limits.request_bytes_max} bytes)")
         return size
 
     def _line(self, too_long: str) -> str | None:
@@ -278,3 +221,57 @@ class RequestParser:
             text = str(found, "latin-1")
         del self._buffer[:next_one]
         return text
+
+
+def split_inline(line: str) -> list[str] | None:
+    """Split an inline command into arguments. Return None if a quote is unclosed, or is followed by a non-space."""
+    found: list[str] = []
+    rest = line.strip(_SPACE)
+    while rest:
+        word = ""
+        while rest and rest[0] not in _SPACE:
+            part = _INLINE_PART.match(rest)
+            if part is None:
+                return None
+            word += _unquoted(part)
+            rest = rest[part.end() :]
+        found.append(word)
+        rest = rest.lstrip(_SPACE)
+    return found
+
+
+def _unquoted(part: re.Match[str]) -> str:
+    """Return the text of one part of an inline argument, without its quotes and with escapes resolved."""
+    plain, double, single = part.group("plain", "double", "single")
+    if double is not None:
+        return _ESCAPE.sub(_unescaped, double)
+    return str(plain) if single is None else str(single).replace("\\'", "'")
+
+
+def _unescaped(escape: re.Match[str]) -> str:
+    code, character = escape.group("code", "character")
+    return chr(int(code, 16)) if code else _ESCAPES.get(character, str(character))
+
+
+def _parse_single(data: bytes) -> Request:
+    """Parse `data` as exactly one request with ASCII arguments and no CRLF in them; otherwise return an empty list.
+
+    This is the most common input. Splitting at CRLF and checking that re-encoding gives the same bytes takes less than
+    half the time of parsing.
+    """
+    guess = data.decode("latin-1").split("\r\n")[2::2]
+    is_right = guess and hiredis.pack_command(tuple(guess)) == data  # type: ignore[arg-type]  # its stub allows one item
+    return guess if is_right else []
+
+
+def _is_suspicious(data: bytes) -> bool:
+    """Return True if `data` is unsafe to pass to `hiredis`.
+
+    It allocates a slot for every announced item, in each of any number of nested arrays, so the total is bounded here
+    by the size of the input. It would accept a push, set or attribute as a request, and 3.0.0 fails on nested maps.
+    """
+    has_marker = 0x3E in data or 0x7E in data or 0x7C in data or 0x25 in data  # > ~ | %; faster than the search
+    if has_marker and _OTHER_AGGREGATE.search(data):
+        return True
+    counts: list[bytes] = _LARGE_ARRAY.findall(data)
+    return bool(counts) and sum(map(int, counts)) > len(data)

@@ -26,10 +26,10 @@ LIFETIMES: Final = (
     Mutant(
         name="deadline-survives-set",
         file=_SETTING,
-        right="        return OK, (state.put(arguments[1], arguments[2]),)\n",
+        right="        return OK, (context.put(arguments[1], arguments[2]),)\n",
         wrong="""\
-        before = state.value(arguments[1])
-        return OK, (state.put(arguments[1], arguments[2], expires_at_ms=before and before.expires_at_ms),)
+        before = context.value(arguments[1])
+        return OK, (context.put(arguments[1], arguments[2], expires_at_ms=before and before.expires_at_ms),)
 """,
         bug="A text that is written anew ends when the old one would have.",
         shows="A key is set for good, and is gone a little later.",
@@ -45,15 +45,15 @@ LIFETIMES: Final = (
     Mutant(
         name="append-forgets-the-deadline",
         file="kvstore/commands/strings.py",
-        right="(state.put(key, whole_text, expires_at_ms=value and value.expires_at_ms),)",
-        wrong="(state.put(key, whole_text),)",
+        right="(context.put(key, whole_text, expires_at_ms=value and value.expires_at_ms),)",
+        wrong="(context.put(key, whole_text),)",
         bug="Whoever adds to a text takes away its deadline.",
         shows="A key stays for good that was to end.",
     ),
     Mutant(
         name="persist-says-so-only",
         file=_LIFETIMES,
-        right='    return ":1\\r\\n", (state.keep(arguments[1], value, expires_at_ms=None),)\n',
+        right='    return ":1\\r\\n", (context.put_value(arguments[1], value, expires_at_ms=None),)\n',
         wrong='    return ":1\\r\\n", UNCHANGED\n',
         bug="PERSIST answers that a key stays, and changes nothing.",
         shows="The key is gone when its time is over.",
@@ -61,7 +61,7 @@ LIFETIMES: Final = (
     Mutant(
         name="expire-says-so-only",
         file=_LIFETIMES,
-        right='    return ":1\\r\\n", (state.keep(key, value, expires_at_ms=end),)\n',
+        right='    return ":1\\r\\n", (context.put_value(key, value, expires_at_ms=end),)\n',
         wrong='    return ":1\\r\\n", UNCHANGED\n',
         bug="PEXPIRE answers that a key will end, and changes nothing.",
         shows="The key is still there when its time is over.",

@@ -17,7 +17,7 @@ MEMBERS: Final = (
     Mutant(
         name="owner-is-named-after-its-key",
         file=_FILLING,
-        right="        collection_id = state.new_collection_id(self.type) if value is None else value.data\n",
+        right="        collection_id = context.new_collection_id(self.type) if value is None else value.data\n",
         wrong='        collection_id = key.encode("latin-1").hex() if value is None else value.data\n',
         bug="Fields are recorded under the name of their key, which another key may have later.",
         shows="A key is renamed, there is a new one of its old name, and each has what the other is given.",
@@ -25,7 +25,7 @@ MEMBERS: Final = (
     Mutant(
         name="copy-shares-what-it-has",
         file=_NAMES,
-        right="    if there is None:\n",
+        right="    if collection is None:\n",
         wrong="    if value is not None:\n",
         bug="The copy of a hash refers to the fields of the first one.",
         shows="Whoever changes one of the two changes the other.",
@@ -33,15 +33,16 @@ MEMBERS: Final = (
     Mutant(
         name="renamed-key-loses-what-it-has",
         file=_OWNERS,
-        right="        self._doubtful[collection_id] = None\n\n    def collect_garbage",
-        wrong="        self._doubtful[collection_id] = None\n        self._members[collection_id] = CommittedCollection()\n\n    def collect_garbage",
+        right="        self._maybe_unreferenced[collection_id] = None\n\n    def collect_garbage",
+        wrong="        self._maybe_unreferenced[collection_id] = None\n"
+        "        self._members[collection_id] = CommittedCollection()\n\n    def collect_garbage",
         bug="Fields are given up as soon as no key refers to them, in the middle of an entry.",
         shows="A key is renamed, and is empty under its new name.",
     ),
     Mutant(
         name="empty-key-stays",
         file=_FILLING,
-        right="        if members.count <= len(changes) and _are_all(members, changes):\n",
+        right="        if members.count <= len(changes) and _removes_all(members, changes):\n",
         wrong="        if False:\n",
         bug="A key is still there when its last field has gone.",
         shows="EXISTS counts a set that has no members.",
@@ -57,7 +58,7 @@ MEMBERS: Final = (
     Mutant(
         name="count-of-the-committed",
         file=_COLLECTION,
-        right="return self._committed.count - self._gone + len(self._new)",
+        right="return self._committed.count - self._removed_count + len(self._new)",
         wrong="return self._committed.count + len(self._new)",
         bug="Members that were removed in the same batch still count.",
         shows="The last two members are removed one after the other, and their key stays.",
@@ -65,16 +66,18 @@ MEMBERS: Final = (
     Mutant(
         name="watched-key-changes-unnoticed",
         file=_FILLING,
-        right="            state.put(key, collection_id, expires_at_ms=value and value.expires_at_ms, type_=self.type),\n",
-        wrong="            *([state.put(key, collection_id, type_=self.type)] if value is None else []),\n",
+        right="            context.put(key, collection_id, expires_at_ms=value and value.expires_at_ms, "
+        "type_=self.type),\n",
+        wrong="            *([context.put(key, collection_id, type_=self.type)] if value is None else []),\n",
         bug="Only the field's record changes with a field, and not that of its key.",
         shows="A client watches a set, another one changes it, and the transaction is done all the same.",
     ),
     Mutant(
         name="new-member-ends-the-deadline",
         file=_FILLING,
-        right="            state.put(key, collection_id, expires_at_ms=value and value.expires_at_ms, type_=self.type),\n",
-        wrong="            state.put(key, collection_id, type_=self.type),\n",
+        right="            context.put(key, collection_id, expires_at_ms=value and value.expires_at_ms, "
+        "type_=self.type),\n",
+        wrong="            context.put(key, collection_id, type_=self.type),\n",
         bug="Whoever changes a part of what a key has takes away its deadline.",
         shows="A set stays for good that was to end.",
     ),
@@ -89,10 +92,10 @@ MEMBERS: Final = (
     Mutant(
         name="drawn-twice",
         file=_CHANCE,
-        right="    return answer, there.change(dict.fromkeys(gone)) if gone else UNCHANGED\n",
+        right="    return reply, collection.change(dict.fromkeys(removed)) if removed else UNCHANGED\n",
         wrong="""\
-    gone = there.members.sample(state.random, count)
-    return answer, there.change(dict.fromkeys(gone)) if gone else UNCHANGED
+    removed = collection.members.sample(context.random, count)
+    return reply, collection.change(dict.fromkeys(removed)) if removed else UNCHANGED
 """,
         bug="SPOP draws once for the client, and once for the log.",
         shows="A client takes a member, which is still there, and another one is gone.",
@@ -100,7 +103,7 @@ MEMBERS: Final = (
     Mutant(
         name="moved-member-stays",
         file=_SETS,
-        right='    return ":1\\r\\n", [*there.change({member: None}), *added]\n',
+        right='    return ":1\\r\\n", [*collection.change({member: None}), *added]\n',
         wrong='    return ":1\\r\\n", added\n',
         bug="SMOVE adds the member to the other set, and leaves it in the first.",
         shows="Two clients move the same member to different sets, and both succeed.",
@@ -108,8 +111,8 @@ MEMBERS: Final = (
     Mutant(
         name="stored-set-is-added",
         file=_COMBINING,
-        right="collections.replace(state, destination, SET, members)",
-        wrong="collections.look(state, destination, SET).change(members)",
+        right="collections.replace(context, destination, SET, members)",
+        wrong="collections.for_update(context, destination, SET).change(members)",
         bug="What sets are combined to is added to what is under the key, and does not take its place.",
         shows="Members are in the result that were in none of the sets.",
     ),
@@ -124,7 +127,7 @@ MEMBERS: Final = (
     Mutant(
         name="hsetnx-writes-all-the-same",
         file=_HASHES,
-        right="    if there.members.get(field) is not None:\n",
+        right="    if collection.members.get(field) is not None:\n",
         wrong="    if not field:\n",
         bug="HSETNX writes although there is such a field.",
         shows="Two clients take the same lock in a hash.",

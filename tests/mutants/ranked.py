@@ -16,8 +16,8 @@ RANKED: Final = (
     Mutant(
         name="batch-changes-the-committed-order",
         file=_ORDER,
-        right="            piece = self._pieces[at] = piece.copy()\n",
-        wrong="            piece = self._pieces[at]\n",
+        right="            chunk = self._chunks[at] = chunk.copy()\n",
+        wrong="            chunk = self._chunks[at]\n",
         bug="Who tries changes out changes the order that is committed, too.",
         shows="A member stands in its sorted set twice.",
     ),
@@ -32,18 +32,18 @@ RANKED: Final = (
     Mutant(
         name="open-bound-is-closed",
         file=_SPANS,
-        right='order.before(encode_score(low.score) + (MAX_SUFFIX if low.is_open else "")),',
-        wrong="order.before(encode_score(low.score)),",
+        right='order.count_before(encode_score(low.score) + (MAX_SUFFIX if low.is_open else "")),',
+        wrong="order.count_before(encode_score(low.score)),",
         bug="A range takes in the score that it begins behind.",
         shows="ZRANGE from (1 on tells of a member with the score 1.",
     ),
     Mutant(
         name="score-of-before-the-batch",
         file=_SORTED_SETS,
-        right="    there = collections.look(state, key, SORTED_SET)\n    new: dict[str, str] = {}\n",
+        right="    collection = collections.for_update(context, key, SORTED_SET)\n    new: dict[str, str] = {}\n",
         wrong="""\
-    there = collections.look(state, key, SORTED_SET)
-    there.members._changes.clear()
+    collection = collections.for_update(context, key, SORTED_SET)
+    collection.members._changes.clear()
     new: dict[str, str] = {}
 """,
         bug="ZADD and ZINCRBY see the scores that were there before their batch.",
@@ -60,8 +60,8 @@ RANKED: Final = (
     Mutant(
         name="popped-member-stays",
         file=_SORTED_POPPING,
-        right="    return pairs, tuple(there.less(found))\n",
-        wrong="    return pairs, tuple(there.less(found[1:]))\n",
+        right="    return pairs, tuple(collection.remove(found))\n",
+        wrong="    return pairs, tuple(collection.remove(found[1:]))\n",
         bug="ZPOPMIN leaves the first member that it answers.",
         shows="Two clients take the same member.",
     ),
@@ -76,15 +76,15 @@ RANKED: Final = (
     Mutant(
         name="pushed-elements-are-turned-round",
         file=_LISTS,
-        right="    return {step(start, by * number): word for number, word in enumerate(words)}\n",
-        wrong="    return {step(start, by * number): word for number, word in enumerate(words[::-1])}\n",
+        right="    return {step_position(start, by * number): word for number, word in enumerate(words)}\n",
+        wrong="    return {step_position(start, by * number): word for number, word in enumerate(words[::-1])}\n",
         bug="Several elements that are pushed at once stand in the wrong order.",
         shows="LPOP gives the last of them first.",
     ),
     Mutant(
         name="moved-element-stays",
         file=_LISTS,
-        right="    return replies.bulk(word), [*there.change({name: None}), *other.change(new)]\n",
+        right="    return replies.bulk(word), [*collection.change({name: None}), *other.change(new)]\n",
         wrong="    return replies.bulk(word), other.change(new)\n",
         bug="LMOVE puts the element into the other list, and leaves it in the first.",
         shows="Two clients get the same element to work on.",
@@ -92,16 +92,16 @@ RANKED: Final = (
     Mutant(
         name="rotated-element-is-lost",
         file=_LISTS,
-        right="there.change({name: None, **new})",
-        wrong="there.change({**new, name: None} if there.members.count > 1 else {name: None})",
+        right="collection.change({name: None, **new})",
+        wrong="collection.change({**new, name: None} if collection.members.count > 1 else {name: None})",
         bug="LMOVE from a list of one element to itself removes it.",
         shows="A client turns its list round, and the list is gone.",
     ),
     Mutant(
         name="inserted-on-the-other-side",
         file=_LISTS,
-        right='is_before = there.members, ascii_lower(where) == "before"\n',
-        wrong='is_before = there.members, ascii_lower(where) != "before"\n',
+        right='is_before = collection.members, ascii_lower(where) == "before"\n',
+        wrong='is_before = collection.members, ascii_lower(where) != "before"\n',
         bug="LINSERT takes BEFORE for AFTER.",
         shows="LRANGE tells of an element on the wrong side of its neighbour.",
     ),
@@ -116,8 +116,8 @@ RANKED: Final = (
     Mutant(
         name="trimmed-from-one-side",
         file=_LISTS,
-        right="    gone = [*order.between(0, first), *order.between(end, count)] if",
-        wrong="    gone = order.between(0, first) if",
+        right="    removed = [*order.between(0, first), *order.between(end, count)] if",
+        wrong="    removed = order.between(0, first) if",
         bug="LTRIM removes what is before the range, and not what is behind it.",
         shows="A list has more elements than it was cut to.",
     ),

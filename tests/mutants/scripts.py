@@ -12,16 +12,16 @@ SCRIPTS: Final = (
     Mutant(
         name="failed-script-keeps-its-writes",
         file=_SCRIPTS,
-        right='        is_whole = answer[0] != "-"\n',
-        wrong="        is_whole = True\n",
+        right='        succeeded = reply[0] != "-"\n',
+        wrong="        succeeded = True\n",
         bug="What a script has written before it failed stays, as in Redis.",
         shows="A client reads a text that was written in vain.",
     ),
     Mutant(
         name="only-the-last-write-is-taken-back",
         file=_STATE,
-        right="        while len(self._before) > count:\n",
-        wrong="        if len(self._before) > count:\n",
+        right="        while len(self._undo_log) > count:\n",
+        wrong="        if len(self._undo_log) > count:\n",
         bug="Of what a failed script has written, only the last change is taken back.",
         shows="Two keys were written in vain, and one of them still says so.",
     ),
@@ -49,7 +49,7 @@ SCRIPTS: Final = (
         file=_SCRIPTS,
         right="""\
         if found.stopped == "memory":
-            state.restore(before)
+            context.rollback_to(before)
 """,
         wrong="        if True:\n",
         bug="A script runs again though it had all the memory that it needs, on top of what it has done.",
@@ -58,7 +58,7 @@ SCRIPTS: Final = (
     Mutant(
         name="scripts-are-not-known",
         file=_KNOWN,
-        right='    return [] if room is None else [*room, (SCRIPT + digest, f"{_RUN}{state.index}:{text}")]\n',
+        right='    return [] if evictions is None else [*evictions, (SCRIPT + digest, f"{_RUN}{context.index}:{text}")]\n',
         wrong="    return []\n",
         bug="EVAL does not make a script known.",
         shows="A client runs it by its digest, and hears that there is none.",
@@ -107,7 +107,7 @@ SCRIPTS: Final = (
         name="keys-of-the-first-script",
         file="kvstore/lua/sandbox.lua",
         right="  globals.KEYS, globals.ARGV = keys, arguments\n",
-        wrong="  house.first = house.first or keys\n  globals.KEYS, globals.ARGV = house.first, arguments\n",
+        wrong="  internal.first = internal.first or keys\n  globals.KEYS, globals.ARGV = internal.first, arguments\n",
         bug="KEYS are those of the first script that was run.",
         shows="A client changes a key if another one is as it was.",
     ),

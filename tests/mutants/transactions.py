@@ -12,7 +12,7 @@ TRANSACTIONS: Final = (
     Mutant(
         name="watch-misses-every-change",
         file=_WORKED_OUT,
-        right="    return _number(state, watched.key) != watched.number\n",
+        right="    return _version(context, watched.key) != watched.number\n",
         wrong="    return False\n",
         bug="EXEC does not look whether a watched key has changed.",
         shows="Two clients read a key and write what follows from it, and one of them never knew what the other wrote.",
@@ -20,15 +20,15 @@ TRANSACTIONS: Final = (
     Mutant(
         name="watch-misses-a-removal",
         file=_WORKED_OUT,
-        right="    return _number(state, watched.key) != watched.number\n",
-        wrong="    return _number(state, watched.key) not in {watched.number, NOT_THERE}\n",
+        right="    return _version(context, watched.key) != watched.number\n",
+        wrong="    return _version(context, watched.key) not in {watched.number, _NO_VERSION}\n",
         bug="EXEC takes a key that is gone for one that has not changed.",
         shows="A client reads a key, another one removes it, and what follows from it is written all the same.",
     ),
     Mutant(
         name="every-transaction-is-refused",
         file=_WORKED_OUT,
-        right="    return _number(state, watched.key) != watched.number\n",
+        right="    return _version(context, watched.key) != watched.number\n",
         wrong="    return True\n",
         bug="Whoever watches a key is told that it has changed.",
         shows="A key is as it was, and EXEC does nothing.",
@@ -68,9 +68,9 @@ TRANSACTIONS: Final = (
     Mutant(
         name="refused-when-it-is-done",
         file=_WORKED_OUT,
-        right="    protocol = state.protocol\n",
+        right="    protocol = context.protocol\n",
         wrong="""\
-    protocol = state.protocol
+    protocol = context.protocol
     for call in transaction.calls:
         assert isinstance(call, str) or execute(call)
 """,
@@ -112,8 +112,8 @@ TRANSACTIONS: Final = (
     Mutant(
         name="set-get-answers-what-it-writes",
         file=_SETTING,
-        right="        answer = replies.bulk_or_null(old and old.data, state.protocol)\n",
-        wrong="        answer = replies.bulk_or_null(old and text, state.protocol)\n",
+        right="        reply = replies.bulk_or_null(old and old.data, context.protocol)\n",
+        wrong="        reply = replies.bulk_or_null(old and text, context.protocol)\n",
         bug="SET GET answers the new text in the place of the old one.",
         shows="A client gets what it has just written, and what was there before is lost.",
     ),

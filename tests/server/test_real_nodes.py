@@ -118,7 +118,7 @@ def test_scripts_without_end_unseat_no_leader(nodes) -> None:
     with ThreadPoolExecutor(3) as pool, CheckedClients([other], each=2, seed=4) as clients:
         said = pool.map(run, range(30))
         clients.wait_for_replies(20)
-        assert {text.partition(",")[0] for text in said} == {"this script takes too long"}
+        assert {text.partition(",")[0] for text in said} == {"script exceeded its execution limit"}
     nodes.elections.verify()
     assert clients.errors == {}
 

@@ -31,7 +31,7 @@ PIECES = st.one_of(
 )
 
 
-_LONGEST = b" (an argument has at most %d bytes)" % Limits().argument_bytes_max
+_LONGEST = b" (maximum %d bytes)" % Limits().argument_bytes_max
 """Redis does not say so."""
 
 

@@ -97,7 +97,7 @@ def test_a_script_that_needs_much_memory_is_run_once(store) -> None:
 def test_what_is_too_much_for_one_entry_is_refused_as_a_whole(store) -> None:
     script = "for at = 1, 10 do redis.call('set', at, ARGV[1]) end"
     answer = store.ask("EVAL", script, "0", "x" * 6_000_000)
-    assert "-ERR this would change more than" in answer
+    assert "-ERR write is too large" in answer
     assert store.ask("DBSIZE") == ":0\r\n"
 
 

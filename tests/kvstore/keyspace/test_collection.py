@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 
 from kvstore.keyspace import collection
 from kvstore.keyspace.collection import CommittedCollection
-from kvstore.keyspace.collection_view import AT_ONCE, CollectionView
+from kvstore.keyspace.collection_view import FULL_SCAN_MEMBERS_MAX, CollectionView
 
 NAMES = st.integers(0, 60).map(str)
 CHANGES = st.lists(st.tuples(NAMES, st.none() | st.sampled_from(["", "x"])), max_size=150)
@@ -19,7 +19,7 @@ CHANGES = st.lists(st.tuples(NAMES, st.none() | st.sampled_from(["", "x"])), max
 def small_dictionaries(monkeypatch: pytest.MonkeyPatch) -> None:
     """So that a few members make a tree with several floors."""
     monkeypatch.setattr(collection, "_LEAF_MAX", 4)
-    monkeypatch.setattr(collection, "_LEAF_AGAIN", 2)
+    monkeypatch.setattr(collection, "_MERGE_MAX", 2)
 
 
 def made(changes: list[tuple[str, str | None]]) -> tuple[CommittedCollection, dict[str, str]]:
@@ -98,7 +98,7 @@ def test_a_command_sees_what_its_batch_has_changed(
         assert len(drawn) == len(set(drawn)) == min(size, len(known))
         assert set(drawn) <= set(known)
     if known:
-        assert set(seen.draws(random, 5)) <= set(known)
+        assert set(seen.choices(random, 5)) <= set(known)
 
 
 def test_each_member_is_drawn_as_often_as_any_other() -> None:
@@ -109,7 +109,7 @@ def test_each_member_is_drawn_as_often_as_any_other() -> None:
         seen.change(str(number), None)
         seen.change(f"new{number}", "")
     random = Random(1)
-    drawn = Counter(seen.draw(random) for _ in range(20_000))
+    drawn = Counter(seen.choice(random) for _ in range(20_000))
     assert len(drawn) == 20
     assert all(850 < count < 1150 for count in drawn.values())
 
@@ -119,15 +119,15 @@ def test_the_last_of_many_is_found_when_all_others_have_just_gone() -> None:
     seen = CollectionView(tree)
     for number in range(999):
         seen.change(str(number), None)
-    assert seen.draw(Random(1)) == "999"
+    assert seen.choice(Random(1)) == "999"
 
 
 def test_few_are_gone_through_at_once_and_many_in_steps() -> None:
-    few, _ = made([(str(number), "") for number in range(AT_ONCE)])
+    few, _ = made([(str(number), "") for number in range(FULL_SCAN_MEMBERS_MAX)])
     assert CollectionView(few).scan(0, 1)[1] == 0
     few.put("one more", "")
     names, cursor = CollectionView(few).scan(0, 1)
-    assert len(names) < AT_ONCE
+    assert len(names) < FULL_SCAN_MEMBERS_MAX
     assert cursor
 
 

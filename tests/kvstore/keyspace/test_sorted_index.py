@@ -19,8 +19,8 @@ TEXTS = st.lists(st.text("ab\xff", max_size=4), max_size=60)
 @pytest.fixture(autouse=True)
 def small_pieces(monkeypatch: pytest.MonkeyPatch) -> None:
     """So that a few texts make several."""
-    monkeypatch.setattr(sorted_index, "_PIECE_MAX", 6)
-    monkeypatch.setattr(sorted_index, "_PIECE_MIN", 3)
+    monkeypatch.setattr(sorted_index, "_CHUNK_MAX", 6)
+    monkeypatch.setattr(sorted_index, "_CHUNK_MIN", 3)
 
 
 def toggled(made: SortedIndex, known: set[str], texts: list[str]) -> None:
@@ -37,8 +37,8 @@ def is_in_order(made: SortedIndex, known: set[str]) -> bool:
         made.count == len(texts)
         and made.between(0, len(texts)) == texts
         and all(made.between(at, at + 2) == texts[at : at + 2] for at in range(len(texts) + 1))
-        and all(made.before(text) == at for at, text in enumerate(texts))
-        and made.before(MAX_SUFFIX) == len(texts)
+        and all(made.count_before(text) == at for at, text in enumerate(texts))
+        and made.count_before(MAX_SUFFIX) == len(texts)
     )
 
 

@@ -45,8 +45,8 @@ def run(
     ],
 )
 def test_what_leads_out_of_the_sandbox_is_not_there(name: str) -> None:
-    assert run(f"return rawget(_G, '{name}') == nil").answer == ":1\r\n"
-    assert f"nonexistent global variable '{name}'" in run(f"return {name}").answer
+    assert run(f"return rawget(_G, '{name}') == nil").reply == ":1\r\n"
+    assert f"nonexistent global variable '{name}'" in run(f"return {name}").reply
 
 
 def test_no_function_that_a_script_sees_belongs_to_python() -> None:
@@ -67,7 +67,7 @@ def test_no_function_that_a_script_sees_belongs_to_python() -> None:
         for _ in pairs(seen) do count = count + 1 end
         return {found, count}
     """
-    answer = run(script).answer
+    answer = run(script).reply
     assert answer.startswith("*2\r\n:0\r\n:1"), answer
 
 
@@ -109,7 +109,7 @@ def test_a_script_leaves_nothing_to_the_next(change: str) -> None:
 )
 def test_a_script_without_end_is_ended_soon(script: str) -> None:
     ended = run(script)
-    assert (ended.answer, ended.stopped) == (None, "steps")
+    assert (ended.reply, ended.stopped) == (None, "steps")
     assert STEPS_MAX <= ended.steps < 2 * STEPS_MAX
 
 
@@ -117,7 +117,7 @@ def test_a_script_without_end_is_ended_soon(script: str) -> None:
 def test_a_script_is_ended_when_its_cpu_time_is_used_up(script: str) -> None:
     with cpu_time_limit(-1):
         assert run(script).stopped == "steps"
-    assert run(script).answer == ":1\r\n"
+    assert run(script).reply == ":1\r\n"
 
 
 @pytest.mark.parametrize(
@@ -135,9 +135,9 @@ def test_a_script_is_ended_when_its_cpu_time_is_used_up(script: str) -> None:
 @pytest.mark.parametrize("is_roomy", [False, True])
 def test_a_script_that_needs_too_much_memory_is_ended(script: str, full_memory: bool) -> None:
     ended = run(script, full_memory=full_memory)
-    assert ended.answer is None
+    assert ended.reply is None
     assert ended.stopped == "memory"
-    assert run("return 1").answer == ":1\r\n"
+    assert run("return 1").reply == ":1\r\n"
 
 
 def test_long_replies_count_as_memory_and_as_steps() -> None:
@@ -149,7 +149,7 @@ def test_long_replies_count_as_memory_and_as_steps() -> None:
 def test_a_script_with_much_memory_may_hold_long_texts() -> None:
     script = "local text = redis.call('long', 7) return #(text .. text .. text .. text)"
     assert run(script).stopped == "memory"
-    assert run(script, full_memory=True).answer == ":4000000\r\n"
+    assert run(script, full_memory=True).reply == ":4000000\r\n"
 
 
 def test_what_a_command_raises_ends_the_script_and_comes_out() -> None:
@@ -158,14 +158,14 @@ def test_what_a_command_raises_ends_the_script_and_comes_out() -> None:
 
     with pytest.raises(ValueError, match="get"):
         run("pcall(redis.call, 'get') return redis.pcall('set')", execute_command=fails)
-    assert run("return 1").answer == ":1\r\n"
+    assert run("return 1").reply == ":1\r\n"
 
 
 @pytest.mark.parametrize("name", ["tobit", "bnot", "band", "bswap", "tohex", "lshift", "arshift", "rol", "ror"])
 def test_whatever_numbers_there_are_python_raises_nothing(name: str) -> None:
     """Else a script could catch an object of Python's."""
     for numbers in ("1, 2, 3, 4", "1 / 0, -1 / 0", "0 / 0, 0 / 0", "-1e300, 1e300", "2 ^ 31, 31"):
-        assert run(f"return type(bit.{name}({numbers}))").answer in {"$6\r\nnumber\r\n", "$6\r\nstring\r\n"}
+        assert run(f"return type(bit.{name}({numbers}))").reply in {"$6\r\nnumber\r\n", "$6\r\nstring\r\n"}
 
 
 @pytest.mark.parametrize(
@@ -179,7 +179,7 @@ def test_whatever_numbers_there_are_python_raises_nothing(name: str) -> None:
 )
 def test_each_argument_that_is_looked_at_must_be_a_number(call: str, answer: str) -> None:
     """As in Redis, `nil` at the end is one, too; what a function does not take is ignored."""
-    assert run(f"return bit.{call}").answer == answer
+    assert run(f"return bit.{call}").reply == answer
 
 
 def test_random_numbers_depend_on_the_seed_alone() -> None:
@@ -188,7 +188,7 @@ def test_random_numbers_depend_on_the_seed_alone() -> None:
     ENGINE.compile(digest, script)
     drawn = {
         seed: {
-            ENGINE.run(digest, (), (), execute_command=answered, protocol=2, seed=seed, full_memory=False).answer
+            ENGINE.run(digest, (), (), execute_command=answered, protocol=2, seed=seed, full_memory=False).reply
             for _ in range(3)
         }
         for seed in range(1, 9)
@@ -199,19 +199,19 @@ def test_random_numbers_depend_on_the_seed_alone() -> None:
 
 def test_bytecode_is_not_loaded() -> None:
     """It could do anything: nothing checks it."""
-    assert run("return loadstring(string.dump(function() return 1 end)) == nil").answer == ":1\r\n"
+    assert run("return loadstring(string.dump(function() return 1 end)) == nil").reply == ":1\r\n"
     assert ENGINE.compile("x", "\x1bLua") is not None
 
 
 @pytest.mark.parametrize("name", ["cmsgpack", "struct"])
 def test_a_library_that_is_not_there_is_refused_by_its_name(name: str) -> None:
-    assert f"'{name}' is not there" in run(f"return {name}.pack(1)").answer
+    assert f"'{name}' is not supported" in run(f"return {name}.pack(1)").reply
 
 
 def test_more_scripts_than_are_kept_can_be_run() -> None:
     for number in range(1100):
-        assert run(f"return {number}").answer == f":{number}\r\n"
-    assert run("return 5").answer == ":5\r\n"
+        assert run(f"return {number}").reply == f":{number}\r\n"
+    assert run("return 5").reply == ":5\r\n"
 
 
 @pytest.mark.parametrize(
@@ -229,8 +229,8 @@ def test_more_scripts_than_are_kept_can_be_run() -> None:
 def test_whatever_a_script_raises_or_returns_is_answered(script: str) -> None:
     ended = run(script)
     assert ended.stopped is None
-    assert ended.answer[0] in "-*"
-    assert run("return 1").answer == ":1\r\n"
+    assert ended.reply[0] in "-*"
+    assert run("return 1").reply == ":1\r\n"
 
 
 def test_bits_of_what_is_too_large_for_them_are_those_that_redis_finds() -> None:
@@ -254,7 +254,7 @@ def test_bits_of_what_is_too_large_for_them_are_those_that_redis_finds() -> None
 def test_tables_are_converted_without_their_metamethods(returned: str, reply: str) -> None:
     called = []
     script = f"local calls = {{__index = function() redis.call('incr', 'x') end}} return {returned}"
-    assert run(script, execute_command=lambda _, arguments: called.append(arguments) or ":1\r\n").answer == reply
+    assert run(script, execute_command=lambda _, arguments: called.append(arguments) or ":1\r\n").reply == reply
     assert called == []
 
 
@@ -269,4 +269,4 @@ def test_a_command_takes_all_that_unpack_returns(count: int) -> None:
 def test_a_chunk_that_needs_much_memory_to_compile_is_not_taken_for_a_wrong_one() -> None:
     script, chunk = "return loadstring(ARGV[1])()", "local a " + "a={} " * 190_000 + "return 1"
     assert run(script, chunk).stopped == "memory"
-    assert run(script, chunk, full_memory=True).answer == ":1\r\n"
+    assert run(script, chunk, full_memory=True).reply == ":1\r\n"

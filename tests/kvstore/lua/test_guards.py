@@ -12,8 +12,8 @@ from tests.kvstore.lua.test_engine import ENGINE, run
 
 @pytest.mark.parametrize("bounds", ["1, 8001", "2 ^ 32 + 1, 2 ^ 32 + 2", "1, '4294967297'", "1, 1 / 0", "0 / 0, 1"])
 def test_unpack_refuses_a_range_that_is_too_long_or_does_not_fit_an_int(bounds: str) -> None:
-    answer = run(f"local found = unpack({{1, 2}}, {bounds})").answer
-    assert answer.startswith("-ERR user_script:1: too many results to unpack")
+    reply = run(f"local found = unpack({{1, 2}}, {bounds})").reply
+    assert reply.startswith("-ERR user_script:1: too many results to unpack")
 
 
 @pytest.mark.parametrize(
@@ -21,12 +21,12 @@ def test_unpack_refuses_a_range_that_is_too_long_or_does_not_fit_an_int(bounds: 
     [("", "123"), (", 2", "23"), (", nil, 2", "12"), (", '2', 2.9", "2"), (", 3, 1", ""), (", 2 ^ 32 + 1", "")],
 )
 def test_unpack_returns_ordinary_ranges(bounds: str, values: str) -> None:
-    assert run(f"return table.concat({{unpack({{1, 2, 3}}{bounds})}})").answer == f"${len(values)}\r\n{values}\r\n"
+    assert run(f"return table.concat({{unpack({{1, 2, 3}}{bounds})}})").reply == f"${len(values)}\r\n{values}\r\n"
 
 
 def test_unpack_names_a_wrong_argument() -> None:
-    answer = run("local found = unpack({}, 'x')").answer
-    assert answer.startswith("-ERR user_script:1: bad argument #2 to 'unpack' (number expected, got string)")
+    reply = run("local found = unpack({}, 'x')").reply
+    assert reply.startswith("-ERR user_script:1: bad argument #2 to 'unpack' (number expected, got string)")
 
 
 BEFORE = "local t, up = {1.5, true, 'text'}, 1 local function f(a) return up == nil or a == true, function() end end\n"
@@ -36,7 +36,7 @@ BEFORE = "local t, up = {1.5, true, 'text'}, 1 local function f(a) return up == 
 def compile_errors(text: str) -> list[str | None]:
     """The error from each way to compile a text; the text is not run."""
     ways = ("loadstring(ARGV[1])", "load(function() return table.remove(ARGV) end)")
-    replies = [run(f"return (select(2, {way}))", text, full_memory=True).answer for way in ways]
+    replies = [run(f"return (select(2, {way}))", text, full_memory=True).reply for way in ways]
     return [ENGINE.compile(sha1hex(text), text), *(reply.split("\r\n")[1] or None for reply in replies)]
 
 
@@ -52,9 +52,9 @@ def test_a_vararg_function_with_many_parameters_is_compiled_only_after_rewriting
     assert compile_errors(BEFORE + function) == [None] * 3
 
     runtime = lua51.LuaRuntime()
-    house = runtime.eval("{text_max = 1000, rewrite_varargs = function(text) return text end}")
-    runtime.execute(Path(scripting.__file__).with_name("guards.lua").read_text("latin-1"), house)
-    chunk, error = house.loadstring(BEFORE + function)
+    internal = runtime.eval("{text_max = 1000, rewrite_varargs = function(text) return text end}")
+    runtime.execute(Path(scripting.__file__).with_name("guards.lua").read_text("latin-1"), internal)
+    chunk, error = internal.loadstring(BEFORE + function)
     assert chunk is None
     assert error.startswith("the function at line 2 uses '...' after more than 3 named parameters")
 
@@ -78,10 +78,10 @@ def test_the_functions_of_the_sandbox_pass_the_guard_too() -> None:
 
 
 def test_a_long_text_is_not_compiled() -> None:
-    assert compile_errors(" " * (TEXT_BYTES_MAX + 1)) == [f"a chunk has at most {TEXT_BYTES_MAX} bytes"] * 3
+    assert compile_errors(" " * (TEXT_BYTES_MAX + 1)) == [f"chunk is too large (maximum {TEXT_BYTES_MAX} bytes)"] * 3
 
 
 def test_load_reads_all_of_its_text_before_the_parser_starts() -> None:
     """The parser would stop reading at the syntax error."""
     script = "local calls = 0 load(function() calls = calls + 1 return calls < 9 and ') ' or nil end) return calls"
-    assert run(script).answer == ":9\r\n"
+    assert run(script).reply == ":9\r\n"

@@ -66,7 +66,7 @@ def test_typed_lines_and_requests_may_be_cut_anywhere(size: int) -> None:
         pytest.param(b"*9999\r\n$0\r\n\r\n" * 4000, "expected '$', got '*'", id="nested after arguments"),
         pytest.param(b"*1\r\n" + b"%9\r\n" * 9000, "expected '$', got '%'", id="nested maps"),
         (b"*2\r\n$0\r\nXX*20000000\r\n", "expected '$', got '*'"),
-        (b"*2\r\n$3\r\nGET\r\n$8388609\r\n", "invalid bulk length (an argument has at most 8388608 bytes)"),
+        (b"*2\r\n$3\r\nGET\r\n$8388609\r\n", "invalid bulk length (maximum 8388608 bytes)"),
         (b"*2\r\n$3\r\nGET\r\n$-5\r\n", "invalid bulk length"),
         (b"*5" + b"0" * 70_000, "too big mbulk count string"),
         (b"*1\r\n$5" + b"0" * 70_000, "too big bulk count string"),
@@ -94,7 +94,7 @@ def test_announced_items_are_not_paid_for_before_they_come() -> None:
 def test_the_sum_of_all_arguments_is_bounded() -> None:
     small = Limits(argument_bytes_max=100, request_bytes_max=250)
     assert read([request("a" * 100, "b" * 100, "c" * 50)], small) == ([["a" * 100, "b" * 100, "c" * 50]], "")
-    assert read([request("a" * 100, "b" * 100, "c" * 51)], small) == ([], "a request of more than 250 bytes")
+    assert read([request("a" * 100, "b" * 100, "c" * 51)], small) == ([], "request is too large (maximum 250 bytes)")
 
 
 def test_strangers_may_say_little() -> None:
