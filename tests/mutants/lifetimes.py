@@ -45,8 +45,8 @@ LIFETIMES: Final = (
     Mutant(
         name="append-forgets-the-deadline",
         file="kvstore/commands/strings.py",
-        right="(context.put(key, whole_text, expires_at_ms=value and value.expires_at_ms),)",
-        wrong="(context.put(key, whole_text),)",
+        right="context.put(key, whole_text, expires_at_ms=value and value.expires_at_ms)",
+        wrong="context.put(key, whole_text)",
         bug="Whoever adds to a text takes away its deadline.",
         shows="A key stays for good that was to end.",
     ),
