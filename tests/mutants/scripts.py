@@ -58,7 +58,8 @@ SCRIPTS: Final = (
     Mutant(
         name="scripts-are-not-known",
         file=_KNOWN,
-        right='    return [] if evictions is None else [*evictions, (SCRIPT + digest, f"{_RUN}{context.index}:{text}")]\n',
+        right="    return [] if evictions is None else "
+        '[*evictions, (SCRIPT + digest, f"{_RUN}{context.index}:{text}")]\n',
         wrong="    return []\n",
         bug="EVAL does not make a script known.",
         shows="A client runs it by its digest, and hears that there is none.",

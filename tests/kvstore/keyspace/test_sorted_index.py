@@ -100,8 +100,8 @@ def test_what_is_forgotten_goes_in_pieces() -> None:
     made = SortedIndex()
     for number in range(100):
         made.add(f"{number:03}")
-    pieces = len(made._pieces)
+    pieces = len(made._chunks)
     made.forget(10)
-    assert 0 < len(made._pieces) < pieces
+    assert 0 < len(made._chunks) < pieces
     made.forget(100)
-    assert made._pieces == []
+    assert made._chunks == []

@@ -132,7 +132,7 @@ def test_a_script_is_ended_when_its_cpu_time_is_used_up(script: str) -> None:
         "coroutine.wrap(function() local text = 'x' while true do text = text .. text end end)()",
     ],
 )
-@pytest.mark.parametrize("is_roomy", [False, True])
+@pytest.mark.parametrize("full_memory", [False, True])
 def test_a_script_that_needs_too_much_memory_is_ended(script: str, full_memory: bool) -> None:
     ended = run(script, full_memory=full_memory)
     assert ended.reply is None

@@ -3,9 +3,9 @@
 from pathlib import Path
 
 import pytest
-import scripting
 from lupa import lua51
 
+import kvstore.lua
 from kvstore.lua.engine import TEXT_BYTES_MAX, sha1hex
 from tests.kvstore.lua.test_engine import ENGINE, run
 
@@ -53,7 +53,7 @@ def test_a_vararg_function_with_many_parameters_is_compiled_only_after_rewriting
 
     runtime = lua51.LuaRuntime()
     internal = runtime.eval("{text_max = 1000, rewrite_varargs = function(text) return text end}")
-    runtime.execute(Path(scripting.__file__).with_name("guards.lua").read_text("latin-1"), internal)
+    runtime.execute(Path(kvstore.lua.__file__).with_name("guards.lua").read_text("latin-1"), internal)
     chunk, error = internal.loadstring(BEFORE + function)
     assert chunk is None
     assert error.startswith("the function at line 2 uses '...' after more than 3 named parameters")
@@ -73,7 +73,7 @@ def test_other_functions_are_compiled(function: str) -> None:
 
 def test_the_functions_of_the_sandbox_pass_the_guard_too() -> None:
     """Scripts call them, with any number of arguments."""
-    texts = [path.read_text("latin-1") for path in Path(scripting.__file__).parent.glob("*.lua")]
+    texts = [path.read_text("latin-1") for path in Path(kvstore.lua.__file__).parent.glob("*.lua")]
     assert {ENGINE.compile(sha1hex(text), text) for text in texts} == {None}
 
 

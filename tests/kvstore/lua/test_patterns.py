@@ -2,14 +2,15 @@
 
 from pathlib import Path
 
-import scripting
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from lupa import lua51
 
+import kvstore.lua
+
 RUNTIME = lua51.LuaRuntime(encoding="latin-1", source_encoding="latin-1")
 HOUSE = RUNTIME.table_from({"spend": lambda _: None, "named": None})
-RUNTIME.execute(Path(scripting.__file__).with_name("patterns.lua").read_text("latin-1"), HOUSE)
+RUNTIME.execute(Path(kvstore.lua.__file__).with_name("patterns.lua").read_text("latin-1"), HOUSE)
 BOTH = RUNTIME.execute(
     """
     local slow = ...
