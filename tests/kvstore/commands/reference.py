@@ -102,8 +102,8 @@ class Ours:
         """What calls are given out together is one batch."""
         self.session.receive(data)
         while (calls := self.session.calls()) or self.session.should_pause_reading:
-            if self.session.has_guessed:
-                self.session.look_again()
+            if self.session.has_failed_auth:
+                self.session.end_auth_delay()
             self._index += 1
             now_ms = time.time_ns() // 1_000_000
             batch = BatchExecutor(self.keyspace, index=self._index, now_ms=now_ms)

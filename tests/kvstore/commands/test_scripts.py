@@ -148,7 +148,7 @@ def test_beyond_the_limit_scripts_that_were_run_make_room_and_those_that_were_lo
     known = store.ask("SCRIPT", "EXISTS", *map(sha1hex, texts[:5]))
     assert known == "*5\r\n:1\r\n:0\r\n:0\r\n:1\r\n:1\r\n"
     store(("SCRIPT", "LOAD", texts[5]), ("SCRIPT", "LOAD", texts[6]))
-    assert store.ask("SCRIPT", "LOAD", texts[7]).startswith("-ERR 3 scripts")
+    assert store.ask("SCRIPT", "LOAD", texts[7]).startswith("-ERR script cache is full (maximum 3 scripts")
     assert store.ask("EVAL", texts[8], "0") == ":8\r\n"
     known = store.ask("SCRIPT", "EXISTS", *map(sha1hex, texts[3:]))
     assert known == "*6\r\n:0\r\n:0\r\n:1\r\n:1\r\n:0\r\n:0\r\n"

@@ -34,8 +34,8 @@ class Here:
     def ask(self, data: bytes) -> bytes:
         session = Session(id=1, node=StubNode(), users=self.users)
         session.receive(data)
-        while (calls := session.calls()) or session.has_guessed:
-            session.look_again()
+        while (calls := session.calls()) or session.has_failed_auth:
+            session.end_auth_delay()
             self._index += 1
             batch = BatchExecutor(self.keyspace, index=self._index, now_ms=time.time_ns() // 1_000_000)
             answers = [(number, batch.execute(call)) for number, call in calls]
