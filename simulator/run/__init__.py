@@ -1,1 +1,1 @@
-"""One run as a state machine: its clients, its network, and the events that happen to them."""
+"""One simulation run as a state machine: its clients, its network and its scheduled events."""

@@ -1,4 +1,4 @@
-"""The time of a run with real processes."""
+"""The clock of a run with real processes, which compensates for a slow start on an overloaded machine."""
 
 from __future__ import annotations
 
@@ -11,14 +11,14 @@ from simulator.run.run import Run
 
 _HOLD_MAX_S: Final = 60.0
 _OWED: Final = 2.0
-"""What one replica lacks others wait for, and then it for them."""
+"""Multiplier for the worst scheduling delay: the other replicas wait for the delayed one, which then waits for them."""
 
 
 class RunClock:
-    """Counts the seconds of a run, and stands still before the first request while a late machine owes replicas time.
+    """Measures the seconds of a run, and delays the first request if CPU contention has slowed the replicas' start.
 
-    It waits until all of them are there and one leads, and no longer than the machine has kept them waiting: a replica
-    that is late by itself is late.
+    The clock stops just before the first request until all replicas are up and a leader is known. The pause is bounded
+    by the measured scheduling delay, so a replica that is slow by itself gets no extra time.
     """
 
     def __init__(self, run: Run, clock: Callable[[], float] = time.monotonic) -> None:
@@ -30,7 +30,7 @@ class RunClock:
         self._has_begun = False
 
     def now(self) -> float:
-        """Seconds since the run began."""
+        """Return the seconds since the run began, excluding the pause before the first request."""
         now = self._clock() - self._began - self._held_s
         first = self._run.config.start_wait
         if self._has_begun or now < first:

@@ -1,4 +1,4 @@
-"""What the journal says of events that befall machines."""
+"""Journal texts for the events that disturb machines and disks."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from simulator.scenarios.ids import NodeId
 
 
 def describe_disturbance(event: Slow | LateTimers | Buffers) -> str:
-    """From now on machines treat their actors worse."""
+    """Return the journal line for an event that slows actors, delays timers or limits socket buffers."""
     match event:
         case Slow():
             who = "actors wait" if event.actor == "any" else f"each {event.actor} waits"
@@ -19,7 +19,7 @@ def describe_disturbance(event: Slow | LateTimers | Buffers) -> str:
 
 
 def describe_disk_fault(name: NodeId, event: DiskFault) -> str:
-    """The disk of `name` fails, or is damaged."""
+    """Return the journal line for a fault on the disk of replica `name`."""
     disk = f"the disk of {name}"
     match event:
         case DiskFull():

@@ -1,4 +1,4 @@
-"""How long clients had to wait for service after a leader was taken from them."""
+"""Failover times: the time from the loss of a leader until clients are served again."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ Cause: TypeAlias = Literal["killed", "cut off", "paused"]
 
 @dataclass(slots=True, kw_only=True)
 class Failover:
-    """One leader that was taken away; times are seconds since the run began.
+    """One loss of a leader (killed, partitioned or paused); times are seconds since the run began.
 
-    It ends with the first `ok` to a request that was sent after `at`, from any other replica; from any replica at all
-    once the leader has been given back (the partition healed, the process resumed).
+    The failover ends with the first `ok` from another replica to a request sent after `at`. Once the old leader is back
+    (partition healed, process resumed), its own `ok` counts too.
     """
 
     leader: NodeId
@@ -26,30 +26,32 @@ class Failover:
 
     @property
     def took_s(self) -> float | None:
-        """Seconds until service; None when the run ended first."""
+        """Seconds until clients were served again; None if the run ended first."""
         return None if self.served_at is None else self.served_at - self.at
 
 
 class Failovers:
-    """All leaders that were taken away in a run."""
+    """All failovers of a run, finished or not."""
 
     def __init__(self) -> None:
         self.all: list[Failover] = []
         self._open: list[Failover] = []
 
     def begin(self, now: float, leader: NodeId, cause: Cause) -> None:
-        """Note that the leader was taken away now."""
+        """Record that the leader was lost at `now`."""
         failover = Failover(leader=leader, cause=cause, at=now)
         self.all.append(failover)
         self._open.append(failover)
 
     def give_back(self, cause: Cause) -> None:
-        """Note that leaders which were taken away in this way are back."""
+        """Record that the leaders lost through `cause` are back, so that their replies can end a failover."""
         for failover in self._open:
             failover.given_back = failover.given_back or failover.cause == cause
 
     def served(self, now: float, sender: NodeId, sent_at: float) -> None:
-        """Note that `sender` answered `ok` now to a request that was sent at `sent_at`."""
+        """End the open failovers for which this `ok` from `sender`, to a request sent at `sent_at`, counts as
+        service.
+        """
         if not self._open:
             return
         for failover in self._open:

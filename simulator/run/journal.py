@@ -1,4 +1,4 @@
-"""What happened in a run, for people: a line per event, with its time."""
+"""The human-readable journal of a run: one timestamped line per event."""
 
 from __future__ import annotations
 
@@ -12,14 +12,14 @@ _ENTRIES_MAX: Final = 500
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Entry:
-    """Something that happened; `at` is seconds from the first request, negative before it."""
+    """One journal line; `at` is in seconds from the first request, and negative before it."""
 
     at: float
     text: str
 
 
 class Journal:
-    """The entries of one run, in order; a run that is out of hand fills it only to a bound."""
+    """The journal lines of one run, in order; capped at `_ENTRIES_MAX`, so that a runaway run cannot fill memory."""
 
     def __init__(self, first_request_at: float, observer: RunObserver = NULL_OBSERVER) -> None:
         self._zero = first_request_at
@@ -28,7 +28,7 @@ class Journal:
         self.caption = ""
 
     def add(self, now: float, text: str) -> None:
-        """Note what happened at `now`, in seconds since the run began."""
+        """Append a line and pass it to the observer; `now` is in seconds since the run began."""
         self._observer.noted(text)
         if len(self.entries) < _ENTRIES_MAX:
             self.entries.append(Entry(at=now - self._zero, text=text))

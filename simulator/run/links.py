@@ -1,4 +1,4 @@
-"""Making the events happen that change who can talk to whom."""
+"""Execution of partition events, which cut and restore the network links between replicas."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ Change: TypeAlias = Split | PartOneway | PartStar | CutLink | PartEnd
 
 
 class Links:
-    """Cuts ways between replicas, and opens them; a leader that is cut off by it is a failover to be timed."""
+    """Cuts and restores links between replicas, and starts timing a failover when the leader is cut off."""
 
     def __init__(
         self,
@@ -39,7 +39,7 @@ class Links:
         self._choice: Final = choice
 
     def change(self, now: float, event: Change) -> None:
-        """Make `event` happen now."""
+        """Apply a partition event now."""
         self._watching_the_leader(now, lambda: self._perform(now, event))
 
     def _watching_the_leader(self, now: float, change: Callable[[], None]) -> None:
@@ -66,7 +66,7 @@ class Links:
                 assert_never(event)
 
     def open_all(self) -> None:
-        """All can talk to all."""
+        """Heal all partitions."""
         self._failovers.give_back("cut off")
         self._partition.heal()
 
@@ -81,7 +81,7 @@ class Links:
         self._journal.add(now, f"{_kind_of(event)}: " + " | ".join(" ".join(group) for group in groups))
 
     def _majority(self, event: Split, living: list[NodeId]) -> list[NodeId]:
-        """A random majority: with the leader, without it, or either, as the event has it."""
+        """Choose a random majority that includes the leader, excludes it, or may do either, depending on the event."""
         named = self._choice.of(event.replica if isinstance(event, PartLeader) else "leader")
         led = [] if named is None else [named]
         kept = led if isinstance(event, PartEasy) else []
@@ -122,7 +122,7 @@ class Links:
 
 
 def _kind_of(event: Split) -> str:
-    """What the journal calls a partition."""
+    """Return the journal's name for this kind of partition."""
     match event:
         case PartEasy():
             return "an easy partition"

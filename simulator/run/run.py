@@ -1,8 +1,8 @@
-"""One run of a configuration, as a state machine without clock, socket, process or hidden randomness.
+"""One run of a configuration, as a state machine without clock, sockets, processes or hidden randomness.
 
-Whoever drives it tells it what happened and when (`advance`, `receive`, `exited`), and carries out the actions that
-each of these returns. Times are seconds since the run began and never go back. The seed and the order of these calls
-decide everything.
+The driver (real processes or virtual time) reports inputs through `advance`, `receive` and `exited`, and executes the
+actions that these return. Times are seconds since the run began and never decrease. The seed and the order of the calls
+determine the whole run.
 """
 
 from __future__ import annotations
@@ -36,12 +36,14 @@ from simulator.scenarios.ids import BROADCAST, NOBODY, NodeId, client_ids, outsi
 
 
 class Run:
-    """One run; see the module's description."""
+    """The state of one run: cluster, network, clients and scripted events. Its driver does all I/O."""
 
     def __init__(
         self, config: Config, seed: int, asking: RequestSource | None = None, observer: RunObserver = NULL_OBSERVER
     ) -> None:
-        """`asking` are other clients than the contract's, who ask in their place; `observer` is told of everything."""
+        """Set up the run; `asking` replaces the default clients (with Redis clients), and `observer` gets all
+        events.
+        """
         self.observer = observer
         self.config = config
         self.seed = seed
@@ -93,21 +95,21 @@ class Run:
         self._actions: list[Action] = []
         self._enter()
 
-    # What the driver calls.
+    # The driver's interface.
 
     @property
     def next_time(self) -> float | None:
-        """When to call `advance` at the latest; None when the run is over."""
+        """The latest time at which the driver must call `advance`; None once the run is over."""
         return None if self.over else self.scheduler.next_time
 
     def advance(self, now: float) -> list[Action]:
-        """Do all that is due by `now`."""
+        """Run all scheduled tasks that are due by `now`, and return the resulting actions."""
         if not self.over:
             self.scheduler.run_due(now)
         return self._taken()
 
     def receive(self, now: float, sender: NodeId, payload: bytes) -> list[Action]:
-        """Take a datagram that a replica sent."""
+        """Handle a datagram from a replica, and return the resulting actions."""
         if not self.over:
             try:
                 self._dispatch(now, sender, read_header(payload), payload)
@@ -121,7 +123,7 @@ class Run:
         return self._taken()
 
     def exited(self, now: float, name: NodeId, how: Exit) -> list[Action]:
-        """Take note that a replica's process is gone."""
+        """Handle the exit of a replica's process, and return the resulting actions."""
         replica = self.cluster.replicas[name]
         replica.exit = how
         is_expected = replica.state in GONE
@@ -147,48 +149,48 @@ class Run:
         self._abort_if_nobody_is_left(now)
 
     def end(self, now: float) -> list[Action]:
-        """End the run before its time: nothing more will happen."""
+        """End the run early, and return the actions that terminate the remaining replicas."""
         self._finish(now)
         return self._taken()
 
     @property
     def injected(self) -> Counter[str]:
-        """How often each type of event was done to replicas and network."""
+        """The number of events injected into replicas and network, by event type."""
         return self._script.injected
 
     @property
     def is_unseating(self) -> bool:
-        """Whether leaders are being taken away as soon as they lead."""
+        """True while an `unseat` event is deposing each newly elected leader."""
         return self._script.unseating.is_on
 
     @property
     def is_prepared(self) -> bool:
-        """Whether all replicas that were started have said hello, and one leads."""
+        """True if all started replicas have sent their hello and a leader has been seen."""
         is_starting = any(replica.state is State.STARTING for replica in self.cluster.replicas.values())
         return bool(self.cluster.leader_terms) and not is_starting
 
     def is_at_rest(self, now: float, room_s: float) -> bool:
-        """Whether nobody waits for an answer, and nothing is due so soon: time to do something else."""
+        """Return True if no request is in flight and no task is due within `room_s` seconds."""
         due = self.next_time
         return self.clients.in_flight == 0 and (due is None or due - now >= room_s)
 
     def is_ready(self, name: NodeId) -> bool:
-        """Whether a replica has said hello."""
+        """Return True if the replica has sent its hello."""
         return self.cluster.replicas[name].ready_at is not None
 
     def note_ready(self, name: NodeId, cpu_s: float | None, took_s: float) -> None:
-        """Take note how long a replica really took to say hello, and with how much processor time."""
+        """Record the CPU time and the wall-clock time that a replica needed to send its hello."""
         self.cluster.replicas[name].ready_cpu_s = cpu_s
         self.cluster.replicas[name].took_s = took_s
 
     def note_silence(self, name: NodeId, why: str) -> None:
-        """Take note why nothing was heard of a replica, as far as the system tells."""
+        """Record the diagnosis, from operating system data, of why a replica has sent nothing."""
         self.cluster.replicas[name].silence = why
 
-    # What is due at which time.
+    # Scheduling.
 
     def _enter(self) -> None:
-        """Enter all that is known beforehand."""
+        """Schedule the replica starts, the configured events, the first request and the end of the run."""
         config = self.config
         late = config.late_start
         for name in self.cluster.replicas:
@@ -205,7 +207,7 @@ class Run:
         self.scheduler.at(time_s, lambda now: self._start(now, name))
 
     def _start(self, now: float, name: NodeId) -> None:
-        """Start a process of a replica; while the one before it is not gone, that waits until it has `exited`."""
+        """Start a replica's process; if its previous process has not exited yet, `exited` starts it later."""
         replica = self.cluster.replicas[name]
         is_again = replica.state is State.KILLED
         if self.over or not replica.is_expected or (is_again and replica.exit is None):
@@ -276,7 +278,7 @@ class Run:
             self._abort(now, f"more than {self.config.max_packets} messages were sent between replicas")
 
     def _lose_unready(self, now: float, sender: NodeId, name: NodeId) -> None:
-        """Mark a replica dead for good, for somebody sent it a message before its hello; a busy machine excuses it."""
+        """Mark a replica as lost because it was sent a message before its hello, unless CPU contention delayed it."""
         replica = self.cluster.replicas[name]
         if self.scheduling_delay.of(name):
             if name not in self._excused:
@@ -303,7 +305,7 @@ class Run:
         if self.violations.note_incorrect(Entry(at=now - self.config.start_wait, text=text)):
             self.journal.add(now, f"incorrect: {text}")
 
-    # The end.
+    # Ending the run.
 
     def _abort_if_nobody_is_left(self, now: float) -> None:
         if all(each.state in GONE and not each.is_expected for each in self.cluster.replicas.values()):
@@ -329,7 +331,7 @@ class Run:
     # Actions.
 
     def _rng(self, stream: str) -> random.Random:
-        """A generator of its own for each part, so that what one draws does not shift the others."""
+        """Return a separate generator for each component, so that its use does not shift the others' sequences."""
         return random.Random(f"{self.seed}/{stream}")
 
     def _deliver(self, to: NodeId, payload: bytes) -> None:

@@ -1,11 +1,11 @@
-"""How late the machine was: how long processes of a run wanted a processor, and had none."""
+"""Scheduling delay: the time that the processes of a run were runnable but had no CPU."""
 
 from __future__ import annotations
 
 from typing import Final
 
 USUAL_S: Final = 1.0
-"""Replicas that start together wait for one another so long, also where nobody else wants a processor."""
+"""Normal scheduling delay in seconds: replicas that start together compete this long even on an idle machine."""
 
 _START_SHARE: Final = 0.1
 _OF_THE_START: Final = frozenset(
@@ -16,21 +16,21 @@ _OF_THE_START: Final = frozenset(
         "replicas end on SIGTERM",
     }
 )
-"""The checks that a machine can break which is late by so much of the run, most of it while replicas start."""
+"""Checks that can fail on an overloaded machine if the delay, mostly at start-up, is `_START_SHARE` of the run."""
 
 _SERVICE_SHARE: Final = 0.5
 _OF_THE_SERVICE: Final = frozenset(
     {"every request was sent", "some state was stored", "gets answered", "puts answered", "enough traffic"}
 )
-"""The same of checks that allow for half of what is asked for: what counts is how late it was from then on."""
+"""Checks that allow half of the requests to fail; excused if the delay after the first request is `_SERVICE_SHARE`."""
 
 
 _OWN_SHARE: Final = 0.5
-"""Replicas that use so much of all processors have kept one another waiting."""
+"""Share of total CPU capacity above which the replicas caused the delay themselves, so that no failure is excused."""
 
 
 class SchedulingDelay:
-    """What is known of it, by process; in seconds. The machine has so many `processors`."""
+    """The measured scheduling delay of each process in seconds, on a machine with `processors` CPUs."""
 
     def __init__(self) -> None:
         self.processors = 1
@@ -38,28 +38,28 @@ class SchedulingDelay:
         self._before: dict[str, float] = {}
 
     def note(self, who: str, waited_s: float | None) -> None:
-        """A process has waited so long by now; None where the system does not tell."""
+        """Record a process's cumulative delay; `waited_s` is None if the operating system does not report it."""
         if waited_s is not None:
             self._waited[who] = max(waited_s, self._waited.get(who, 0.0))
 
     def serve(self) -> None:
-        """The first request is sent now."""
+        """Remember the delays at the first request, to separate start-up delay from delay while serving."""
         self._before = dict(self._waited)
 
     def of(self, who: str) -> float:
-        """How long one process has waited beyond what is usual."""
+        """Return the delay of one process in excess of `USUAL_S`, in seconds."""
         return max(self._waited.get(who, 0.0) - USUAL_S, 0.0)
 
     @property
     def worst(self) -> tuple[str, float]:
-        """Who has waited longest, and how long beyond what is usual."""
+        """The name of the most delayed process, and its delay in excess of `USUAL_S`."""
         who = max(self._waited, key=self._waited.__getitem__, default="")
         return who, self.of(who)
 
     def excuse(self, broken: list[str], duration_s: float, used_s: float) -> str:
-        """Why nothing follows from these checks that did not hold, in a sentence; empty when something does.
+        """Return a message if machine overload explains all failed checks in `broken`, and otherwise an empty string.
 
-        The replicas have used processors for `used_s`, all together.
+        `used_s` is the total CPU time of all replicas.
         """
         if used_s >= _OWN_SHARE * self.processors * duration_s:
             return ""

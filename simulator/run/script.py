@@ -1,4 +1,4 @@
-"""Making the events of a configuration happen."""
+"""Execution of a configuration's events: kills, restarts, partitions, and network and disk faults."""
 
 from __future__ import annotations
 
@@ -69,9 +69,9 @@ _ToReplicas: TypeAlias = (
 
 
 class Script:
-    """Plays events; one that needs a leader waits until a living one is known.
+    """Executes configured events; an event that needs a leader is deferred until a live leader is known.
 
-    `injected` counts what was done to replicas and network, by the type of the event.
+    `injected` counts the events applied to replicas and network, by event type.
     """
 
     def __init__(
@@ -117,7 +117,7 @@ class Script:
         self.injected: Final[Counter[str]] = Counter()
 
     def happen(self, now: float, event: AnyEvent) -> None:
-        """Make `event` happen now, or as soon as the leader that it needs is known."""
+        """Execute `event` now, or defer it if it needs a leader and none is known."""
         if needs_leader(event) and self._choice.leader() is None:
             self._journal.add(now, f"{type_of(event)} waits until a leader is known")
             self._waiting.append(event)
@@ -125,12 +125,12 @@ class Script:
             self._perform(now, event)
 
     def leader_may_be_known(self, now: float) -> None:
-        """Make events happen that waited for a leader, if there is one now."""
+        """Execute the deferred events if a leader is now known."""
         while self._waiting and self._choice.leader() is not None:
             self._perform(now, self._waiting.pop(0))
 
     def give_up(self, now: float) -> None:
-        """Note, at the end, which events never found the leader that they needed."""
+        """Write to the journal, at the end of the run, which deferred events never found a leader."""
         for event in self._waiting:
             self._journal.add(now, f"{type_of(event)} of {event.time:g} s never happened: no leader was known")
 
@@ -171,7 +171,7 @@ class Script:
                 assert_never(event)
 
     def _to_messages(self, now: float, event: Fault | Hostile | Flood) -> None:
-        """What the network does to messages, and what it carries beside those of replicas."""
+        """Apply a message fault, or add extra traffic (hostile datagrams, a request flood)."""
         match event:
             case Hostile():
                 self._set_hostility(now, event.per_second)
@@ -190,7 +190,7 @@ class Script:
         self._links.change(now, event)
 
     def _give_up_partitions(self) -> None:
-        """What still waits for a leader, to cut somebody off, does not happen any more."""
+        """Cancel the partition events that are still waiting for a leader."""
         kinds = PartEasy | PartLeader | PartOneway | PartStar | CutLink
         self._waiting = [other for other in self._waiting if not isinstance(other, kinds)]
 
@@ -242,7 +242,7 @@ class Script:
         self._act(Terminate(replica=name, by_force=by_force))
 
     def _restart(self, now: float, name: NodeId | None, after_s: float) -> None:
-        """Kill a replica, and let a new process take its name later: whoever waited for the old one waits for ever."""
+        """Kill a replica and schedule its restart; requests pending at the old process never get a reply."""
         if name is None:
             self._journal.add(now, "there is no such replica to restart")
             return
@@ -251,7 +251,7 @@ class Script:
         self._restart_at(now + after_s, name)
 
     def _wipe(self, now: float, name: NodeId | None, after_s: float) -> None:
-        """Restart a replica whose disk is lost meanwhile."""
+        """Restart a replica with an empty disk."""
         self._restart(now, name, after_s)
         if name is not None:
             self._cluster.replicas[name].is_wiped = True
@@ -260,14 +260,14 @@ class Script:
             self._journal.add(now, f"the disk of {name} is lost")
 
     def _restart_all(self, now: float, after_s: float) -> None:
-        """Kill all that live, and start them again in any order."""
+        """Kill all live replicas, and restart them in random order within `after_s` seconds."""
         names = self._cluster.living()
         self._rng.shuffle(names)
         for number, name in enumerate(names, start=1):
             self._restart(now, name, after_s * number / len(names))
 
     def _inject_disk_fault(self, now: float, event: DiskFault) -> None:
-        """A disk fails; of one that reports errors, or is damaged, its replica does right to end itself."""
+        """Inject a disk fault; after an I/O error or corruption, the replica may exit without failing the run."""
         name = self._choice.of(event.replica)
         if name is None:
             self._journal.add(now, "there is no such replica whose disk could fail")
@@ -298,7 +298,7 @@ class Script:
         self._act(HandOverNow(replica=name))
 
     def _change_members(self, now: float, event: ChangeMembers) -> None:
-        """Who is replaced is gone for good."""
+        """Request a membership change; a replica that is replaced is killed permanently."""
         name = None if event.change in {"join", "learn", "promote"} else self._choice.of(event.replica)
         if event.change == "replace" and name is not None:
             self._kill(now, name, by_force=True)

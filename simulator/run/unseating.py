@@ -1,4 +1,4 @@
-"""Taking one leader after another away, all but the first just after they were elected, and giving them back."""
+"""The `unseat` event: isolates or pauses the leader, then each successor just after its election, for a while each."""
 
 from __future__ import annotations
 
@@ -21,16 +21,16 @@ from simulator.scenarios.events import (
 from simulator.scenarios.ids import NodeId
 
 _ASKED_FOR: Final = 1.5
-"""Requests are sent for so much longer than a leader is away."""
+"""Extra requests are spread over this multiple of the time for which a leader is isolated."""
 _ASK_IT: Final = 0.7
-"""This share of them goes to that leader, as if it still led."""
+"""Share of the extra requests that is sent to the isolated leader, as by clients that still take it for the leader."""
 
 
 class Unseating:
-    """What becomes of an `unseat` event: it strikes at once, and whenever somebody begins to lead, so many times.
+    """Executes an `unseat` event: deposes the current leader and each new one, up to `times` leaders.
 
-    `happen` makes an event happen, as if the configuration had it for that time; `leader` says who leads; `ask` has a
-    client send a request to a replica.
+    `happen` executes an event as if it were configured for that time, `leader` returns the current leader, and `ask`
+    makes a client send a request to a replica.
     """
 
     def __init__(
@@ -55,11 +55,11 @@ class Unseating:
 
     @property
     def is_on(self) -> bool:
-        """Whether another leader is to be taken away, or anything that is due because of that is still to come."""
+        """True while more leaders are to be deposed, or tasks scheduled by this event are pending."""
         return self._left > 0 or self._pending > 0
 
     def set(self, now: float, order: Unseat) -> None:
-        """Take away who leads, and the leaders that follow, as `order` says, and no more as an earlier one did."""
+        """Start deposing leaders as `order` specifies, replacing any earlier `unseat` event."""
         self.end()
         if order.times:
             self._order, self._left = order, order.times
@@ -68,12 +68,12 @@ class Unseating:
                 self.leads(now, leader)
 
     def end(self) -> None:
-        """Take away nobody any more; who is away stays so."""
+        """Stop deposing leaders; a leader that is currently isolated or paused stays so."""
         self._order, self._left, self._pending = None, 0, 0
         self._epoch += 1
 
     def leads(self, now: float, leader: NodeId) -> None:
-        """Somebody has begun to lead, or leads again after it was away."""
+        """Schedule the isolation of a leader that was just elected, or that still leads after its last isolation."""
         order = self._order
         if order is not None and self._left:
             self._left -= 1
@@ -81,7 +81,7 @@ class Unseating:
             self._later(now, order.after_ms * self._rng.random(), partial(self._strike, order, leader, self._reigns))
 
     def _strike(self, order: Unseat, leader: NodeId, leader_term: int, now: float) -> None:
-        """The leader of a reign is away, from now on and for a while; some clients have not heard of that."""
+        """Isolate or pause the leader for a random time, during which some clients keep sending requests to it."""
         self._happen(now, self._taken_away(now, order, leader))
         away_ms = order.lasts_ms * self._rng.random()
         for _ in range(order.flood):
@@ -106,14 +106,14 @@ class Unseating:
                 assert_never(order.way)
 
     def _give_back(self, leader: NodeId, leader_term: int, now: float) -> None:
-        """All are back; where nobody else has led since, the same leader is the next one."""
+        """End all partitions and pauses; if no other leader was elected meanwhile, the same leader is deposed again."""
         self._happen(now, PartEnd(time=now))
         self._happen(now, Resume(time=now))
         if leader_term == self._reigns:
             self.leads(now, leader)
 
     def _later(self, now: float, ms: float, task: Callable[[float], None]) -> None:
-        """So much later, unless it was ended, or ordered anew, by then."""
+        """Run `task` after `ms` milliseconds, unless the event has been ended or replaced by then."""
         epoch = self._epoch
         self._pending += 1
 

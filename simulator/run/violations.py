@@ -1,4 +1,4 @@
-"""What replicas did against the contract in a run."""
+"""Violations of the simulator protocol by the replicas of a run."""
 
 from __future__ import annotations
 
@@ -12,20 +12,20 @@ _KEPT_MAX: Final = 20
 
 @dataclass(slots=True)
 class ProtocolViolations:
-    """Everything that fails a run beside its figures; times are seconds from the first request."""
+    """Protocol violations that fail a run regardless of its metrics; times are seconds from the first request."""
 
     incorrect: int = 0
     incorrect_shown: list[Entry] = field(default_factory=list)
-    """The first of the incorrect responses."""
+    """The first incorrect responses, up to `_KEPT_MAX`."""
     early: list[Entry] = field(default_factory=list)
-    """Messages for replicas that had not said hello."""
+    """Messages addressed to replicas that had not yet sent their hello."""
     deaths: list[Entry] = field(default_factory=list)
-    """Replicas that ended by themselves."""
+    """Unexpected exits of replicas."""
     aborted: str = ""
-    """Why the run was ended before its time; empty when it was not."""
+    """The reason why the run was aborted; empty if it was not."""
 
     def note_incorrect(self, entry: Entry) -> bool:
-        """Count an incorrect response; True when it is one of the first, which are kept."""
+        """Count an incorrect response, and return True if it is among the first ones, which are kept for the report."""
         self.incorrect += 1
         kept = self.incorrect <= _KEPT_MAX
         if kept:

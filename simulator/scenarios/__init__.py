@@ -1,1 +1,1 @@
-"""What a run is to be: its configuration, the events in it, and the scenarios that are built in."""
+"""Run configurations: their format, events, loading and validation, and the built-in scenarios."""

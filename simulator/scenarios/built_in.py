@@ -1,4 +1,4 @@
-"""The built-in scenarios: one family of trouble each, short enough to be run all in one go."""
+"""The built-in scenarios: one kind of fault each, and short enough to run all of them in one go."""
 
 from __future__ import annotations
 
@@ -27,11 +27,11 @@ from simulator.scenarios.story import STORY
 
 _REPLICAS_MANY: Final = 21
 _PACKETS_MANY: Final = 60_000
-"""Heartbeats to twenty peers, 20 a second with an answer each, are 14,000 messages in 17 s before any request."""
+"""Message limit for 21 replicas: 20 heartbeats a second to 20 peers, with replies, are 14,000 messages in 17 s."""
 _START_WAIT_MANY_S: Final = 10.0
-"""So many Python processes that start on two cores need more than the usual 5 s when anything else runs."""
+"""Start-up seconds for 21 replicas: that many Python processes on two busy cores need more than the default 5 s."""
 _PACKETS_BURST: Final = 100_000
-"""A replica that sends every put of a burst by itself needs 8 messages for each, twice that if it retransmits."""
+"""Message limit for the burst: without batching, each put takes 8 messages, or 16 with retransmissions."""
 
 
 def _steady(description: str, mix: float, total_msgs: Thresholds) -> Scenario:

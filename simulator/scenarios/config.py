@@ -1,6 +1,6 @@
-"""The configuration of a run: the contract's format, and what this simulator adds to it.
+"""The configuration of a run: the file format of the simulator protocol, with this simulator's extensions.
 
-Unknown fields are ignored, for other simulators have fields of their own.
+Unknown fields are ignored, because other simulators have fields of their own.
 """
 
 from __future__ import annotations
@@ -12,28 +12,28 @@ import msgspec
 from simulator.scenarios.events import AnyEvent, Hostile, Restart, RestartAll, Wipe
 
 Thresholds = tuple[float, float, float]
-"""Up to the first: bonus; up to the second: full; up to the third: partial; above: none."""
+"""Upper limits of the grades bonus, full and partial; a value above the third gets no credit."""
 
 
 class Benchmarks(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """Thresholds of what is measured; what has none is measured and not graded."""
+    """Grading thresholds for a run's metrics; a metric without thresholds is reported but not graded."""
 
     total_msgs: Thresholds | None = None
     failures: Thresholds | None = None
     duplicates: Thresholds | None = None
     median_latency: Thresholds | None = None
-    """Seconds."""
+    """Thresholds for the median request latency, in seconds."""
 
 
 class Tests(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """What a run is judged by; fractions are of the requests of that kind."""
+    """The pass criteria of a run; each fraction is relative to the number of requests of that kind."""
 
     benchmarks: Benchmarks = Benchmarks()
     maximum_get_fail_fraction: float = 0.5
     maximum_put_fail_fraction: float = 0.5
     maximum_get_generation_fail_fraction: float = 0.1
     maximum_appends_batched_fraction: float = 0.5
-    """Share of `requests * replicas * share of puts` that is the least of traffic between replicas."""
+    """Minimum number of messages between replicas, as a fraction of `requests * replicas * share of puts`."""
 
 
 class LateStart(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -47,59 +47,59 @@ Clocks: TypeAlias = Literal["exact", "random", "extreme", "drifting"]
 
 
 class Virtual(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):
-    """What virtual time's machines are like; real ones are as they are."""
+    """Properties of the simulated machines and network; they apply only to runs in virtual time."""
 
     latency_ms: tuple[float, float] = (0.05, 0.25)
-    """A datagram takes so long to a replica's socket, at least and at most."""
+    """Minimum and maximum time for a datagram to reach a replica's socket, in milliseconds."""
     tick_ms: float = 0.0
-    """When not 0: datagrams arrive at whole ticks only, several at once, as machines that are busy read them."""
+    """If not 0, datagrams arrive only at multiples of this interval, in batches, as a busy machine reads them."""
     haste: float = 0.0
-    """How likely it is, at each step until the last event, that time passes although some actor has something to do."""
+    """Probability per step, until the last event, that time advances although an actor has a message to handle."""
     clocks: Clocks = "random"
-    """How wrong the rates of the replicas' clocks are, within what their settings allow for."""
+    """The choice of each replica's clock rate error, within the bound that its settings allow."""
     date_back_s: float = 0.0
-    """A machine without a battery: each time that a replica starts again, the time of day has gone back by so much."""
+    """Seconds by which the wall clock jumps back at each restart, as on a machine without a clock battery."""
     storage: Literal["memory", "synced"] = "memory"
-    """`synced`: what is written is durable only when it was synced, as on a disk; it does not outlive its process.
+    """With `synced`, writes become durable only on sync, as on a disk, but do not survive the process.
 
-    Where replicas are `durable`, all have disks.
+    If the configuration is `durable`, all replicas have simulated disks instead.
     """
     stale_notes: bool = False
-    """Where members come and go: beside its log, a founder that starts again has noted only the founders."""
+    """With membership changes: a restarted initial member's `node.json` lists only the initial members."""
 
 
 class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):
-    """Replicas are nodes that serve Redis clients, and every request is one of theirs, or several that belong together.
+    """The Redis workload: replicas serve Redis clients, and each request is one command or a group of related ones.
 
     Shares are in percent.
     """
 
     clients: int = 6
-    """Each has one connection at a time, to any node."""
+    """Number of clients; each has one connection at a time, to any node."""
     pipeline: int = 5
-    """So many commands are sent at once, at most."""
+    """Maximum number of commands in a pipeline."""
     transactions: float = 20.0
-    """Of what is written."""
+    """Percentage of writes that are transactions."""
     scripts: float = 0.0
-    """Of what is written beside transactions, what scripts write."""
+    """Percentage of non-transactional writes that are Lua scripts."""
     expiry: float = 0.0
-    """Of all that is asked, what concerns keys that end."""
+    """Percentage of requests that use expiring keys."""
     members: float = 0.0
-    """Of the rest, what concerns hashes and sets."""
+    """Percentage of the requests not on expiring keys that use hashes and sets."""
     ranked: float = 0.0
-    """Of what is left then, what concerns sorted sets and lists, and follows changes, or is published."""
+    """Percentage of the requests left after `members` that use sorted sets, lists, the change feed or pub/sub."""
     waiting: float = 0.0
-    """Of all that is asked, what waits for something to take, mostly in vain, or brings it."""
+    """Percentage of requests that are blocking pops, which mostly time out, or the pushes that serve them."""
     rewrites: float = 0.0
-    """Of what is written, texts that the same client reads just before, all at once."""
+    """Percentage of writes that are pipelines which read string keys and then overwrite them."""
     logins: float = 0.0
-    """Attempts a second to log in at any node, with a password that is replaced again and again."""
+    """Login attempts per second, at any node, with a password that is replaced repeatedly."""
     breaks: float = 0.0
-    """So often a connection breaks while something is sent, or waited for."""
+    """Percentage of sends during which, or shortly after which, the connection breaks."""
     slow: float = 0.0
-    """Of the clients, those that read late what they are answered."""
+    """Percentage of clients that read their replies slowly."""
     dates_apart_s: float = 0.0
-    """The nodes' times of day differ by so much at most, and change now and then."""
+    """Maximum difference between the nodes' wall clocks, in seconds; the offsets change now and then."""
     wrong_clocks_s: float = 0.0
     """Maximum error of the wall clocks of a minority, which jump; keys must expire by the true time all the same."""
 
@@ -108,7 +108,7 @@ class Config(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """One run, as a configuration file describes it. Times are seconds."""
 
     lifetime: float
-    """The span over which requests are spread."""
+    """Seconds over which the requests are spread."""
     replicas: int
     requests: int
     mix: float = 0.8
@@ -116,53 +116,53 @@ class Config(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     drops: float = 0.0
     """Share of messages between replicas that are lost."""
     start_wait: float = 5.0
-    """From the start of the replicas to the first request."""
+    """Seconds from the start of the replicas to the first request."""
     end_wait: float = 2.0
-    """From the last request to the end."""
+    """Seconds from the last request to the end of the run."""
     max_packets: int = 20_000
-    """Messages between replicas at most."""
+    """Maximum number of messages between replicas; the run is aborted beyond it."""
     seed: int | None = None
     events: tuple[AnyEvent, ...] = ()
     extra_events: tuple[AnyEvent, ...] = ()
     tests: Tests = Tests()
     late_start: LateStart | None = None
     value_size: int = 32
-    """Characters, and bytes, of every value."""
+    """Length of every value, in characters and in bytes."""
     shared_keys: int = 0
-    """When not 0: clients read and write that many keys in common, instead of keys of their own."""
+    """If not 0, all clients read and write this many shared keys instead of keys of their own."""
     burst: int = 0
-    """When not 0: requests are not spread evenly, but sent as soon as fewer than this many wait for an answer."""
+    """If not 0, requests are not spread evenly but sent whenever fewer than this many are in flight."""
 
     repeats: float = 0.0
-    """In percent: this share of what clients send is sent once more, under the same MID, to the same or another one."""
+    """Percentage of requests that clients send again with the same message id (MID), to the same or another replica."""
 
     durable: bool = False
-    """Replicas keep their log, term and vote on disk, where they outlive their processes."""
+    """If true, replicas keep their log, term and vote on disk across restarts."""
 
     founders: int = 0
-    """When not 0: so many of the replicas found the cluster, and the others join when an event has them do so."""
+    """If not 0, the number of initial members; the other replicas join through `change_members` events."""
 
     environment: dict[str, str] = {}
-    """Environment variables that the replicas are given, such as their settings."""
+    """Environment variables for the replicas, such as their `RAFT_*` settings."""
     virtual: Virtual = Virtual()
     redis: Redis | None = None
 
     @property
     def all_events(self) -> tuple[AnyEvent, ...]:
-        """Every event, in the order of time."""
+        """The events of `events` and `extra_events`, sorted by time."""
         return tuple(sorted(self.events + self.extra_events, key=lambda event: event.time))
 
     @property
     def has_forgers(self) -> bool:
-        """Whether anything arrives that no replica that keeps the rules has sent."""
+        """True if replicas may receive messages that no correct replica would send."""
         return self.is_amnesiac or any(isinstance(event, Hostile) for event in self.all_events)
 
     @property
     def is_amnesiac(self) -> bool:
-        """Whether replicas come back under their old names without what they had promised."""
+        """True if replicas restart under their old ids without their term, vote and log."""
         return not self.durable and any(isinstance(event, Restart | RestartAll | Wipe) for event in self.all_events)
 
     @property
     def gets(self) -> int:
-        """How many of the requests are meant to be gets."""
+        """The planned number of get requests."""
         return round(self.requests * self.mix)

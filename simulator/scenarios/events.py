@@ -1,7 +1,7 @@
-"""What a configuration can make happen during a run, at which time.
+"""The timed events that a configuration can contain: faults, membership changes and captions.
 
-The first five are the contract's. The others are our own: simulators that do not know them refuse them in `events`, so
-a file that is to run elsewhere too lists them in `extra_events`, which others ignore.
+The first five are part of the simulator protocol; the others are extensions. Other simulators reject unknown types in
+`events`, so a portable file lists the extensions in `extra_events`, which they ignore.
 """
 
 from __future__ import annotations
@@ -15,44 +15,44 @@ CORRUPTIONS: tuple[Corruption, ...] = get_args(Corruption)
 
 
 class Event(msgspec.Struct, frozen=True, kw_only=True, tag_field="type"):
-    """Something that happens at `time`, in seconds from the first request."""
+    """Base class of events; `time` is in seconds from the first request."""
 
     time: float
 
 
 class OwnEvent(Event, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """An event that only this simulator knows; a misspelt parameter is refused."""
+    """Base class of this simulator's extension events, which reject unknown parameters."""
 
 
 class VirtualEvent(OwnEvent, frozen=True, kw_only=True):
-    """An event that only virtual time can make happen: real machines take no orders of that kind."""
+    """Base class of events that work only in virtual time, because they cannot be injected into real processes."""
 
 
 class KillLeader(Event, frozen=True, kw_only=True, tag="kill_leader"):
-    """End the leader for good; with none known, as soon as one is."""
+    """Kill the leader permanently; if no leader is known, wait for one."""
 
 
 class KillNonLeader(Event, frozen=True, kw_only=True, tag="kill_non_leader"):
-    """End a random replica that does not lead."""
+    """Kill a random replica other than the leader."""
 
 
 class PartEasy(Event, frozen=True, kw_only=True, tag="part_easy"):
-    """Split the replicas in two: a random majority with the leader inside, and the rest."""
+    """Partition the replicas into a random majority that includes the leader, and the rest."""
 
 
 class PartHard(Event, frozen=True, kw_only=True, tag="part_hard"):
-    """Split the replicas in two: a random majority, and the rest; who leads is forgotten."""
+    """Partition the replicas into a random majority and the rest; the simulator forgets the known leader."""
 
 
 class PartEnd(Event, frozen=True, kw_only=True, tag="part_end"):
-    """End every partition."""
+    """Heal all partitions."""
 
 
 class PartLeader(OwnEvent, frozen=True, kw_only=True, tag="part_leader"):
-    """Split the replicas in two: a random majority without the leader, and the rest; who leads is forgotten."""
+    """Partition the replicas into a random majority without the leader, and the rest; the known leader is forgotten."""
 
     replica: str = "leader"
-    """Or without another one."""
+    """The replica to exclude from the majority."""
 
 
 class PartOneway(OwnEvent, frozen=True, kw_only=True, tag="part_oneway"):
@@ -63,13 +63,13 @@ class PartOneway(OwnEvent, frozen=True, kw_only=True, tag="part_oneway"):
 
 
 class PartStar(OwnEvent, frozen=True, kw_only=True, tag="part_star"):
-    """Let all other replicas hear of each other only through one: no two of them can talk."""
+    """Cut all links except those of `replica`, so that no two other replicas can communicate directly."""
 
     replica: str = "random"
 
 
 class CutLink(OwnEvent, frozen=True, kw_only=True, tag="cut_link"):
-    """Cut one link: what `a` sends to `b` is lost, and, if `both`, what `b` sends to `a`."""
+    """Drop the messages from `a` to `b` and, if `both`, those from `b` to `a`."""
 
     a: str = "leader"
     b: str = "follower"
@@ -77,72 +77,72 @@ class CutLink(OwnEvent, frozen=True, kw_only=True, tag="cut_link"):
 
 
 class Drops(OwnEvent, frozen=True, kw_only=True, tag="drops"):
-    """Lose this share of the messages from now on."""
+    """Drop the fraction `rate` of the messages between replicas from now on."""
 
     rate: float
     only: str = ""
-    """Messages of this type only, as replicas call it; any when empty."""
+    """The message type to affect, as the replicas name it; empty for all types."""
 
 
 class Duplicate(OwnEvent, frozen=True, kw_only=True, tag="duplicate"):
-    """Deliver this share of the messages twice, the second time up to `max_ms` later."""
+    """Deliver the fraction `rate` of the messages twice, the second time up to `max_ms` later."""
 
     rate: float = 0.2
     max_ms: float = 20.0
     only: str = ""
-    """As in `Drops`."""
+    """The message type to affect, as the replicas name it; empty for all types."""
 
 
 class Delay(OwnEvent, frozen=True, kw_only=True, tag="delay"):
-    """Hold this share of the messages back for a random time between the two: any as likely, or few of them long."""
+    """Delay the fraction `rate` of the messages by a random time from `min_ms` to `max_ms`, uniform unless `tail`."""
 
     rate: float = 1.0
     min_ms: float = 1.0
     max_ms: float = 20.0
     tail: bool = False
-    """A heavy tail: half of them take less than a sixtieth of the range."""
+    """If true, delays are heavy-tailed: half of them lie in the lowest sixtieth of the range."""
     only: str = ""
-    """As in `Drops`."""
+    """The message type to affect, as the replicas name it; empty for all types."""
 
 
 class Reorder(OwnEvent, frozen=True, kw_only=True, tag="reorder"):
-    """Hold this share of the messages back until the next on the same way has overtaken it, or for `max_ms`."""
+    """Hold back the fraction `rate` of the messages until the next one on the link overtakes them, or for `max_ms`."""
 
     rate: float = 0.2
     max_ms: float = 50.0
 
 
 class Corrupt(OwnEvent, frozen=True, kw_only=True, tag="corrupt"):
-    """Damage this share of the messages, each in one of the ways of `kinds`."""
+    """Corrupt the fraction `rate` of the messages, each by one of the methods in `kinds`."""
 
     rate: float = 0.05
     kinds: tuple[Corruption, ...] = CORRUPTIONS
 
 
 class Hostile(OwnEvent, frozen=True, kw_only=True, tag="hostile"):
-    """Send so many malformed datagrams a second to every replica, as if from peers or from outside."""
+    """Send every replica `per_second` malformed datagrams a second, forged as from peers or from outsiders."""
 
     per_second: float = 100.0
 
 
 class Pause(OwnEvent, frozen=True, kw_only=True, tag="pause"):
-    """Stop a replica's process where it stands; its socket goes on collecting datagrams."""
+    """Suspend a replica's process; its socket keeps buffering datagrams."""
 
     replica: str = "leader"
     stops_clock: bool = False
-    """Whether its monotonic clock stops too, as in a paused VM; only in virtual time."""
+    """If true, the replica's monotonic clock stops too, as in a paused VM; only in virtual time."""
 
 
 class Resume(OwnEvent, frozen=True, kw_only=True, tag="resume"):
-    """Let one paused replica, or all of them, go on."""
+    """Resume one paused replica, or all of them."""
 
     replica: str = "all"
 
 
 class Restart(OwnEvent, frozen=True, kw_only=True, tag="restart"):
-    """End a replica's process, and start it again under its old name `after_s` later, with what it kept on disk.
+    """Kill a replica's process, and restart it under the same id `after_s` seconds later, with its disk intact.
 
-    Where replicas are `durable`, it is ended by force, as by a power cut.
+    If replicas are `durable`, the kill is forced, as by a power cut.
     """
 
     replica: str = "leader"
@@ -150,32 +150,32 @@ class Restart(OwnEvent, frozen=True, kw_only=True, tag="restart"):
 
 
 class RestartAll(OwnEvent, frozen=True, kw_only=True, tag="restart_all"):
-    """The same for all replicas at once, which come back one after another, the last `after_s` later."""
+    """Kill all replicas at once, and restart them one after another, the last `after_s` seconds later."""
 
     after_s: float = 1.0
 
 
 class Wipe(OwnEvent, frozen=True, kw_only=True, tag="wipe"):
-    """End a replica by force, and start it again `after_s` later with an empty disk: it must not vote any more."""
+    """Kill a replica, and restart it `after_s` seconds later with an empty disk; it must not vote afterwards."""
 
     replica: str = "leader"
     after_s: float = 1.0
 
 
 class DiskFull(VirtualEvent, frozen=True, kw_only=True, tag="disk_full"):
-    """Leave no room on a replica's disk, until everything is healed."""
+    """Make a replica's disk full until the next `heal` event."""
 
     replica: str = "leader"
 
 
 class DiskError(VirtualEvent, frozen=True, kw_only=True, tag="disk_error"):
-    """Let a replica's disk report an error from now on: the replica ends itself, for good."""
+    """Make a replica's disk return I/O errors from now on; the replica exits and is not restarted."""
 
     replica: str = "leader"
 
 
 class DiskHang(VirtualEvent, frozen=True, kw_only=True, tag="disk_hang"):
-    """Let a replica's disk hang: what is to be made durable waits, until everything is healed."""
+    """Make a replica's disk hang: syncs block until the next `heal` event."""
 
     replica: str = "leader"
 
@@ -184,25 +184,27 @@ DiskRow: TypeAlias = Literal["any", "state", "entry", "record"]
 
 
 class DiskFlip(VirtualEvent, frozen=True, kw_only=True, tag="disk_flip"):
-    """Let one bit of what is durable on a replica's disk be another: whoever reads it stops, and is not started again.
+    """Flip one bit of the durable data on a replica's disk.
 
-    The replica may never notice; once it has, it is gone for good.
+    The replica may never read the corrupt row. If it does, it stops and is not restarted.
     """
 
     replica: str = "leader"
     row: DiskRow = "any"
-    """Of term and vote, of an entry of the log, or of a record of the snapshot."""
+    """The kind of row to corrupt: term and vote, a log entry, or a snapshot record."""
 
 
 class DiskMisdirect(VirtualEvent, frozen=True, kw_only=True, tag="disk_misdirect"):
-    """Let something durable stand where something else was written on a replica's disk, which is no more; likewise."""
+    """Overwrite one durable row of a replica's disk with another (a misdirected write); a read of it stops the
+    replica.
+    """
 
     replica: str = "leader"
     row: DiskRow = "any"
 
 
 class Flood(OwnEvent, frozen=True, kw_only=True, tag="flood"):
-    """Have the clients send so many requests more, all at once."""
+    """Make the clients send `requests` additional requests at once."""
 
     requests: int = 200
 
@@ -211,22 +213,22 @@ UnseatWay: TypeAlias = Literal["split", "hard", "oneway", "pause"]
 
 
 class Unseat(OwnEvent, frozen=True, kw_only=True, tag="unseat"):
-    """Have the leader taken away, then each that follows, up to `after_ms` after it begins to lead; and given back.
+    """Temporarily isolate or pause the leader, and then each successor within `after_ms` of its election.
 
-    The instant of an election is when there is most to go wrong, and no time that is fixed beforehand meets it.
+    Bugs are most likely just after an election, and an event with a fixed time cannot hit that moment.
     """
 
     way: UnseatWay = "split"
-    """As by `part_leader`, `part_hard`, `part_oneway` (either way) or `pause`."""
+    """The fault to use: that of `part_leader`, `part_hard`, `part_oneway` (either direction) or `pause`."""
     after_ms: float = 10.0
     lasts_ms: float = 1000.0
-    """Up to so long after it was taken away, it is given back: all partitions end, and all go on."""
+    """Maximum milliseconds for which each leader is out; then all partitions heal and all replicas resume."""
     times: int = 10
-    """So many leaders at most; 0 ends it."""
+    """Maximum number of leaders to depose; 0 cancels an earlier `unseat` event."""
     flood: int = 0
-    """So many requests more are sent while it is away, and just after."""
+    """Number of additional requests sent while each leader is out, and shortly afterwards."""
     stops_clock: bool = False
-    """As in `Pause`, if `way` is `pause`."""
+    """If true and `way` is `pause`, the leader's monotonic clock stops too."""
 
 
 SlowActor: TypeAlias = Literal[
@@ -235,28 +237,28 @@ SlowActor: TypeAlias = Literal[
 
 
 class Slow(VirtualEvent, frozen=True, kw_only=True, tag="slow"):
-    """Let an actor wait up to `max_ms` before it takes its next message, before this share of all messages."""
+    """Delay an actor by up to `max_ms` before it handles a message, for the fraction `rate` of all messages."""
 
     rate: float = 0.05
     max_ms: float = 100.0
     actor: SlowActor = "any"
-    """Which kind of actor: a slow log store is a slow disk."""
+    """The kind of actor to delay; a slow log store models a slow disk."""
 
 
 class LateTimers(VirtualEvent, frozen=True, kw_only=True, tag="late_timers"):
-    """Let timers ring up to so much later than they were set for; so they may ring in another order."""
+    """Fire timers up to `max_ms` late, which can also change their order."""
 
     max_ms: float = 100.0
 
 
 class Buffers(VirtualEvent, frozen=True, kw_only=True, tag="buffers"):
-    """Let a replica's socket hold so many datagrams of other replicas, and lose what comes beyond them; 0 ends that."""
+    """Limit each socket to `datagrams` queued datagrams from peers, and drop the excess; 0 removes the limit."""
 
     datagrams: int = 4
 
 
 class HandOver(VirtualEvent, frozen=True, kw_only=True, tag="hand_over"):
-    """Have a replica hand over what it leads, as one does that is about to stop; it runs on."""
+    """Make a replica transfer its leadership, as in a graceful shutdown, but keep it running."""
 
     replica: str = "leader"
 
@@ -265,32 +267,33 @@ MemberChange: TypeAlias = Literal["join", "learn", "promote", "remove", "replace
 
 
 class ChangeMembers(VirtualEvent, frozen=True, kw_only=True, tag="change_members"):
-    """Have other members, where `founders` are fewer than the replicas: it is asked for until it is done or refused.
+    """Request a membership change, retrying until it is done or refused; needs fewer `founders` than replicas.
 
-    The next replica that was no member yet joins, or only learns; a learner is promoted; a member is removed and runs
-    on, or dies and is replaced by the next one; it moves to another address; or it is to take over the lead.
+    With `join` or `learn`, the next unused replica is added as a voter or a learner. `promote` makes a learner a voter.
+    `remove` removes a member, which keeps running; `replace` kills one and adds the next unused replica. `move` changes
+    a member's address, and `transfer` makes it the leader.
 
-    Or the cluster is to use what a new release brings. Where that is asked for, replicas begin with the one before, and
-    run the new one from their first restart on, or from the second.
+    `upgrade` enables the features of a new release. In a run with this change, replicas start with the previous release
+    and run the new one after their first or second restart.
     """
 
     change: MemberChange = "join"
     replica: str = "follower"
-    """Whom it is about, if not who joins."""
+    """The member that the change applies to; the joining replica is chosen automatically."""
 
 
 class Heal(OwnEvent, frozen=True, kw_only=True, tag="heal"):
-    """End every partition and every other fault of the network and of the machines, the configured loss included."""
+    """End all partitions and all other network and machine faults, including the configured message loss."""
 
 
 class Caption(OwnEvent, frozen=True, kw_only=True, tag="caption"):
-    """Tell those who watch what comes next."""
+    """Show a line of text that announces the next event to viewers of the run."""
 
     text: str
 
 
 DiskFault: TypeAlias = DiskFull | DiskError | DiskHang | DiskFlip | DiskMisdirect
-"""What a disk can do to its replica."""
+"""Any event that injects a disk fault."""
 
 AnyEvent: TypeAlias = (
     KillLeader
@@ -334,12 +337,12 @@ EVENT_TYPES: tuple[str, ...] = tuple(str(event.__struct_config__.tag) for event 
 
 
 def type_of(event: AnyEvent) -> str:
-    """Name an event's type as configuration files do."""
+    """Return the event's type as it is spelled in configuration files."""
     return str(event.__struct_config__.tag)
 
 
 def needs_leader(event: AnyEvent) -> bool:
-    """Whether the event cannot happen before the simulator knows who leads."""
+    """Return True if the event must wait until the simulator knows the leader."""
     match event:
         case KillLeader() | KillNonLeader() | PartEasy():
             return True

@@ -1,4 +1,4 @@
-"""The names in a configuration file, as they stand there: what decoding it into types does not show."""
+"""Detection of unknown and duplicate keys in a configuration file, which typed decoding does not report."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _SHOWN_CHARACTERS: Final = 40
 
 
 class RepeatedKeyError(Exception):
-    """A key stands twice in one object of the file; `key` is how messages show it."""
+    """A key occurs twice in one JSON object; `key` is shortened and escaped for display."""
 
     def __init__(self, key: str) -> None:
         super().__init__(key)
@@ -22,10 +22,10 @@ class RepeatedKeyError(Exception):
 
 
 def ignored_fields(text: str) -> tuple[str, ...]:
-    """The fields at the top level that no run heeds, each with the known one that it resembles, for people.
+    """Return the unknown top-level fields for display, each with a spelling suggestion if there is one.
 
-    `text` is a JSON object; raises `RepeatedKeyError` when any object in it names a key twice, and `RecursionError`
-    when it is nested too deeply.
+    `text` is a JSON object. Raises `RepeatedKeyError` if any object in it has a duplicate key, and `RecursionError` if
+    it is nested too deeply.
     """
     fields = json.loads(text, object_pairs_hook=_once, parse_int=str, parse_float=str)
     unknown = [field for field in fields if field not in Config.__struct_fields__]
@@ -34,7 +34,7 @@ def ignored_fields(text: str) -> tuple[str, ...]:
 
 
 def _once(pairs: list[tuple[str, object]]) -> dict[str, object]:
-    """Make an object of its pairs, none of which may repeat a key."""
+    """Build a dict from the pairs of a JSON object; raises `RepeatedKeyError` on a duplicate key."""
     for key, count in Counter(key for key, _ in pairs).items():
         if count > 1:
             raise RepeatedKeyError(key)
@@ -47,5 +47,5 @@ def _remark(field: str) -> str:
 
 
 def _shown(key: str) -> str:
-    """The key on one line, shortened: it may be anything."""
+    """Escape and shorten an arbitrary key, so that it fits on one line."""
     return repr(key[:_SHOWN_CHARACTERS])[1:-1] + ("..." if len(key) > _SHOWN_CHARACTERS else "")

@@ -1,33 +1,33 @@
-"""The names of replicas and clients, as they appear in every message."""
+"""The ids of replicas and clients, as they appear in every message."""
 
 from __future__ import annotations
 
 from typing import Final, NewType
 
 NodeId = NewType("NodeId", str)
-"""Four hexadecimal digits in capitals: a replica or a client."""
+"""The id of a replica or client: four upper-case hexadecimal digits."""
 
 BROADCAST: Final = NodeId("FFFF")
-"""As a destination: every other replica."""
+"""The destination id that addresses all other replicas."""
 
 NOBODY: Final = NodeId("FFFF")
-"""As a leader's name: the sender knows of none."""
+"""The leader id in a message whose sender knows no leader."""
 
 CLIENT_COUNT: Final = 8
 CLIENT_ID_GAP: Final = 16
 
 
 def replica_ids(count: int) -> tuple[NodeId, ...]:
-    """Name `count` replicas, from `0000` upward."""
+    """Return the ids of `count` replicas, from `0000` upward."""
     return tuple(NodeId(f"{number:04X}") for number in range(count))
 
 
 def client_ids(replicas: int) -> tuple[NodeId, ...]:
-    """Name the clients of a cluster of `replicas`: clear of every replica's ID."""
+    """Return the client ids for a cluster of this size; they do not overlap the replica ids."""
     first = replicas + CLIENT_ID_GAP
     return tuple(NodeId(f"{number:04X}") for number in range(first, first + CLIENT_COUNT))
 
 
 def outsider_ids() -> tuple[NodeId, ...]:
-    """Name the senders of hostile datagrams that are neither replicas nor clients."""
+    """Return the sender ids for hostile datagrams that come from neither a replica nor a client."""
     return tuple(NodeId(f"{number:04X}") for number in range(0xBAD0, 0xBAD8))

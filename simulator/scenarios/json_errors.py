@@ -1,4 +1,4 @@
-"""What is wrong with a file that is nearly JSON: its line, and the cause where it is a common one."""
+"""Error messages for malformed JSON: the line number and, for common mistakes, the cause."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ _CAUSES: Final = (
 
 
 def cause_of(text: str, error: str) -> str:
-    """What to say behind 'the file is not JSON', from the decoder's words, which name a byte."""
+    """Return the explanation that follows 'the file is not JSON', given a decoder error with a byte offset."""
     if not text.strip():
         return "it is empty"
     reason = error.removeprefix("JSON is malformed: ")
-    if (place := _BYTE.search(reason)) is None:  # the text ends too early
+    if (place := _BYTE.search(reason)) is None:  # the input is truncated
         return reason[:1].lower() + reason[1:]
     content = text.encode()
     before = content[: int(place["offset"])].decode(errors="ignore")
@@ -35,5 +35,5 @@ def cause_of(text: str, error: str) -> str:
 
 
 def _line(before: str) -> int:
-    """The number of the line that comes behind, or goes on."""
+    """Return the number of the line in which the text `before` ends."""
     return before.count("\n") + 1

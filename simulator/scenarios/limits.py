@@ -1,4 +1,4 @@
-"""The ranges of what a configuration may say; types have been checked before."""
+"""Validation of the value ranges and field combinations of a configuration whose types are already checked."""
 
 from __future__ import annotations
 
@@ -100,7 +100,7 @@ _DESCRIPTIONS: Final = ("leader", "follower", "random")
 
 
 def problems(config: Config) -> Iterator[str]:
-    """Every way in which well-formed values are out of range."""
+    """Yield an error message for each value that is out of range or conflicts with another."""
     for field, (low, high) in RANGES.items():
         yield from _outside(field, getattr(config, field), low, high)
     for field in _FRACTIONS:
@@ -134,7 +134,7 @@ def _founders_problems(config: Config) -> Iterator[str]:
 
 
 def virtual_only(config: Config) -> str | None:
-    """What only virtual time can do: Redis clients, or the first event of that kind, and where it stands."""
+    """Name the first feature that requires virtual time (Redis clients or an event); return None if there is none."""
     if config.redis is not None:
         return "it has `redis`"
     for name, events in (("events", config.events), ("extra_events", config.extra_events)):

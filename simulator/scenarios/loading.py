@@ -1,6 +1,6 @@
-"""Reading configuration files, and saying in one sentence what is wrong with a bad one.
+"""Loading of configuration files, with a one-sentence error message for an invalid one.
 
-What editors and other programs make of a good one is read alike: a byte-order mark, UTF-16, `5.0` for 5.
+Variations that editors and other programs introduce are accepted: a byte-order mark, UTF-16, `5.0` for 5.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ _MISSING: Final = re.compile(r"Object missing required field `(?P<field>[^`]+)`"
 _UNKNOWN: Final = re.compile(r"Object contains unknown field `(?P<field>[^`]+)`")
 _VALUE: Final = re.compile(r"Invalid (enum )?value (?P<value>.+)")
 _WHOLE: Final = re.compile(r'("(?:[^"\\]|\\.)*")|(?<![\d.eE+-])(-?\d+)\.0+(?![\d.eE])')
-"""A string, or a number whose fraction is nothing."""
+"""Matches a JSON string, or a number with a zero fraction such as `5.0`."""
 _ANY_VARIABLE: Final = "`$.environment[...]`"
 _WORDS: Final[dict[str, tuple[str, ...]]] = {
     "direction": ("send_only", "receive_only"),
@@ -45,20 +45,20 @@ _WORDS: Final[dict[str, tuple[str, ...]]] = {
     "actor": get_args(SlowActor),
     "row": get_args(DiskRow),
 }
-"""What a field may say that is one of a few words."""
+"""The allowed values of each enumerated field, for error messages."""
 
 
 class ConfigError(Exception):
-    """A configuration cannot be used; the text says in one sentence what, where, and what is allowed."""
+    """An invalid configuration; the message states the problem, its location and the allowed values."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Loaded:
-    """What a file says, and which of its fields say nothing to this simulator."""
+    """A loaded configuration, and the fields of its file that this simulator ignores."""
 
     config: Config
     ignored: tuple[str, ...] = ()
-    """Unknown fields at the top level, each with the known one that it resembles, for people."""
+    """Unknown top-level fields for display, each with a spelling suggestion if there is one."""
 
 
 def load(path: Path) -> Loaded:
@@ -75,7 +75,7 @@ def load(path: Path) -> Loaded:
 
 
 def parse(content: bytes, name: str) -> Loaded:
-    """Decode and check a configuration; `name` is what error messages call it."""
+    """Decode and validate a configuration; `name` identifies it in error messages."""
     try:
         text = _WHOLE.sub(lambda found: found[1] or found[2], text_of(content))
     except UnicodeDecodeError as error:
@@ -99,12 +99,12 @@ def parse(content: bytes, name: str) -> Loaded:
 
 
 def _with_variable(error: str, text: str) -> str:
-    """The decoder's words, and instead of any variable of `environment` the first that is no string."""
+    """Replace the placeholder `environment[...]` in a decoder error with the first variable that is not a string."""
     if not error.endswith(_ANY_VARIABLE):
         return error
     try:
         said = msgspec.json.decode(text, type=dict[str, object])["environment"]
-    except msgspec.DecodeError:  # behind what was found, the file is no JSON
+    except msgspec.DecodeError:  # the JSON is also malformed after the reported error
         return error
     variables = said.items() if isinstance(said, dict) else ()
     name = next((key for key, value in variables if not isinstance(value, str)), "...")
@@ -112,7 +112,7 @@ def _with_variable(error: str, text: str) -> str:
 
 
 def _sentence(error: str) -> str:
-    """Say in plain words what the decoder found."""
+    """Translate a msgspec validation error into a plain sentence."""
     place = _PATH.search(error)
     path = place["path"] if place else ""
     subject = f"`{path}`" if path else "the configuration"

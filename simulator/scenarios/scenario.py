@@ -1,4 +1,4 @@
-"""What a built-in scenario is."""
+"""The type of a built-in scenario, and helpers to define one."""
 
 from __future__ import annotations
 
@@ -12,18 +12,18 @@ from simulator.scenarios.events import AnyEvent
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Scenario:
-    """A configuration, and what it is about in a line."""
+    """A run configuration with a one-line description."""
 
     description: str
     config: Config
 
     def as_file(self) -> bytes:
-        """Write the configuration as a file that other simulators of the contract accept too."""
+        """Encode the configuration as a JSON file that other simulators of the same protocol accept too."""
         return msgspec.json.format(msgspec.json.encode(self.config), indent=2) + b"\n"
 
 
 def typical(total_msgs: Thresholds | None = None, *, batched: float = 0.5) -> Tests:
-    """Thresholds of the typical load: latency in seconds."""
+    """Return the grading thresholds for a typical load; latencies are in seconds."""
     benchmarks = Benchmarks(
         total_msgs=total_msgs,
         failures=(0, 0, 5),
@@ -49,7 +49,7 @@ def short(
     repeats: float = 0.0,
     environment: dict[str, str] | None = None,
 ) -> Scenario:
-    """One family of trouble, in 10 s or so; the contract's events first, then our own."""
+    """Build a scenario of about 10 s; `contract_events` are standard events, and `own` are extension events."""
     config = Config(
         lifetime=lifetime,
         replicas=replicas,

@@ -1,4 +1,4 @@
-"""The built-in scenarios in which replicas come back with what they have on disk, or lag behind what is still kept."""
+"""The built-in scenarios for storage: restarts from disk, and followers that need a snapshot to catch up."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from simulator.scenarios.events import KillLeader, PartEasy, PartEnd, Restart, R
 from simulator.scenarios.scenario import Scenario, short
 
 _LITTLE_KEPT: Final = {"RAFT_SNAPSHOT_ENTRIES": "10", "RAFT_SNAPSHOT_MARGIN": "10"}
-"""So that few entries are enough to lag behind."""
+"""Settings that compact the log so early that a follower needs a snapshot after missing only a few entries."""
 _A_LITTLE_MORE: Final = {"RAFT_SNAPSHOT_ENTRIES": "20", "RAFT_SNAPSHOT_MARGIN": "50", "RAFT_THRIFTY": "0"}
-"""So that nobody lags behind who is not away."""
+"""Settings that retain enough of the log that only a partitioned follower needs a snapshot."""
 _IN_PARTS: Final = {"RAFT_BATCH_BYTES": "2000"}
-"""So that a snapshot travels in many."""
+"""Settings that split a snapshot into many chunks."""
 
 DISKS: Final[dict[str, Scenario]] = {
     "restarts": short(

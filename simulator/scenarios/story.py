@@ -1,4 +1,4 @@
-"""The scenario of the demonstration: half a minute with captions, for watching."""
+"""The demo scenario: half a minute of faults with captions."""
 
 from __future__ import annotations
 

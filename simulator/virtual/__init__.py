@@ -1,7 +1,7 @@
-"""Runs in virtual time: the production actors on one thread, every interleaving, clock and fault decided by a seed.
+"""Deterministic simulation: the production actors on one thread, with interleavings, clocks and faults set by a seed.
 
-`simulate` plays a configuration; what comes of it is `RunResult`. Of all that the simulator consists of, only this package and
-`simulator.explore` know the replica that they run.
+`simulate` runs a configuration and returns a `RunResult`. Within the simulator, only this package and
+`simulator.explore` depend on the replica's implementation.
 """
 
 from simulator.virtual.runner import check_environment, simulate

@@ -1,4 +1,4 @@
-"""How a node is built: the production wiring, with ports of this world; and what its named events are good for."""
+"""Construction of virtual nodes from the production wiring and simulated ports, and handling of their audit events."""
 
 from __future__ import annotations
 
@@ -33,12 +33,12 @@ _IMPOSSIBLE: Final = "message.impossible"
 _FAILED: Final = "command.failed"
 COMMANDS_WORK: Final = "no command of a Redis client raises anything but a refusal"
 _ANSWERS_ANOTHER_TERM: Final = "it answers what was never sent"
-"""In this term: what was sent in an earlier one is answered in the one that the answer is sent in."""
+"""A drop reason that correct replicas can cause: a reply to a message of an earlier term carries the current term."""
 HONEST: Final = "replicas that keep the rules do not find one another's messages impossible"
 
 
 class WiredFactory:
-    """Wires the actors of nodes, and counts what they say; `seed` is the run's.
+    """Wires the actors of each node and counts their audit events; `seed` is the seed of the run.
 
     With `serving`, nodes serve Redis clients.
     """
@@ -52,10 +52,10 @@ class WiredFactory:
         self._seed: Final = seed
         self._said: Final[Counter[tuple[str, object]]] = Counter()
         self.operator: Operator | None = None
-        """Where members come and go."""
+        """The simulated operator; None if membership is fixed."""
 
     def build(self, node: Node) -> None:
-        """Build the node's actors, and have them start."""
+        """Build and start the node's actors."""
 
         def write(record: EventDict) -> None:
             self.heard(node, record)
@@ -90,19 +90,19 @@ class WiredFactory:
         self.wire(node, replica)
 
     def seed_of(self, node: Node) -> str:
-        """What seeds the dice of the node's actors; a process that comes back has others."""
+        """Return the random seed for the node's actors; it differs after each restart."""
         return f"{self._seed}" if node.incarnation == 1 else f"{self._seed}.{node.incarnation}"
 
     def wire(self, node: Node, replica: Replica) -> None:
-        """Build the actors."""
+        """Spawn and connect the node's actors."""
         node.consensus = wire(node, replica, started_at=node.now(), application=self.application(node))
 
     def application(self, node: Node) -> Application | None:
-        """What stands on the log of a node, if it is no state machine of the contract."""
+        """Return the builder of the node's Redis application, or None to use the simulator protocol's state machine."""
         return None if self._serving is None else partial(self._serving.build, node)
 
     def heard(self, node: Node, record: EventDict) -> None:
-        """Somebody said something."""
+        """Count an actor's audit event, and pass those that matter for invariants to the monitor."""
         event = record["event"]
         self._said[event, record.get("reason", record.get("refusal", record.get("answer")))] += 1
         if event in _OF_ROLES:
@@ -116,32 +116,34 @@ class WiredFactory:
             node.hands_over_until = 0.0
 
     def _impossible(self, node: Node, record: EventDict) -> None:
-        """A replica drops what cannot be: where nobody else can have sent it, its sender is wrong, or it is itself."""
+        """Report a message dropped as impossible: unless messages can be forged, its sender or its receiver has
+        a bug.
+        """
         world = node.world
         if not world.run.config.has_forgers and record["reason"] != _ANSWERS_ANOTHER_TERM:
             sentence = f"{node.name} drops {record['type']} of {record['peer']}: {record['reason']}"
             world.monitor.report(HONEST, sentence, "assertions")
 
     def events(self) -> dict[str, int]:
-        """How often each event was said, by its name and what tells its kinds apart."""
+        """Return the count of each audit event, keyed by its name and, if it has one, its reason."""
         named = {event if kind is None else f"{event}: {kind}": count for (event, kind), count in self._said.items()}
         return dict(sorted(named.items()))
 
     def close(self) -> None:
-        """Nothing is left to be done."""
+        """Release resources at the end of the run; this factory holds none."""
 
-    def failed(self, node: Node, error: Exception) -> None:  # noqa: ARG002  # only who writes it down needs it
-        """Its process is gone."""
+    def failed(self, node: Node, error: Exception) -> None:  # noqa: ARG002 # used by RecordedFactory
+        """Close the client connections of a node whose actor raised an exception."""
         self.stopped(node)
 
     def stopped(self, node: Node) -> None:
-        """Likewise."""
+        """Close the client connections of a node that was terminated."""
         if self._serving is not None:
             self._serving.ended(node)
 
 
 class RecordedFactory(WiredFactory):
-    """The same, and every node leaves a trail in `directory`, as its process would."""
+    """A factory whose nodes each write an audit trail to `directory`, as real processes do."""
 
     def __init__(
         self,
@@ -156,7 +158,7 @@ class RecordedFactory(WiredFactory):
         self._trails: Final[dict[Node, ProcessTrail]] = {}
 
     def wire(self, node: Node, replica: Replica) -> None:
-        """Build the actors around recording seams."""
+        """Spawn the node's actors with wrappers that record their messages in its trail."""
         trail = self._trails[node] = ProcessTrail(
             self._directory,
             node,
@@ -171,16 +173,16 @@ class RecordedFactory(WiredFactory):
         )
 
     def failed(self, node: Node, error: Exception) -> None:
-        """The trail ends with the reason."""
+        """Close the node's client connections, and end its trail with the exception."""
         super().stopped(node)
         self._trails[node].failed(error)
 
     def stopped(self, node: Node) -> None:
-        """The trail ends."""
+        """Close the node's client connections, and end its trail with a stop event."""
         super().stopped(node)
         self._trails[node].stopped()
 
     def close(self) -> None:
-        """Nobody writes any more."""
+        """Flush and close the trails of all nodes."""
         for trail in self._trails.values():
             trail.close()

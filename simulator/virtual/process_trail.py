@@ -1,4 +1,4 @@
-"""One node's trail in virtual time: the files that its process would have written, the same for the same seed."""
+"""The audit trail of a virtual node: the files that a real process would write, identical for the same seed."""
 
 from __future__ import annotations
 
@@ -22,20 +22,20 @@ from util.installation import PREFIX, ROOT
 VERSION: Final = "virtual"
 
 _ELSEWHERE: Final = re.compile(r'(?<=File )"/[^"]*/')
-"""Where on this machine a file lies that is not ours; its name is told all the same."""
+"""Matches the directory of a third-party file in a traceback, which is removed to leave only the file name."""
 
 
 def _storage(node: Node) -> str:
-    """What its trail calls its storage."""
+    """Return the node's storage kind as the trail's header names it."""
     if node.disk is not None:
         return DISK
     return SYNCED_MEMORY if node.world.syncs else MEMORY
 
 
 class ProcessTrail:
-    """Writes a node's trail, by the time that all nodes share; in 1970 it was 0, if its machine knows the date.
+    """Writes a node's trail, with timestamps in virtual time; an accurate wall clock starts at the Unix epoch.
 
-    `hear` is told of each named event of an actor, too.
+    `hear` is also called with each audit event of an actor.
     """
 
     version: Final = VERSION
@@ -76,18 +76,18 @@ class ProcessTrail:
         self._trail.write(event)
 
     def failed(self, error: Exception) -> None:
-        """An actor has raised `error`: the node's last words."""
+        """Write the exception that an actor raised as the final event, and close the trail."""
         text = "".join(traceback.format_exception(error))
-        text = _ELSEWHERE.sub('"', text.replace(f"{ROOT}/", "").replace(PREFIX, ""))  # the same in every installation
+        text = _ELSEWHERE.sub('"', text.replace(f"{ROOT}/", "").replace(PREFIX, ""))  # independent of install path
         handling = self.recorder.here.cause
         self.audit.critical("node.failed", actor="node", handling=handling, error=repr(error), traceback=text)
         self.close()
 
     def stopped(self) -> None:
-        """The node was ended from outside, at once."""
+        """Write a `node.stopped` event for a node that was terminated, and close the trail."""
         self.audit.info("node.stopped", actor="node", signal="SIGTERM")
         self.close()
 
     def close(self) -> None:
-        """Write what waits, and close."""
+        """Flush and close the trail."""
         self._trail.close()

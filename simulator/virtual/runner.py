@@ -1,4 +1,4 @@
-"""Playing one run in virtual time, from its configuration to what came of it."""
+"""The entry point for a run in virtual time: builds the world from a configuration, runs it and collects the result."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ PROGRAM: Final = "the actors of node.py, in virtual time"
 LINEARIZABLE: Final = "history linearizable"
 WHOLE: Final = "run went to its end"
 _TELLING: Final = frozenset({"no incorrect response", LINEARIZABLE, "no duplicate answers"})
-"""Checks of the contract that mean something although the run was stopped."""
+"""Checks of the simulator protocol whose failure is meaningful even if the run was stopped early."""
 
 
 def simulate(
@@ -50,11 +50,11 @@ def simulate(
     trails: Path | None = None,
     steps_max: int | None = None,
 ) -> RunResult:
-    """Play `config` with `seed`; it ends at its end, once all is settled, or at the first step that broke a rule.
+    """Run `config` with `seed` until its end, until the cluster has converged, or until the first rule violation.
 
-    After `steps_max` steps it is cut short: what is not found until then is not looked for. Each replica leaves its
-    trail in the directory `trails`, if there is one. What this process's own environment says
-    does not count. Raises ConfigError when the replicas' settings cannot be.
+    After `steps_max` steps the run is cut short, and the remaining checks are skipped. If `trails` is given, each
+    replica writes its audit trail to that directory. The environment of this process is ignored. Raises ConfigError if
+    the replicas' settings are invalid.
     """
     settings = _settings(config.environment)
     redis = None if config.redis is None else RedisClients(config, config.redis, seed)
@@ -105,7 +105,7 @@ def simulate(
 
 
 def check_environment(config: Config, place: str) -> None:
-    """Raise `ConfigError` when the replicas' settings cannot be; `place` is what error messages call the file."""
+    """Raise `ConfigError` if the replicas' settings are invalid; `place` names the file in the message."""
     try:
         _settings(config.environment)
     except ConfigError as error:
@@ -119,16 +119,16 @@ def _wall_clocks(config: Config, seed: int) -> WallClocks | None:
 
 
 def _with_time_to_settle(config: Config, settings: Settings) -> Config:
-    """The configuration, with as much time behind its lifetime as it may take until all has settled and been quiet.
+    """Return the configuration with `end_wait` extended by the time that the convergence check may need.
 
-    Virtual time costs little; and where something stays wrong, the run ends when it was to end.
+    Virtual time is cheap, and a run with a permanent fault still ends at its configured time.
     """
     needed_s = longest_s(config, settings) + longest_delay_s(config)
     return msgspec.structs.replace(config, end_wait=config.end_wait + 2 * needed_s)
 
 
 def _settings(environment: Mapping[str, str]) -> Settings:
-    """The replicas' settings; other variables mean nothing here."""
+    """Parse the replicas' settings from the `RAFT_*` variables, ignoring all others."""
     try:
         return settings_from({name: value for name, value in environment.items() if name.startswith(PREFIX)})
     except SettingsError as error:
@@ -136,7 +136,7 @@ def _settings(environment: Mapping[str, str]) -> Settings:
 
 
 def _of_the_run(report: Report, world: World) -> Iterator[Finding]:
-    """What the run's own checks found; one that was stopped by a finding is not judged as if it had ended."""
+    """Yield a finding for each failed check of the report; after an early stop, only for those still meaningful."""
     is_whole = not world.monitor.findings
     at = world.now - world.run.config.start_wait
     for check in report.checks:
@@ -146,7 +146,7 @@ def _of_the_run(report: Report, world: World) -> Iterator[Finding]:
 
 
 def _faults(world: World) -> dict[str, int]:
-    """What was done to network and machines: messages by what became of them, events, disturbances."""
+    """Count the injected faults by kind: message faults, events, disturbances and disk corruption."""
     counts = world.run.network.counts
     messages = {
         "lost": counts.dropped,
@@ -166,7 +166,7 @@ def _faults(world: World) -> dict[str, int]:
 
 
 def _with_checks(report: Report, world: World, settled: str) -> Report:
-    """The report of the run, and beside its own checks those of virtual time."""
+    """Return the run's report with the checks that exist only in virtual time added."""
     if world.monitor.findings or world.is_cut_short:
         report = _stopped(report, world)
     for name, checkers, detail in (
@@ -180,7 +180,7 @@ def _with_checks(report: Report, world: World, settled: str) -> Report:
 
 
 def _stopped(report: Report, world: World) -> Report:
-    """A run that was stopped, by a finding or its steps, was not played to its end: what else it lacks is no fault."""
+    """Mark the report of a run stopped early as failed, and omit checks that failed only because of the stop."""
     where = f"no: it was stopped at step {world.steps:,}, {world.now - world.run.config.start_wait:.3f} s"
     checks = tuple(
         replace(check, held=False, detail=where) if check.name == WHOLE else check

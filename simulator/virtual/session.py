@@ -1,4 +1,4 @@
-"""Playing a run for the command in virtual time: again for its trails, where they are only wanted if it fails."""
+"""Virtual runs for the command line: a failed run is repeated with recording on, to produce its trails."""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -11,9 +11,9 @@ from simulator.virtual.runner import simulate
 def simulate_with_trails(
     config: Config, seed: int, *, scenario: str, always: bool, new_trails: Callable[[], Path]
 ) -> tuple[Report, Path | None]:
-    """Play a run; its report, and the directory of its trails: there is one `always`, or when it fails.
+    """Run a configuration, and return its report and trail directory (None unless `always` or the run failed).
 
-    A run that fails is played again for them, and is the same one.
+    A failed run is repeated to record the trails; the repeat is identical, because runs are deterministic.
     """
     trails = new_trails() if always else None
     report = simulate(config, seed, scenario=scenario, trails=trails).report

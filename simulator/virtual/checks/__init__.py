@@ -1,1 +1,1 @@
-"""Who looks at a world as a whole, while it is played and when it is over."""
+"""Cluster-wide checks, mostly of liveness, that run periodically during a virtual run and at its end."""

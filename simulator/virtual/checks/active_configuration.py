@@ -1,4 +1,4 @@
-"""Whom each replica counts: those that the latest such entry of its own log names (thesis §4.1)."""
+"""The check that each replica uses the latest membership configuration in its own log (thesis §4.1)."""
 
 from __future__ import annotations
 
@@ -12,13 +12,13 @@ COUNTS_BY_ITS_LOG: Final = "a replica counts by the latest members in its log, c
 
 
 class ActiveConfigurationCheck:
-    """Looks from time to time at replicas that have nothing to do: all that they decided is in their storage then."""
+    """Compares each idle replica's active configuration with its log; when idle, all its decisions are in storage."""
 
     def __init__(self, world: World) -> None:
         self._world: Final = world
 
     def check(self) -> None:
-        """Report whoever counts by other members than its log says."""
+        """Report each idle replica whose active configuration is not the latest one in its log."""
         if self._world.operator is not None:
             for node in self._world.machines.nodes.values():
                 if not node.is_dead and not node.told("consensus") and not node.told("log_store"):

@@ -1,4 +1,4 @@
-"""All who look at a world as a whole: whether it settles, and how much of their logs replicas keep."""
+"""The set of cluster-wide checks of a virtual run: convergence and log compaction."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from simulator.virtual.world.world import World
 
 
 class ClusterChecks:
-    """Looks at `world` from now on; `redis` is who asks, where nodes serve Redis clients."""
+    """Attaches all cluster-wide checks to `world`; `redis` holds the clients if nodes serve the Redis protocol."""
 
     def __init__(self, world: World, redis: RedisClients | None = None) -> None:
         self.convergence: Final = ConvergenceCheck(world, redis)
@@ -20,9 +20,9 @@ class ClusterChecks:
 
     @property
     def needs_more_time(self) -> bool:
-        """Whether it is still to be seen if all settles, and stays quiet."""
+        """True if the run should continue until it is decided whether the cluster converges and stays idle."""
         return self.convergence.needs_more_time
 
     def conclude(self) -> None:
-        """Judge what is left."""
+        """Run the end-of-run check of log sizes."""
         self._log_size.conclude()

@@ -1,6 +1,6 @@
-"""Liveness: once nothing is wrong any more, somebody leads, all are answered, all agree, and then it is quiet.
+"""Liveness check: after the last fault, a leader is elected, all requests get replies and all replicas converge.
 
-Quiet, not silent: also in the quiet, the leader hears from each of its followers now and then.
+The cluster must then stay idle: no elections, and only heartbeats, to which every follower replies periodically.
 """
 
 from __future__ import annotations
@@ -32,29 +32,31 @@ HEARS_ALL: Final = "a leader hears from every follower that it can talk to, ever
 
 _POLL_INTERVAL_S: Final = 0.1
 _ELECTIONS: Final = 8
-"""So many of the longest election timeouts may pass before all is settled: votes may be split a few times."""
+"""Maximum time to converge, in longest election timeouts; it allows for a few split votes."""
 
 CHANGES_S: Final = 10.0
-"""So long it may take, and as long as all else, until newcomers vote, and those that they replace are gone."""
+"""Extra seconds, on top of a second convergence period, for new members to become voters and replaced ones to go."""
 
 _RECORD_BYTES: Final = 60
-"""What a record of a snapshot takes besides a key and a value: at most about so much."""
+"""Approximate maximum overhead of a snapshot record in bytes, excluding its key and value."""
 
 _SLACK: Final = 8
-"""Messages to each replica that are not heartbeats, or just before or behind the time that they are counted in."""
+"""Extra messages allowed per replica: non-heartbeats, and those at the edges of the measured interval."""
 
 _SLACK_GONE: Final = 24
-"""Those to one that is gone: it is given up step by step."""
+"""Extra messages allowed per dead replica, because the leader backs off from it gradually."""
 
 _SLACK_S: Final = 0.3
-"""For the way there and back, and for whoever has just come back and is still given up."""
+"""Extra seconds allowed for a round trip, and for a follower that has just returned while the leader still
+backs off.
+"""
 
 
 class ConvergenceCheck:
-    """Looks at a world from time to time, from its beginning on; what it finds goes to the world's watch."""
+    """Polls the cluster throughout a run, runs the periodic checks, and reports failures to the invariant monitor."""
 
     def __init__(self, world: World, redis: RedisClients | None = None) -> None:
-        """`redis` is who asks, where nodes serve Redis clients."""
+        """Schedule the first poll; `redis` holds the clients if the nodes serve the Redis protocol."""
         self._world: Final = world
         self._redis: Final = redis
         self._run: Final = world.run
@@ -75,14 +77,14 @@ class ConvergenceCheck:
 
     @property
     def needs_more_time(self) -> bool:
-        """Whether nothing is wrong any more, so that it will be known whether all settles and stays quiet.
+        """True if all faults have ended, so that the run should continue until convergence is decided.
 
-        Where nobody leads, clients ask until long after the rest is over.
+        Without a leader, clients keep retrying long after the last event.
         """
         return self._calm_since is not None or self._quiescence.waits_for_clients()
 
     def describe(self) -> str:
-        """How it stands, for the report."""
+        """Return the state of convergence as a line for the report."""
         if self._calm_since is None:
             return "not asked, for something was wrong until the end"
         if self.settled_at is None:
@@ -109,7 +111,7 @@ class ConvergenceCheck:
         else:
             self._check_idle(world.now, self.settled_at)
 
-    # --- until all agree ---------------------------------------------------------------------------------------
+    # --- waiting for convergence -------------------------------------------------------------------------------
 
     def _wait_for_agreement(self, now: float, since: float) -> None:
         missing = self._missing(since)
@@ -125,10 +127,10 @@ class ConvergenceCheck:
         return _allowed_s(self._run.config, self._world.settings) + self._transfer_s()
 
     def _transfer_s(self) -> float:
-        """How long a snapshot of all that is committed takes, part by part, as slowly as the settings have it.
+        """Return the worst-case seconds to send a snapshot of the committed state, chunk by chunk, with these settings.
 
-        Who lacks what was dropped needs one. Each of its records may be a part, and each entry a record; otherwise two
-        parts that follow one another are larger, together, than one may be.
+        A follower that lacks compacted entries needs one. The number of chunks is bounded in two ways: one per record
+        (each entry may add a record), and by size, since two consecutive chunks together exceed the chunk limit.
         """
         settings, committed, model = self._world.settings, self._world.monitor.committed_index, self._world.model()
         if committed <= settings.snapshot_margin:
@@ -141,13 +143,11 @@ class ConvergenceCheck:
         return max(self._world.monitor.replicas[NodeId(name)].hard_state[0] for name in self._quiescence.voters())
 
     def _missing(self, since: float) -> str | None:
-        """What is not as it should be in the end, in words; None when all is.
+        """Return a description of what has not converged yet, or None if the cluster has converged.
 
-        Nobody leads for good before a majority has said something to it since nothing is wrong any more: one that was
-        out of reach for long does right to step down, however well it looks.
-
-        Of whoever is cut off, only little can be asked: it does not lead, and if it can talk to a majority, it hears
-        from them whom its clients are to ask.
+        A leader counts as stable only once a majority has sent it a message since `since`: one that was unreachable for
+        long may still rightly step down. Little is required of a partitioned replica: it must not lead, and if it can
+        reach a majority, it must learn from them where to redirect its clients.
         """
         reached = self._quiescence.voters()
         replicas = self._world.monitor.replicas
@@ -178,10 +178,10 @@ class ConvergenceCheck:
         return lack if lack is not None or self._redis is None else self._redis.not_served_by(followers)
 
     def _waits(self, name: RunId, *, reaches_leader: bool) -> int:
-        """How many requests wait at a replica that could answer them.
+        """Count the requests pending at a replica that it should be able to reply to.
 
-        One that cannot talk to the leader can redirect its clients by hearsay; but of a write that it put into its own
-        log when it led, only the log can say what became of it.
+        A replica that cannot reach the leader can redirect clients to the leader that its peers name. Writes that it
+        appended as leader are excluded, because only the log can decide their outcome.
         """
         clients = self._run.clients
         if reaches_leader or not clients.waiting_at[name]:
@@ -195,7 +195,7 @@ class ConvergenceCheck:
         )
 
     def _lack(self, node: Node) -> str | None:
-        """What a replica has, or has not, that differs from what is committed."""
+        """Describe how a replica's log or state differs from the committed log; return None if it does not."""
         monitor = self._world.monitor
         log, last = monitor.replicas[node.name].log, monitor.committed_index
         applied = node.state_machine.last_applied
@@ -205,10 +205,10 @@ class ConvergenceCheck:
             return f"{node.name} has applied all, and its map is another than the log makes"
         return None
 
-    # --- and then ----------------------------------------------------------------------------------------------
+    # --- the idle cluster --------------------------------------------------------------------------------------
 
     def _check_idle(self, now: float, since: float) -> None:
-        """Nothing happens any more: no election, and no more messages than heartbeats need."""
+        """Check that the converged cluster holds no election and sends no more messages than heartbeats need."""
         term = self._highest_term()
         if term != self._term:
             sentence = f"term {term} began in a cluster that had agreed in {self._term}"
@@ -220,7 +220,7 @@ class ConvergenceCheck:
             self._world.end()
 
     def _check_follower_contact(self, now: float) -> None:
-        """One that never answers is one of which the leader does not know how far it is."""
+        """Check that each reachable follower replies now and then; otherwise the leader cannot know its progress."""
         monitor, calm_since = self._world.monitor, self._calm_since
         assert calm_since is not None, "it is quiet because nothing is wrong"
         for name in self._quiescence.voters():
@@ -246,12 +246,12 @@ class ConvergenceCheck:
 
 
 def longest_s(config: Config, settings: Settings) -> float:
-    """How long it takes at most, from when nothing is wrong any more, until it is known whether all settles."""
+    """Return the maximum seconds from the last fault until convergence is decided."""
     return _allowed_s(config, settings) + _quiet_s(settings) + 4 * _POLL_INTERVAL_S
 
 
 def _allowed_s(config: Config, settings: Settings) -> float:
-    """How long it may take until all is settled, but for snapshots."""
+    """Return the seconds allowed for convergence, excluding snapshot transfers."""
     served_s = 0.0 if config.redis is None else SERVED_WITHIN_S
     changes_s = CHANGES_S + _bound_s(settings) if config.founders else 0.0
     return _bound_s(settings) + served_s + changes_s
@@ -262,7 +262,7 @@ def _bound_s(settings: Settings) -> float:
 
 
 def _silence_s(settings: Settings) -> float:
-    """How long a follower may say nothing: some heartbeats need no answer, and one more wait may be a probe's."""
+    """Return the maximum seconds between a follower's replies: some heartbeats need none, plus one probe interval."""
     slowest = 1 - settings.clock_error_percent / 100
     return ((QUIET_MAX + 1) * settings.heartbeat_ms + settings.probe_max_ms) / 1000 / slowest + _SLACK_S
 

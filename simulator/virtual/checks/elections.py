@@ -18,10 +18,11 @@ _DISK_SYNCS_MS: Final = 40
 
 
 class ElectionCheck:
-    """Checks a run from its first established leader to its first fault.
+    """Checks that there is no election between a run's first established leader and its first fault.
 
-    A leader is established when all running replicas are in its term at two consecutive looks; before that, a candidate
-    of the first election may still depose it. `ConvergenceCheck` checks the same for the idle cluster at the end of a run.
+    A leader is established when all running replicas are in its term at two consecutive polls; before that, a candidate
+    of the first election may still depose it. `ConvergenceCheck` checks the same for the idle cluster at the end of a
+    run.
     """
 
     def __init__(self, world: World) -> None:
@@ -50,7 +51,9 @@ class ElectionCheck:
         return not run.network.is_reliable or any(kind != _LOAD for kind in run.injected)
 
     def _agreed_leader(self) -> tuple[NodeId, int] | None:
-        """The leader and its term, if no replica is in a later one, and at first none in an earlier one."""
+        """Return the leader and its term if no replica is in a later term (nor, until it is established, an
+        earlier).
+        """
         replicas = self._world.monitor.replicas
         terms = {replica.hard_state[0] for replica in replicas.values()} - {0}  # 0: it has not joined
         if self._established is None and len(terms) > 1:

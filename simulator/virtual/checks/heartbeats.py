@@ -1,4 +1,4 @@
-"""A leader shows itself: whatever the network does, it lets no replica go long without a message (Raft §5.2)."""
+"""The check that a leader keeps sending to every replica, regardless of network faults (Raft §5.2)."""
 
 from __future__ import annotations
 
@@ -12,15 +12,15 @@ from simulator.virtual.world.world import World
 SHOWS_ITSELF: Final = "a leader goes on sending to every replica (Raft §5.2)"
 
 _SLACK_S: Final = 0.3
-"""Actors have work to do before they send."""
+"""Extra seconds allowed for the actors' work before they send."""
 
 
 class HeartbeatCheck:
-    """Looks from time to time at how long ago each leader sent something to each of the others.
+    """Periodically checks the time since each leader last sent a message to each peer.
 
-    Other than liveness, this holds while messages get lost, too: what was lost is sent again. Only where a leader's
-    machine keeps it from sending, because it stands still, lets actors wait or timers ring late, or its disk hangs and
-    does not give it what it has to send, nothing is asked.
+    Unlike convergence, this must hold under message loss too, because lost messages are retransmitted. The check is
+    suspended only while the leader's machine prevents sending: it is paused, its actors or timers are delayed, or its
+    disk hangs, so that entries cannot be read.
     """
 
     def __init__(self, world: World) -> None:
@@ -30,12 +30,12 @@ class HeartbeatCheck:
         self.bound_s: Final = max(settings.heartbeat_ms, settings.probe_max_ms) / 1000 / slowest + _SLACK_S
         self._membership: Final = CommittedMembership(world)
         self._met: Final[dict[tuple[NodeId, NodeId], float]] = {}
-        """Since when a leader is known to have a member."""
+        """The time at which each (leader, member) pair was first seen."""
         self._since: Final[dict[NodeId, float]] = {}
-        """From when on each leader was seen to lead, with nothing to keep it from sending."""
+        """The time since which each leader has been leading with no fault that prevents it from sending."""
 
     def check(self) -> None:
-        """Report every leader that has been silent towards somebody for too long."""
+        """Report each leader that has sent nothing to some peer for longer than `bound_s`."""
         now, monitor = self._world.now, self._world.monitor
         is_disturbed = now < self._world.disturbances.until
         for name, node in self._world.machines.nodes.items():

@@ -1,4 +1,4 @@
-"""Memory is bounded by the state, not by history: what a snapshot includes is dropped, but for a margin (Raft §7)."""
+"""Log compaction check: entries covered by a snapshot are dropped, except a margin, which bounds memory (Raft §7)."""
 
 from __future__ import annotations
 
@@ -14,24 +14,24 @@ from simulator.virtual.world.node import Node
 from simulator.virtual.world.world import World
 
 _MACHINES: Final = ("state_machine", "store")
-"""What may apply the log: one of them."""
+"""Names of the actors that apply the log; a node has one of the two."""
 
 KEEPS_LITTLE: Final = "a replica drops what its snapshot includes, but for what it was told to keep (Raft §7)"
 
 
 class LogSizeCheck:
-    """Looks, when a run is over, at how many entries each replica keeps that has lived until then.
+    """Checks, at the end of a run, the number of log entries retained by each replica that is still running.
 
-    They are the margin, what came since the last snapshot, and what is not applied yet; and of a process that has taken
-    none, what its disk held when it began. Who has given its snapshot to somebody may wait for that one with the next
-    snapshot, and keeps what follows, up to the log store's own bounds.
+    A replica may retain the margin, the entries since its last snapshot, and unapplied entries; and, if its process has
+    taken no snapshot yet, the entries it found on disk at start. A replica that has sent its snapshot to a follower may
+    postpone the next one and retain later entries, up to the log store's own limits.
     """
 
     def __init__(self, world: World) -> None:
         self._world: Final = world
 
     def conclude(self) -> None:
-        """Report whoever keeps too many; not who has yet to apply, or to tell its log store, or that to read it."""
+        """Report each replica that retains too many entries, unless an apply or a snapshot save is still pending."""
         for name, node in self._world.machines.nodes.items():
             if not self._has_lived(node):
                 continue
@@ -43,12 +43,12 @@ class LogSizeCheck:
                 self._world.monitor.report(KEEPS_LITTLE, sentence, "liveness")
 
     def _has_lived(self, node: Node) -> bool:
-        """Whether it was ended with the run, and neither before nor while it stood still."""
+        """Return True if the node ran until the end of the run and was not paused then."""
         replica = self._world.run.cluster.replicas[RunId(node.name)]
         return not node.is_paused and (replica.state, replica.incarnation) == (State.ENDED, node.incarnation)
 
     def bound_of(self, node: Node) -> int:
-        """How many entries it may keep."""
+        """Return the maximum number of log entries that the node may retain."""
         settings = self._world.settings
         shown = self._world.monitor.replicas[node.name]
         waiting = max(shown.log.last_index - (shown.last_applied or 0), 0)
@@ -58,6 +58,6 @@ class LogSizeCheck:
 
 
 def _saves_soon(node: Node) -> bool:
-    """Whether its store is about to tell the log store of more."""
+    """Return True if the node's store is about to send the log store a snapshot update."""
     machine = node.state_machine
     return isinstance(machine, Store) and machine.saves_soon(node.now())

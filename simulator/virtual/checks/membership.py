@@ -1,4 +1,4 @@
-"""Who belongs to the cluster, and whose votes count: all replicas, or those that the committed log names."""
+"""Cluster membership as the checks see it: the committed configuration, or all replicas if membership is fixed."""
 
 from __future__ import annotations
 
@@ -12,21 +12,21 @@ from simulator.virtual.world.world import World
 
 
 class CommittedMembership:
-    """Looks it up whenever it is asked: members come and go."""
+    """Queries on members and voters; nothing is cached, because membership changes during a run."""
 
     def __init__(self, world: World) -> None:
         self._world: Final = world
 
     @property
     def majority(self) -> int:
-        """How many voters are more than half."""
+        """The quorum size: the smallest number of voters that is more than half."""
         configuration = self._world.monitor.configuration
         if configuration is None:
             return self._world.run.cluster.majority
         return sum(member.standing == "voter" for member in configuration.members) // 2 + 1
 
     def can_agree(self, reached: Mapping[RunId, frozenset[RunId]]) -> bool:
-        """Whether a majority can talk to one another: also of those who count by an entry that is not committed yet."""
+        """Return True if a majority is fully connected, in the committed configuration and in each uncommitted one."""
         shown, since = self._world.monitor.replicas, self._world.monitor.configured_at
         latest = (shown[NodeId(name)].memberships.latest for name in reached)
         return has_connected_majority(restrict_to(reached, self.votes), self.majority) and all(
@@ -35,26 +35,28 @@ class CommittedMembership:
         )
 
     def belongs(self, name: str) -> bool:
-        """Whether a replica is a member, whatever its standing."""
+        """Return True if the replica is a member, voting or not."""
         configuration = self._world.monitor.configuration
         return configuration is None or any(member.node == name for member in configuration.members)
 
     def votes(self, name: str) -> bool:
-        """Whether its vote counts."""
+        """Return True if the replica is a voter."""
         configuration = self._world.monitor.configuration
         return configuration is None or any(
             member.node == name and member.standing == "voter" for member in configuration.members
         )
 
     def follows(self, leader: NodeId, name: NodeId) -> bool:
-        """Whether a leader has to send anything to a replica: it counts by the latest entry, committed or not."""
+        """Return True if `leader` must replicate to `name`, by the latest configuration in its log, committed
+        or not.
+        """
         latest = self._world.monitor.replicas[leader].memberships.latest
         return latest is None or name in latest[1].names
 
     def unfinished(self, reached: frozenset[RunId]) -> str | None:
-        """What is still to come of the changes that were asked for, in words; None when all is done.
+        """Describe a requested membership change that is not complete yet; return None if all are.
 
-        Who is not `reached` by the leader cannot keep up with it.
+        Members that the leader cannot reach (not in `reached`) are not expected to catch up.
         """
         operator, configuration = self._world.operator, self._world.monitor.configuration
         if operator is None or configuration is None:

@@ -1,4 +1,4 @@
-"""Whether anything is still going wrong in a world, and who has a say in it."""
+"""Detection of quiescence: the state after the last fault and request, in which the cluster must converge."""
 
 from __future__ import annotations
 
@@ -17,23 +17,23 @@ from simulator.virtual.world.world import World
 
 
 class Quiescence:
-    """Looks whether nothing goes wrong any more, all was asked, and a majority can talk to one another."""
+    """Decides whether all faults have ended, all requests have been sent, and a majority is fully connected."""
 
     def __init__(self, world: World, redis: RedisClients | None = None) -> None:
         self._world: Final = world
         self._redis: Final = redis
         self._run: Final = world.run
         self._all_arrived_at: Final = end_of_events(world.run.config) + longest_delay_s(world.run.config)
-        """Nothing that the network holds back is under way any more: copies that come late are answered, too."""
+        """The time by which all delayed messages have arrived; late duplicates cause replies too."""
         self._membership: Final = CommittedMembership(world)
         self._seen = (0, 0)
 
     def is_now(self) -> bool:
-        """Whether it is so, and was at the last look."""
+        """Return True if the run is quiescent and nothing has changed since the previous call."""
         return not self._is_active() and not self._is_disturbed() and self._can_agree()
 
     def waits_for_clients(self) -> bool:
-        """Whether it will be so, unless something happens, as soon as clients have asked all that they want."""
+        """Return True if only outstanding client requests keep the run from being quiescent."""
         return (
             self._has_pending_requests()
             and self._is_past_last_event()
@@ -47,9 +47,10 @@ class Quiescence:
         return has_connected_majority(self.voters(), self._membership.majority)
 
     def _is_active(self) -> bool:
-        """Whether there is still something to be asked, or to arrive, or to happen; or something has just happened.
+        """Return True if requests, messages or events are outstanding, or something changed since the previous call.
 
-        Some events wait for a leader, and a disk that was damaged shows it when it is read.
+        Changes can come after the last configured time: some events wait for a leader, and disk corruption shows only
+        on a read.
         """
         run, world = self._run, self._world
         before, self._seen = self._seen, (run.injected.total(), len(world.machines.living))
@@ -60,11 +61,11 @@ class Quiescence:
         return run.workload.unsent > 0 or run.clients.has_repeats_due or (redis is not None and redis.in_flight > 0)
 
     def _is_past_last_event(self) -> bool:
-        """Whether nothing more is to happen, or to arrive."""
+        """Return True once all events are past, delayed messages have arrived and disturbances have ended."""
         return self._world.now >= max(self._all_arrived_at, self._world.disturbances.until)
 
     def _is_disturbed(self) -> bool:
-        """Whether network or machines do not do what they should."""
+        """Return True while a network, disk or machine fault, a leadership transfer or a restart is in progress."""
         run, machines = self._run, self._world.machines
         if not run.network.is_reliable or run.hostile_stream.is_on or run.is_unseating:
             return True
@@ -75,9 +76,10 @@ class Quiescence:
         return any(each.is_expected or each.state is State.STARTING for each in run.cluster.replicas.values())
 
     def voters(self) -> Mapping[RunId, frozenset[RunId]]:
-        """Who can talk to whom, of those that have a say: one that has lost its disk has none.
+        """Return the reachability map of the replicas that can vote.
 
-        Nor has one that was never introduced, if too many of those are out of its reach who could do that.
+        A replica that lost its disk cannot vote. Nor can one whose disk id was never registered with its peers, if it
+        reaches too few of them to register it.
         """
         run, reached = self._run, reachable_peers(self._run)
         replicas = len(run.cluster.replicas)
@@ -94,7 +96,7 @@ class Quiescence:
 
 
 def end_of_events(config: Config) -> float:
-    """When the last event, and the last restart, is due, in seconds of the run; some wait for a leader beyond that."""
+    """Return the run time in seconds of the last event or restart; events that wait for a leader may be later."""
     ends = (
         each.time + (each.after_s if isinstance(each, Restart | RestartAll | Wipe) else 0.0)
         for each in config.all_events
@@ -103,6 +105,6 @@ def end_of_events(config: Config) -> float:
 
 
 def longest_delay_s(config: Config) -> float:
-    """How long the network may hold anything back, in seconds."""
+    """Return the maximum time in seconds for which the network may delay a message."""
     delays_ms = (each.max_ms for each in config.all_events if isinstance(each, Delay | Duplicate | Reorder))
     return max(delays_ms, default=0.0) / 1000

@@ -1,4 +1,4 @@
-"""Who can talk to whom, both ways: what liveness can be asked of while some replicas are cut off for good."""
+"""Two-way reachability between replicas, which determines the liveness required under a permanent partition."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ from simulator.run.run import Run
 from simulator.scenarios.ids import NodeId
 
 _GROUPS_MAX: Final = 10_000
-"""More than the majorities of 15 replicas; of larger clusters, some groups are not tried."""
+"""Maximum number of groups tried; enough for all majorities of 15 replicas, but not for larger clusters."""
 
 
 def reachable_peers(run: Run) -> Mapping[NodeId, frozenset[NodeId]]:
-    """For each replica that runs, all those, itself included, with which it can exchange messages directly."""
+    """Map each running replica to those, itself included, with which it can exchange messages directly."""
     up = [name for name, replica in run.cluster.replicas.items() if replica.state is State.UP]
     partition = run.network.partition
     if not partition.active:
@@ -31,15 +31,15 @@ def reachable_peers(run: Run) -> Mapping[NodeId, frozenset[NodeId]]:
 def restrict_to(
     reached: Mapping[NodeId, frozenset[NodeId]], wanted: Callable[[NodeId], bool]
 ) -> Mapping[NodeId, frozenset[NodeId]]:
-    """The same, of those that are wanted only."""
+    """Restrict a reachability map to the replicas for which `wanted` is true."""
     names = frozenset(name for name in reached if wanted(name))
     return {name: others & names for name, others in reached.items() if name in names}
 
 
 def has_connected_majority(reached: Mapping[NodeId, frozenset[NodeId]], majority: int) -> bool:
-    """Whether so many replicas can all talk to one another: then one of them can lead, whatever the others do.
+    """Return True if `majority` replicas can all reach one another; one of them can then lead, whatever others do.
 
-    Whoever has too few links is in no such group; of the others, all groups are tried, unless there are very many.
+    Replicas with too few links are excluded; among the rest, up to `_GROUPS_MAX` groups are tried.
     """
     able = [name for name in sorted(reached) if len(reached[name]) >= majority]
     if all(reached[name].issuperset(able) for name in able):

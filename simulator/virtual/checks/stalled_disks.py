@@ -1,4 +1,4 @@
-"""Disks that fail: a leader that can save nothing does not lead on, and one whose disk reports an error is gone."""
+"""Disk fault checks: a leader that cannot persist must step down, and a replica must stop after a disk error."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ _SLACK_S: Final = 0.3
 
 
 class StalledDiskCheck:
-    """Looks from time to time at leaders whose disk is full, or hangs, while something waits to become durable.
+    """Periodically checks leaders that have writes pending on a full or hanging disk.
 
-    A leader looks after itself at the end of an election timeout, so it is given two of the longest.
+    A leader checks its own disk once per election timeout, so it is allowed twice the longest timeout to step down.
     """
 
     def __init__(self, world: World) -> None:
@@ -26,10 +26,10 @@ class StalledDiskCheck:
         slowest = 1 - settings.clock_error_percent / 100
         self.bound_s: Final = 2 * settings.election_timeout_max_ms / 1000 / slowest + _SLACK_S
         self._since: Final[dict[NodeId, float]] = {}
-        """From when on each leader has waited for its disk."""
+        """The time since which each leader has been waiting for its disk."""
 
     def check(self) -> None:
-        """Report every leader that has waited for too long, and whoever lives with a disk that has failed."""
+        """Report each leader that has been stalled for too long, and each replica that runs on after a disk error."""
         if not self._world.machines.disks:
             return
         now = self._world.now
@@ -44,7 +44,7 @@ class StalledDiskCheck:
                 self._world.monitor.report(GIVES_UP, f"{sentence}; {self.bound_s:.1f} s are allowed", "liveness")
 
     def _waits(self, node: Node) -> bool:
-        """Whether it leads, and its disk keeps something waiting that was promised: nobody waits for a snapshot."""
+        """Return True if the node leads and a log or term write waits for its stalled disk; snapshots do not count."""
         if node.disk is None or node.is_dead or node.is_paused or not node.disk.stands_still:
             return False
         shown = self._world.monitor.replicas[node.name]

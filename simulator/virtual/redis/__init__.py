@@ -1,5 +1,5 @@
-"""Redis clients of a virtual cluster: what they ask, over connections that may break at any moment, and see.
+"""Simulated Redis clients of a virtual cluster, over connections that may break at any moment.
 
-Nodes that serve them are built by `Serving`, the clients are `RedisClients`, and what they saw is judged by
-`judging`.
+`RedisNodeBuilder` builds the nodes that serve them, `RedisClients` manages the clients, and `history_check` checks
+their history for linearizability.
 """

@@ -1,4 +1,4 @@
-"""Clients that follow the changes: each hears of every one that was committed, once, in the order of the log."""
+"""Change feed readers, which must receive every committed change exactly once and in log order."""
 
 from __future__ import annotations
 
@@ -18,26 +18,26 @@ _BLOCK_MS: Final = "300"
 _NOT_KEPT: Final = "the first is "
 
 Heard: TypeAlias = tuple[int, str, bool]
-"""The index of an entry, a key, or nothing for all, and whether it is there since."""
+"""A change: its log index, its key (empty for a flush of all keys), and whether the key exists afterwards."""
 
 
 class ChangeFeedReader:
-    """Asks one node after another, and goes on from where it was."""
+    """Reads the change feed with CHANGES from any node, each time resuming at the last index received."""
 
     def __init__(self) -> None:
         self._since = 0
         self._heard: Final[list[Heard]] = []
         self._missed: Final[set[int]] = set()
-        """Entries that no node has kept."""
+        """Log indexes that were skipped because the node no longer retained their changes."""
         self.is_asking = False
 
     def questions(self) -> Iterator[Command]:
-        """What to ask next, some times."""
+        """Yield a few CHANGES commands, each starting at the reader's current position."""
         for _ in range(_AT_A_TIME):
             yield "CHANGES", str(self._since), "BLOCK", _BLOCK_MS
 
     def on_data(self, answer: object) -> None:
-        """Take an answer; where an index is not kept any more, go on from the first that is."""
+        """Record a CHANGES reply; if the position is no longer retained, skip to the first index that is."""
         match answer:
             case hiredis.ReplyError() if _NOT_KEPT in str(answer):
                 first = int(str(answer).rpartition(_NOT_KEPT)[2])
@@ -51,7 +51,9 @@ class ChangeFeedReader:
                 pass
 
     def wrong(self, log: Sequence[Entry]) -> str | None:
-        """What it has heard otherwise than the committed log says it; the keys of one entry have no order."""
+        """Describe how the received changes differ from the committed log, or return None; keys of one entry
+        are a set.
+        """
         due = [each for each in _said(log[: self._since]) if each[0] not in self._missed]
         if [index for index, *_ in self._heard] != [index for index, *_ in due] or sorted(self._heard) != sorted(due):
             odd = sorted({*due} ^ {*self._heard}) or self._heard
@@ -62,7 +64,7 @@ class ChangeFeedReader:
 
 
 def _said(log: Sequence[Entry]) -> Iterator[Heard]:
-    """The keys of database 0 that each entry changes; one whose members give way to others is gone first."""
+    """Yield each entry's changes to keys of database 0; a collection replaced by another yields a deletion first."""
     owners: dict[str, str] = {}
     for index, entry in enumerate(log, 1):
         for name, content in () if entry.batch is UNSET else entry.batch.changes:

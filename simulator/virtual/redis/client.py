@@ -1,4 +1,4 @@
-"""One Redis client in virtual time: it asks, waits, loses its connection, and goes elsewhere."""
+"""One simulated Redis client: it sends commands, waits for replies, and reconnects when its connection breaks."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from simulator.virtual.redis.transcript import Transcript
 from simulator.virtual.world.node import Node
 
 GIVES_UP_S: Final = 6.0
-"""So long a client waits for an answer, and not for ever: its node may stand still."""
+"""Minimum seconds before a client abandons its connection for lack of a reply; its node may be paused."""
 _TRIES_AGAIN_S: Final = 0.1
 _SOON_S: Final = 0.02
 _SLOWLY_S: Final = 0.3
@@ -28,36 +28,36 @@ _IN_PIECES: Final = 0.3
 _NEWER_PROTOCOL: Final = 0.2
 _AGAIN: Final = 0.5
 _REPEATED: Final = frozenset({"GET", "MGET", "EXISTS", "INCR", "INCRBY", "DEL", "ECHO", "HINCRBY", "SPOP", "SMOVE"})
-"""What clients ask again by themselves; not what writes a text, for none is written twice."""
+"""Commands that clients may retry. Writes of string values are excluded, because each value is written only once."""
 
 
 class ClientEnvironment(Protocol):
-    """What a client needs of the run that it is in."""
+    """The services that a simulated client needs from its run: time, scheduling, connections and reporting."""
 
     def answered_within_s(self, waits_s: float) -> float:
-        """After so long, a client whose node runs has heard something, where it is ready to wait for so long."""
+        """Return the maximum seconds in which a running node must reply to commands that may block for `waits_s`."""
 
     @property
     def now(self) -> float:
         """Seconds since the run began."""
 
     def later(self, seconds: float, task: Callable[[], None]) -> None:
-        """Have something done so much later."""
+        """Schedule `task` to run after `seconds` of virtual time."""
 
     def transcript(self, client: str, place: NodeId | None) -> Transcript:
-        """What a new connection of it will ask that node, and hear."""
+        """Create the transcript that records the requests and replies of a new connection from `client` to `place`."""
 
     def connect(
         self, on_data: Callable[[bytes | None], None], pause_s: float, wanted: NodeId | None
     ) -> Connection | None:
-        """A connection to a node that lives, or to the one that is wanted; None if there is none."""
+        """Connect to the node `wanted`, or to a random live node if that is None; return None if none is available."""
 
     def waits_for_long(self, client: str, node: Node, since: float, waits_for: str) -> None:
-        """Somebody has heard nothing for too long."""
+        """Report that a client has waited for a reply for longer than allowed."""
 
 
 class Client:
-    """Has one connection at a time; what it is to ask waits while it waits for answers."""
+    """A simulated Redis client with one connection at a time; it runs its queued dialogues one after another."""
 
     def __init__(
         self,
@@ -69,7 +69,7 @@ class Client:
         *,
         roams: bool = False,
     ) -> None:
-        """`wanted` is the only node that it asks, if there is one, unless it `roams` from there."""
+        """Create a client; with `wanted` it connects only to that node, or, if it `roams`, to that node first."""
         self._wanted = wanted
         self._roams: Final = roams
         self.name: Final = name
@@ -86,25 +86,25 @@ class Client:
         self._due = 0
         self._answers: list[object] = []
         self._epoch = 0
-        """Counts what was sent and heard, so that who waits can see whether anything has happened since."""
+        """Incremented on each send and receive, so that a timeout can detect that it is obsolete."""
 
     @property
     def place(self) -> str | None:
-        """The node that it is connected to."""
+        """The id of the node that the client is connected to; None if it has no connection."""
         return None if self._connection is None else self._connection.node_connections.node.name
 
     @property
     def waiting(self) -> int:
-        """How much it still has to ask, or to hear."""
+        """The number of dialogues that are queued or in progress."""
         return len(self._to_do) + (self._dialogue is not None)
 
     def ask(self, talk: Dialogue) -> None:
-        """Ask this, behind all that is to be asked before."""
+        """Queue a dialogue, to run after those already queued."""
         self._to_do.append(talk)
         self._go_on()
 
     def _go_on(self) -> None:
-        """Begin with what comes next, if nothing is under way, and there is anybody to be asked."""
+        """Start the next dialogue unless one is in progress, connecting first if necessary."""
         if self._dialogue is not None or not self._to_do:
             return
         if self._connection is None:
@@ -122,15 +122,15 @@ class Client:
         self._send_commands(next(self._dialogue))
 
     def leave(self) -> None:
-        """Hear nothing more, and ask nothing."""
+        """Drop the queued dialogues and close the connection."""
         self._to_do.clear()
         self._commands_sent = ()
         self._forget_connection()
 
-    # --- asking ------------------------------------------------------------------------------------------------
+    # --- sending -----------------------------------------------------------------------------------------------
 
     def _send_commands(self, commands: Sequence[Command]) -> None:
-        """Send all of it at once; or lose the connection in the middle of it, or just after."""
+        """Send the commands as a pipeline; the connection may randomly break during the send or just after it."""
         assert self._connection is not None
         data = b"".join(map(_encoded, commands))
         self._commands_sent = commands
@@ -151,7 +151,7 @@ class Client:
             self._clients.later(self._rng.random() * _SOON_S, lambda: self._lose(epoch))
 
     def _send(self, data: bytes) -> None:
-        """In one piece, or in several that need not come together."""
+        """Send the bytes whole, or split at random points into pieces that may arrive separately."""
         assert self._connection is not None
         cuts = [0, len(data)]
         if self._rng.random() < _IN_PIECES:
@@ -160,7 +160,7 @@ class Client:
             if end > start:
                 self._connection.send(data[start:end])
 
-    # --- hearing -----------------------------------------------------------------------------------------------
+    # --- receiving ---------------------------------------------------------------------------------------------
 
     def _on_data(self, piece: bytes | None) -> None:
         if piece is None:
@@ -176,7 +176,7 @@ class Client:
             self._wait()
 
     def _answered(self, talk: Dialogue) -> None:
-        """Go on with what depends on the answers, or with the next."""
+        """Pass the replies to the dialogue and send its next commands, or start the next dialogue if it is finished."""
         self._epoch += 1
         try:
             self._send_commands(talk.send(self._answers))
@@ -184,10 +184,10 @@ class Client:
             self._dialogue = None
             self._go_on()
 
-    # --- waiting, and losing -----------------------------------------------------------------------------------
+    # --- timeouts and broken connections -----------------------------------------------------------------------
 
     def _wait(self) -> None:
-        """Look in time whether anything was heard, and give up some time."""
+        """Schedule two timeouts: one that reports a late reply, and a later one that abandons the connection."""
         self._epoch += 1
         epoch, since = self._epoch, self._clients.now
         bound_s = self._clients.answered_within_s(sum(map(waits_s, self._commands_sent))) + self._pause_s
@@ -210,7 +210,9 @@ class Client:
             self._forget_connection()
 
     def _forget_connection(self) -> None:
-        """What was asked may have been done; it is asked again, or not, and the rest is asked elsewhere."""
+        """Close the connection and go on with a new one; commands in flight have unknown outcomes, and may be
+        retried.
+        """
         self._epoch += 1
         if self._connection is not None:
             self._connection.reset()

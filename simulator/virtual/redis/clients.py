@@ -1,4 +1,4 @@
-"""All Redis clients of a run: who asks what and when, and the history of it."""
+"""The Redis clients of a run: assignment of requests to clients, and the history of all their operations."""
 
 from __future__ import annotations
 
@@ -32,13 +32,13 @@ IN_TIME: Final = "a client whose node runs hears something within 4 s, whatever 
 
 _SUBSCRIBERS: Final = 2
 _CLIENTS_FACTOR_MAX: Final = 5
-"""Where somebody is wanted at a certain node, more clients come, up to so many times as many."""
+"""Maximum number of clients, as a multiple of the configured number; clients are added to target a specific node."""
 _SLACK_S: Final = 0.4
-"""Timers and clients need a little time, too: 4 s are allowed in all, by a clock that is right."""
+"""Extra seconds for timers and client latency; with an accurate clock, a reply is due within 4 s in total."""
 
 
 class RedisClients:
-    """Takes the place of the contract's clients where a run asks for something."""
+    """The request source of a run with a Redis workload; it replaces the clients of the simulator protocol."""
 
     def __init__(self, config: Config, options: Redis, seed: int) -> None:
         rng = Random(f"{seed}/redis")
@@ -51,7 +51,7 @@ class RedisClients:
         self.logins: Final = Logins(self, options.logins, Random(f"{seed}/logins"))
         self.history: Final[list[Request]] = []
         self._done_at: Final[dict[str, float]] = {}
-        """When each text was known to be written."""
+        """The time at which the write of each string value was acknowledged."""
         self._known_scripts: Final[dict[str, float]] = {}
         self._options: Final = options
         self._liveness: Liveness | None = None
@@ -64,27 +64,27 @@ class RedisClients:
         self._most: Final = _CLIENTS_FACTOR_MAX * options.clients
 
     def enter(self, world: World) -> None:
-        """Live in this world."""
+        """Attach the clients to `world`, and schedule the subscribers and login attempts."""
         self._world = world
         self._stable_leader = StableLeader(world)
         for subscriber in self.subscribers:
             self.later(world.run.config.start_wait, subscriber.begin)
         self.logins.begin(world)
 
-    # --- what the run asks -------------------------------------------------------------------------------------
+    # --- the request source ------------------------------------------------------------------------------------
 
     @property
     def can_ask(self) -> bool:
-        """Whether anybody lives who can be asked."""
+        """True if a live node exists to send requests to."""
         return bool(self._world.run.cluster.living())
 
     @property
     def in_flight(self) -> int:
-        """How much is still to be asked, or answered."""
+        """The number of dialogues that are queued or in progress, over all clients."""
         return sum(client.waiting for client in self._clients)
 
     def ask(self, _now: float, kind: Kind, whom: RunId | None = None) -> None:
-        """Have somebody ask something who has nothing else to do; if `whom` is wanted, one who is there, or comes."""
+        """Give a new request to a least busy client; with `whom`, prefer or add one connected to that node."""
         least = min(client.waiting for client in self._clients)
         idle = [client for client in self._clients if client.waiting == least]
         there = [client for client in idle if not least and client.place == whom]
@@ -96,17 +96,17 @@ class RedisClients:
         self._rng.choice(there or idle).ask(self._dialogues.next_one(kind))
 
     def conclude(self) -> None:
-        """Nobody hears anything any more."""
+        """Disconnect all clients at the end of the run."""
         for client in (*self._clients, *self._visitors):
             client.leave()
         for subscriber in self.subscribers:
             subscriber.leave()
         self.logins.leave()
 
-    # --- what clients need -------------------------------------------------------------------------------------
+    # --- the client environment --------------------------------------------------------------------------------
 
     def answered_within_s(self, waits_s: float) -> float:
-        """After so long, a client whose node runs has heard something: by the slowest clock that a node may have."""
+        """Return the maximum seconds in which a running node must reply, assuming the slowest allowed clock."""
         return (REPLY_TIMEOUT_S + waits_s) / (1 - self._world.settings.clock_error_percent / 100) + _SLACK_S
 
     @property
@@ -115,11 +115,11 @@ class RedisClients:
         return self._world.now
 
     def later(self, seconds: float, task: Callable[[], None]) -> None:
-        """Have something done so much later."""
+        """Schedule `task` to run after `seconds` of virtual time."""
         self._world.at(self._world.now + seconds, _do, task)
 
     def transcript(self, client: str, place: NodeId | None) -> Transcript:
-        """What a new connection of it will ask that node, and hear."""
+        """Create the transcript that records the requests and replies of a new connection from `client` to `place`."""
 
         def report(rule: str, sentence: str) -> None:
             self._world.monitor.report(rule, sentence, "answers")
@@ -141,7 +141,7 @@ class RedisClients:
     def connect(
         self, on_data: Callable[[bytes | None], None], pause_s: float, wanted: NodeId | None
     ) -> Connection | None:
-        """A connection to a node that lives, or stands still, or to the one that is wanted; None if there is none."""
+        """Connect to the node `wanted`, or to a random live (maybe paused) node; return None if none is available."""
         operator = self._world.operator
         living = [
             name
@@ -156,23 +156,23 @@ class RedisClients:
         return Connection(self._world, node_connections, next(self._numbers), on_data, self._rng.random, pause_s)
 
     def waits_for_long(self, client: str, node: Node, since: float, waits_for: str) -> None:
-        """Somebody has heard nothing for too long: that is wrong unless his node was kept from answering."""
+        """Report a late reply as a finding, unless the node was dead, paused or slowed down during the wait."""
         world = self._world
         if node.is_dead or node.resumed_at >= since or node.is_paused or world.disturbances.until >= since:
             return
         sentence = f"{client} has heard nothing of {node.name} for {world.now - since:.1f} s, and waits for {waits_for}"
         world.monitor.report(IN_TIME, sentence, "answers")
 
-    # --- in the end --------------------------------------------------------------------------------------------
+    # --- liveness ----------------------------------------------------------------------------------------------
 
     def not_served_by(self, nodes: Iterable[NodeId]) -> str | None:
-        """Which of these have served nobody since nothing is wrong; None when all have."""
+        """Describe which of the nodes have not served a client since the last fault; return None if all have."""
         if self._liveness is None:
             self._liveness = Liveness(self._visitor)
         return self._liveness.missing(nodes)
 
     def begin_anew(self) -> None:
-        """Something is wrong again."""
+        """Reset the liveness probes, because a new fault has occurred."""
         self._liveness = None
 
     def _visitor(self, place: NodeId) -> Client:
@@ -183,11 +183,11 @@ class RedisClients:
     # --- nodes -------------------------------------------------------------------------------------------------
 
     def opened(self, node_connections: NodeConnections) -> None:
-        """A node's process has begun."""
+        """Register the connection endpoint of a node that has just started."""
         self._node_connections[node_connections.node.name] = node_connections
 
     def lost(self, node: Node) -> None:
-        """A node's process is gone."""
+        """Close the client connections of a node whose process has ended."""
         node_connections = self._node_connections.get(node.name)
         if node_connections is not None and node_connections.node is node:
             node_connections.shut()

@@ -1,4 +1,4 @@
-"""The connections of one node's clients in virtual time: the port `Connections`, and what clients do."""
+"""Simulated client connections of a node: the server's `Connections` port, and the client's end of each."""
 
 from __future__ import annotations
 
@@ -12,14 +12,14 @@ from simulator.virtual.world.environment import Environment
 from simulator.virtual.world.node import Node
 
 _LATENCY_S: Final = 0.001
-"""Clients are near, and what they say is never lost while their connection lasts."""
+"""Maximum one-way latency between client and node, in seconds; no data is lost while the connection lasts."""
 
 
 class Connection:
-    """One connection: what either end sends arrives in order, in pieces, and later; until it breaks.
+    """A simulated TCP connection: data arrives in order, in pieces and with latency, until the connection breaks.
 
-    `on_data` is given what the node sends, and None when there will be nothing more. A client that reads late takes
-    `pause_s` for each piece.
+    `on_data` receives the node's data, and None at the end of the stream. A slow client takes up to `pause_s` extra
+    seconds to read each piece.
     """
 
     def __init__(
@@ -42,22 +42,22 @@ class Connection:
         self._waiting: Final[list[bytes | None]] = []
         self._unread_bytes = 0
         self._sent_bytes = 0
-        """Since the node was told that its client has read all."""
+        """Bytes sent since the node was last notified that the client has drained its output."""
         self.is_held = False
         self.is_known = False
-        """Whether the node has been told of it."""
+        """True once the node has received the `Connected` event for this connection."""
         self.is_over = False
 
     # --- the client's end --------------------------------------------------------------------------------------
 
     def send(self, piece: bytes | None) -> None:
-        """Send something, or, by None, that this is all."""
+        """Send data to the node; None signals the end of the stream."""
         world = self._world
         self._last_sent_at = max(world.now + self._draw() * _LATENCY_S, self._last_sent_at)
         world.at(self._last_sent_at, self._arrive, piece)
 
     def reset(self) -> None:
-        """Break off: what has not arrived by now never will, either way."""
+        """Abort the connection, discarding the data in flight in both directions."""
         if not self.is_over:
             self.is_over = True
             self.node_connections.gone(self)
@@ -75,7 +75,7 @@ class Connection:
     # --- the node's end ----------------------------------------------------------------------------------------
 
     def answer(self, piece: bytes | None) -> None:
-        """Send something to the client, or, by None, that the connection is closed."""
+        """Send data to the client; None closes the connection."""
         world = self._world
         self._unread_bytes += len(piece or b"")
         self._sent_bytes += len(piece or b"")
@@ -93,16 +93,16 @@ class Connection:
             self._on_data(piece)
 
     def set_paused(self, paused: bool) -> None:
-        """Leave what comes where it is, or take it."""
+        """Pause or resume the delivery of the client's data to the node, for backpressure."""
         self.is_held = paused
         while self._waiting and not self.is_held:
             self._arrive(self._waiting.pop(0))
 
 
 class NodeConnections:
-    """Implements `Connections` for one node; and is a mailbox, from which the gateway takes all that has come at once.
+    """Implements `Connections` for one node, and acts as a mailbox that gives the gateway all pending events at once.
 
-    As on a real node, a connection is told of when it first says something, and not any more once the node has closed
+    As on a real node, the gateway learns of a connection with its first data, and gets no events for it after closing
     it.
     """
 
@@ -116,10 +116,10 @@ class NodeConnections:
         self._open: Final[dict[int, Connection]] = {}
         self._events: Final[list[Connected | Received | Disconnected]] = []
 
-    # --- what comes --------------------------------------------------------------------------------------------
+    # --- incoming events ---------------------------------------------------------------------------------------
 
     def come(self, connection: Connection, data: bytes) -> None:
-        """A client has sent something."""
+        """Queue data from a client for the gateway, preceded by `Connected` if the connection is new."""
         if not connection.is_known:
             connection.is_known = True
             self._open[connection.number] = connection
@@ -128,7 +128,7 @@ class NodeConnections:
             self._note(Received(connection=connection.number, data=data))
 
     def gone(self, connection: Connection) -> None:
-        """A client has gone, or was lost."""
+        """Queue a `Disconnected` event for a connection that the client closed or that broke."""
         if self._open.pop(connection.number, None) is not None:
             self._note(Disconnected(connection=connection.number))
 
@@ -141,45 +141,45 @@ class NodeConnections:
 
     @property
     def told(self) -> int:
-        """None: all comes from clients."""
+        """The number of queued actor messages: always 0, because all events come from clients."""
         return 0
 
     def take(self) -> None:
-        """Tell the gateway."""
+        """Send all queued connection events to the gateway in one `Traffic` message."""
         events = tuple(self._events)
         self._events.clear()
         self.gateway.tell(Traffic(events=events, at=self.node.now()))
 
     def holds(self, kind: type[object]) -> bool:
-        """No messages of actors."""
+        """Return True only for `bytes`: this mailbox holds client data and no actor messages."""
         return kind is bytes
 
     def begins_with(self, kind: type[object]) -> bool:
-        """Likewise."""
+        """Return True only for `bytes`: the oldest item is client data, never an actor message."""
         return kind is bytes
 
     # --- the port ----------------------------------------------------------------------------------------------
 
     def send(self, connection: int, data: bytes) -> None:
-        """Send `data` behind all that was sent before."""
+        """Send `data` to the client, after all data sent earlier."""
         client = self._open.get(connection)
         if client is not None:
             client.answer(data)
 
     def close(self, connection: int) -> None:
-        """Close the connection, when all that was sent has left."""
+        """Close the connection once all data sent so far has been delivered."""
         client = self._open.pop(connection, None)
         if client is not None:
             client.answer(None)
 
     def set_paused(self, connection: int, paused: bool) -> None:
-        """Leave what the client sends in its socket, or go on reading."""
+        """Pause or resume reading from the client, for backpressure."""
         client = self._open.get(connection)
         if client is not None and client.is_held != paused:
             client.set_paused(paused)
 
     def shut(self) -> None:
-        """The process is gone, and its connections with it."""
+        """Close all connections, because the node's process has ended."""
         for client in self._open.values():
             client.answer(None)
         self._open.clear()

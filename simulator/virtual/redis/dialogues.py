@@ -1,4 +1,4 @@
-"""What clients ask at once: single commands, pipelines, and several that belong together."""
+"""Generation of random client dialogues: single commands, pipelines, transactions and multi-step exchanges."""
 
 from __future__ import annotations
 
@@ -18,25 +18,25 @@ from simulator.virtual.redis.random_ordered import RandomOrdered
 from simulator.virtual.redis.random_queues import RandomQueues
 
 Dialogue: TypeAlias = Generator[Sequence[Command], Sequence[object], None]
-"""Gives what is to be sent at once, and is sent the answers; closed when the connection breaks."""
+"""A generator that yields batches of commands and is sent their replies; it is closed if the connection breaks."""
 
 _PIPELINES: Final = 0.4
 _FOLLOWING: Final = 0.15
-"""In the place of a look at what has an order."""
+"""Probability that a read of a sorted set or list is replaced by a read of the change feed."""
 _DISCARDED: Final = 0.1
 _MORE: Final = 0.3
 _BLINDLY: Final = 0.3
-"""All at once, without waiting for what is read."""
+"""Probability that a WATCH transaction is sent as one pipeline, without waiting for the result of its read."""
 _ALONE: Final = frozenset({"PEXPIRE", "PERSIST", "PUBLISH"})
-"""When a key ends is judged with nothing else beside it, and what is published by itself."""
+"""Commands never put in a transaction, because expiry changes and published messages are checked in isolation."""
 _LOADED: Final = 0.1
-"""In the place of a script that does several things, one is only made known."""
+"""Probability that a multi-command script is replaced by a SCRIPT LOAD."""
 _WATCHED_ALONE: Final = 0.7
-"""Otherwise, behind a write, and so in its batch."""
+"""Probability that WATCH starts its pipeline; otherwise it follows a write, and so joins that write's batch."""
 
 
 class Dialogues:
-    """Draws them, in such shares as the configuration has it."""
+    """Generates random dialogues in the proportions that the configuration specifies."""
 
     def __init__(self, options: Redis, random_commands: RandomCommands, rng: Random) -> None:
         self._options: Final = options
@@ -48,7 +48,7 @@ class Dialogues:
         self.followers: Final[list[ChangeFeedReader]] = []
 
     def next_one(self, kind: Kind) -> Dialogue:
-        """Something that reads, or something that writes; or that waits, or is waited for."""
+        """Generate a dialogue that reads or writes, according to `kind`, or one that uses a blocking queue."""
         if self._happens(self._options.waiting):
             return once((self.random_queues.command(),))
         if kind == "put" and self._happens(self._options.rewrites):
@@ -78,7 +78,7 @@ class Dialogues:
         return self._random_commands.read() if self._rng.random() < 0.5 else self._random_commands.write()
 
     def _several(self, first: Callable[[], Command]) -> Sequence[Command]:
-        """Mostly one; in a pipeline, anything may follow."""
+        """Generate one command or, sometimes, a pipeline that continues it with random commands and an ECHO."""
         more = self._rng.randrange(self._options.pipeline) if self._rng.random() < _PIPELINES else 0
         commands = [first(), *(self._any() for _ in range(more))]
         if more:
@@ -86,12 +86,12 @@ class Dialogues:
         return commands
 
     def _rewritten(self) -> Sequence[Command]:
-        """Each text is read, and overwritten: whoever reads again what was done too late sees what is written then."""
+        """Generate a pipeline of GET and SET pairs; a GET that is wrongly re-executed later returns the new value."""
         keys = [self._random_commands.register() for _ in range(self._rng.randint(1, 3))]
         return [each for key in keys for each in (("GET", key), ("SET", key, self._random_commands.text()))]
 
     def _a_few(self, some: RandomHashesAndSets | RandomOrdered, kind: Kind) -> Sequence[Command]:
-        """Mostly one; or a few, which may take effect together."""
+        """Generate one command on collections or, sometimes, two or three, which may form a transaction."""
         first = some.read() if kind == "get" else some.write()
         if self._rng.random() >= _PIPELINES:
             return (first,)
@@ -101,7 +101,7 @@ class Dialogues:
         return ("MULTI",), *commands, ("EXEC",)
 
     def _follow(self) -> Dialogue:
-        """Hear of changes, from where somebody has heard of the last ones."""
+        """Read the change feed, continuing from the position of an idle reader."""
         follower = next((each for each in self.followers if not each.is_asking), None)
         if follower is None:
             follower = ChangeFeedReader()
@@ -115,7 +115,7 @@ class Dialogues:
             follower.is_asking = False
 
     def _change_if_the_same(self) -> Dialogue:
-        """A part of what a key has is changed if nothing of it has been since it was read."""
+        """Modify a hash or set in a WATCH transaction, which applies only if the key is unchanged since it was read."""
         look, change = self._random_hashes_and_sets.watched()
         *_, read = yield ("WATCH", look[1]), look
         if isinstance(read, hiredis.ReplyError):
@@ -124,7 +124,7 @@ class Dialogues:
         yield ("MULTI",), change, look, ("EXEC",)
 
     def _script(self) -> Dialogue:
-        """Several commands, which may be in vain; or one, if something is still as it was read; or a lock."""
+        """Generate a script dialogue: several commands (maybe failing at the end), a compare-and-set, or a lock."""
         what = self._rng.choices(("together", "in vain", "if same", "lock"), (3, 2, 3, 2))[0]
         if what == "if same":
             return self._if_same()
@@ -142,7 +142,7 @@ class Dialogues:
             yield from _run(scripts.call(scripts.IF_SAME, key, read.decode(), "SET", key, self._random_commands.text()))
 
     def _lock(self) -> Dialogue:
-        """Get a lock, and a number that only grows; and let go of it (docs/clients.md)."""
+        """Acquire a lock, increment a fencing token and release the lock (docs/clients.md)."""
         key, token = self._rng.choice(EXPIRING_KEYS), self._random_commands.text()
         (got,) = yield (("SET", key, token, "PX", str(self._rng.randint(20, 2000)), "NX"),)
         if got == b"OK":
@@ -150,14 +150,14 @@ class Dialogues:
             yield from _run(scripts.call(scripts.IF_SAME, key, token, "DEL", key))
 
     def _transaction(self) -> Sequence[Command]:
-        """Two counters that always go up together, and maybe something else; or nothing of it, after all."""
+        """Generate a transaction that increments both counters, sometimes with another command or ending in DISCARD."""
         commands: list[Command] = [("INCR", counter) for counter in COUNTERS]
         if self._rng.random() < _MORE:
             commands.insert(self._rng.randrange(3), self._any())
         return ("MULTI",), *commands, ("DISCARD" if self._rng.random() < _DISCARDED else "EXEC",)
 
     def _compare_and_set(self) -> Dialogue:
-        """What is written follows from what was read, so nothing may come between."""
+        """Read a key and write it in a WATCH transaction, which must abort if another write comes in between."""
         key = self._rng.choice((self._random_commands.register(), COUNTERS[0]))
         if self._rng.random() < _BLINDLY:
             yield ("WATCH", key), ("GET", key), ("MULTI",), ("INCR", COUNTERS[1]), ("INCR", COUNTERS[0]), ("EXEC",)
@@ -172,17 +172,17 @@ class Dialogues:
 
 
 def _run(command: Command) -> Dialogue:
-    """Run a script by its digest, and by its text when it is not known, as libraries do."""
+    """Run a script with EVALSHA, and fall back to EVAL on NOSCRIPT, as client libraries do."""
     (answer,) = yield (command,)
     if isinstance(answer, hiredis.ReplyError) and str(answer).startswith("NOSCRIPT"):
         yield (scripts.as_eval(command),)
 
 
 def greeting() -> Dialogue:
-    """Choose the newer protocol."""
+    """Return the dialogue that switches a connection to RESP3."""
     return once((("HELLO", "3"),))
 
 
 def once(commands: Sequence[Command]) -> Dialogue:
-    """Ask this, whatever the answers are."""
+    """Send the commands as one pipeline and ignore the replies."""
     yield commands

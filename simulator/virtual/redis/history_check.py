@@ -1,4 +1,4 @@
-"""Whether what Redis clients saw could have happened on one copy of the data."""
+"""The linearizability check of the history that the Redis clients of a run observed."""
 
 from __future__ import annotations
 
@@ -24,15 +24,18 @@ from simulator.virtual.world.world import World
 ONE_COPY: Final = "Redis clients see one copy of the data"
 
 STEPS_MAX: Final = 20_000
-"""What takes more is not decided, and no finding."""
+"""Maximum number of search steps of the checker; a history that needs more is undecided, which is not a failure."""
 
 _SLACK_S: Final = 0.1
 _UNSTEADY: Final = (Pause, Unseat, Slow, LateTimers)
-"""What keeps a node from noticing what time it is."""
+"""Events that can keep a node from noticing the passage of time, so that expiry times cannot be checked."""
 
 
 def check_history(world: World, clients: RedisClients, clocks: WallClocks | None = None) -> Check:
-    """Whether the history holds, when nothing else was wrong before; the last that was committed is read, too."""
+    """Check change feeds, subscriptions and linearizability, with final reads of the committed state appended.
+
+    Called only for a run that has no other findings.
+    """
     clients.conclude()
     for rule, hearing in ((HEAR_ALL, clients.followers), (HEARD_IN_ORDER, clients.subscribers)):
         for each in hearing:
@@ -57,7 +60,7 @@ def check_history(world: World, clients: RedisClients, clocks: WallClocks | None
 
 
 def _wrong_s(world: World) -> float | None:
-    """By how much the time may differ by which keys end; None where it may be anything, as machines or clocks are."""
+    """Return the tolerance for key expiry in seconds, or None if machine or clock faults make it unbounded."""
     config = world.run.config
     assert config.redis is not None
     is_steady = not config.virtual.haste and not any(isinstance(event, _UNSTEADY) for event in config.all_events)
@@ -72,7 +75,7 @@ def _wrong_s(world: World) -> float | None:
 
 
 def _last_reads(world: World, clients: RedisClients) -> Iterator[Request]:
-    """What the committed log says in the end of each key that has no end."""
+    """Yield a read of the final committed value of each key that has no TTL."""
     records = world.monitor.records
     assert records is not None
     keys = *clients.random_commands.registers, *clients.random_queues.keys
@@ -84,7 +87,7 @@ def _last_reads(world: World, clients: RedisClients) -> Iterator[Request]:
 
 
 def _as_asked(key: str, held: StoredValue | None) -> tuple[tuple[str, ...], Hashable]:
-    """How a client would hear all that is under a key."""
+    """Return the command that reads a key's whole value, and the reply that `held` would produce."""
     if held is None:
         return ("GET", key), None
     match held.type:

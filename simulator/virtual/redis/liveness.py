@@ -1,4 +1,4 @@
-"""Liveness for Redis clients: once nothing is wrong any more, every node serves them, and truly."""
+"""Liveness check for Redis clients: after the last fault, every node must serve reads and writes correctly."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ from simulator.virtual.redis.dialogues import Dialogue
 from simulator.virtual.redis.random_commands import COUNTERS, Command
 
 SERVED_WITHIN_S: Final = 10.0
-"""So long it may take: whatever was lost is asked again, or given up, within 4 s, and that twice."""
+"""Maximum seconds until all nodes serve: a lost request is retried or failed within 4 s, and there are two probes."""
 
 _QUESTIONS: Final[tuple[Command, ...]] = (("GET", COUNTERS[0]), ("INCR", COUNTERS[0]))
-"""First all nodes are only read from: what anybody writes may wake up a node that would not serve otherwise."""
+"""The probe commands. All nodes get the read first, because a write could wake a node that is otherwise stuck."""
 
 
 class Liveness:
-    """Asks each node until it has answered; `visitor` makes a client who asks one node only."""
+    """Probes each node until it replies without an error; `visitor` creates a client bound to one node."""
 
     def __init__(self, visitor: Callable[[NodeId], Client]) -> None:
         self._visitor: Final = visitor
@@ -29,7 +29,7 @@ class Liveness:
         self._unserved: set[NodeId] = set()
 
     def missing(self, nodes: Iterable[NodeId]) -> str | None:
-        """Who has not served anybody since this round began; None when all have."""
+        """Advance the probes, and describe the nodes that have not served the current one; return None if all have."""
         while not self._unserved and self._asked < len(_QUESTIONS):
             self._ask(tuple(nodes), _QUESTIONS[self._asked])
         return f"clients are not served by {' and '.join(sorted(self._unserved))}" if self._unserved else None

@@ -76,7 +76,7 @@ class Logins:
             self._in_doubt.remove(password)
 
     def _try_retired(self, password: str) -> _Exchange:
-        """A node without a leader may reply OK to AUTH, for diagnostics; it must not serve data afterwards."""
+        """Log in with a retired password. A leaderless node may reply OK, for diagnostics, but must not serve data."""
         if (yield f"AUTH guest {password}") == b"OK" and isinstance((yield "DBSIZE"), int):
             self._report(f"a client logs in with {password}, which was replaced before, and reads data")
 
@@ -89,7 +89,7 @@ class Logins:
         self._world.monitor.report(CURRENT_USERS, sentence, "answers")
 
     def _run(self, exchange: _Exchange) -> None:
-        """Play an exchange on a new connection to any node."""
+        """Run an exchange on a new connection to any node."""
         reader = hiredis.Reader()
 
         def end() -> None:

@@ -1,4 +1,4 @@
-"""What one connection asks takes effect in that order: the checker of histories knows only when each was asked."""
+"""The check that a connection's commands take effect in the order sent, which linearizability does not cover."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ TAKES_EFFECT_IN_ORDER: Final = "what one connection asks takes effect in that or
 
 
 class ProgramOrder:
-    """Looks at what a connection reads of what it writes; `done_at` says when each text was known to be written.
+    """Checks a connection's reads against its own writes; `done_at` maps each value to its acknowledgement time.
 
-    No text is written twice, and counters only go up.
+    The check relies on two properties of the workload: string values are unique, and counters only increase.
     """
 
     def __init__(self, client: str, done_at: Mapping[str, float], report: Callable[[str, str], None]) -> None:
@@ -21,16 +21,16 @@ class ProgramOrder:
         self._done_at: Final = done_at
         self._report: Final = report
         self._written: Final[dict[str, tuple[str, float]]] = {}
-        """By key, the last text that this connection has written, and when it asked for that."""
+        """The last value that this connection wrote to each key, and the time at which it sent that write."""
         self._overwritten: Final[set[str]] = set()
         self._counted: Final[dict[str, int]] = {}
 
     def was_there(self, text: object, at: float) -> bool:
-        """Whether a text was surely written before that."""
+        """Return True if the write of the value `text` was acknowledged before `at`."""
         return isinstance(text, bytes) and self._done_at.get(text.decode(), at) < at
 
     def answered(self, command: Command, answer: object, asked_at: float, behind: Iterable[Command]) -> None:
-        """The next command was answered; `behind` it, others were asked already."""
+        """Check the reply to the oldest pending command; `behind` holds the commands already sent after it."""
         match command, answer:
             case ("SET", key, value), b"OK":
                 if key in self._written:

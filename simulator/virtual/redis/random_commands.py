@@ -1,4 +1,4 @@
-"""Single commands, drawn at random: on texts, on counters, and on keys that end."""
+"""Generation of random commands on strings, counters and expiring keys."""
 
 from __future__ import annotations
 
@@ -9,17 +9,19 @@ from typing import Final, TypeAlias
 Command: TypeAlias = tuple[str, ...]
 
 REGISTERS: Final = 3
-"""Unless the configuration names a number."""
+"""Number of string keys, unless the configuration sets `shared_keys`."""
 COUNTERS: Final = ("c0", "c1")
 EXPIRING_KEYS: Final = ("e0", "e1", "e2", "e3")
-"""Keys that end, in so far as they are given a deadline."""
+"""The string keys that commands may give a TTL."""
 
 SHORTEST_MS: Final = 50
 LONGEST_MS: Final = 3000
 
 
 class RandomCommands:
-    """No text is written twice, so a key that holds what it held has not changed; and counters only go up."""
+    """Generates string and counter commands. Values are unique, so an equal value means no write; counters only
+    grow.
+    """
 
     def __init__(self, rng: Random, *, registers: int, size: int) -> None:
         self._rng: Final = rng
@@ -28,25 +30,25 @@ class RandomCommands:
         self.registers: Final = tuple(f"r{number}" for number in range(registers or REGISTERS))
 
     def text(self) -> str:
-        """A new one."""
+        """Return a string value that has not been used before."""
         return f"v{next(self._texts)}.".ljust(self._size, "x")
 
     def register(self) -> str:
-        """A key that holds a text."""
+        """Return a random key that holds a string value."""
         return self._rng.choice(self.registers)
 
     def counter(self) -> str:
-        """A key that holds a number."""
+        """Return a random key that holds a counter."""
         return self._rng.choice(COUNTERS)
 
     def echo(self) -> Command:
-        """A word that has to come back at its place."""
+        """Return an ECHO with a unique argument, which verifies the order of replies in a pipeline."""
         return "ECHO", f"echo{next(self._texts)}"
 
-    # --- texts and counters ------------------------------------------------------------------------------------
+    # --- strings and counters ----------------------------------------------------------------------------------
 
     def read(self) -> Command:
-        """Something that changes nothing."""
+        """Return a random read-only command on strings or counters."""
         some = COUNTERS if self._rng.random() < 0.5 else self._rng.sample(self.registers, min(2, len(self.registers)))
         commands: dict[Command, int] = {
             ("GET", self.register()): 6,
@@ -57,7 +59,7 @@ class RandomCommands:
         return self._one_of(commands)
 
     def write(self) -> Command:
-        """Something that may change something."""
+        """Return a random write command on strings or counters."""
         key, text = self.register(), self.text()
         others = self._rng.sample(self.registers, min(2, len(self.registers)))
         commands: dict[Command, int] = {
@@ -72,14 +74,14 @@ class RandomCommands:
         }
         return self._one_of(commands)
 
-    # --- keys that end -----------------------------------------------------------------------------------------
+    # --- expiring keys -----------------------------------------------------------------------------------------
 
     def read_expiring(self) -> Command:
-        """Whether it is still there."""
+        """Return a GET of a random expiring key, which shows whether it has expired."""
         return "GET", self._rng.choice(EXPIRING_KEYS)
 
     def write_expiring(self) -> Command:
-        """Let a key end, or not, or change what it holds until then."""
+        """Return a random command that sets or removes the TTL of an expiring key, or changes its value."""
         key, text = self._rng.choice(EXPIRING_KEYS), self.text()
         lasts = str(round(SHORTEST_MS * (LONGEST_MS / SHORTEST_MS) ** self._rng.random()))
         commands: dict[Command, int] = {

@@ -1,4 +1,4 @@
-"""Single commands on hashes and sets, drawn at random."""
+"""Generation of random commands on hashes and sets."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from simulator.virtual.redis.random_commands import LONGEST_MS, SHORTEST_MS, Com
 HASHES: Final = ("h0", "h1")
 SETS: Final = ("s0", "s1", "s2")
 EXPIRING_SET: Final = "s9"
-"""It may end, and so it never gets another name: the checker could not tell which deadline that has."""
+"""The only set that may get a TTL. It is never renamed, because the checker could not track its expiry time then."""
 HASH_AND_SET_KEYS: Final = (*HASHES, *SETS, EXPIRING_SET)
 
 _FIELDS: Final = ("f0", "f1", "f2")
@@ -21,7 +21,7 @@ _MEMBERS: Final = tuple(f"m{number}" for number in range(6))
 
 
 class RandomHashesAndSets:
-    """Commands on few keys with few fields and members, so that clients meet; `text` gives texts that are new."""
+    """Generates commands on few keys, fields and members, so that clients conflict; `text` returns unique values."""
 
     def __init__(self, rng: Random, text: Callable[[], str]) -> None:
         self._rng: Final = rng
@@ -31,16 +31,16 @@ class RandomHashesAndSets:
         return self._rng.sample(of, self._rng.randint(1, most))
 
     def read(self) -> Command:
-        """Something that changes nothing."""
+        """Return a random read-only command on a hash or set."""
         return self._read_set() if self._rng.random() < 0.5 else self._read_hash()
 
     def write(self) -> Command:
-        """Something that may change something."""
+        """Return a random write command on a hash or set."""
         kinds = {self._change_set: 10, self._change_hash: 10, self._combine: 3, self._change_key: 3, self._end: 2}
         return self._rng.choices(tuple(kinds), tuple(kinds.values()))[0]()
 
     def watched(self) -> tuple[Command, Command]:
-        """A look at a key, and a change that is to be made if the key is the same then."""
+        """Return a read and a write of the same key, for a WATCH transaction."""
         key, other = self._rng.choice(HASHES), self._rng.choice(SETS)
         if self._rng.random() < 0.5:
             return ("HGET", key, _FIELDS[0]), ("HSET", key, _FIELDS[0], self._text())
@@ -115,7 +115,7 @@ class RandomHashesAndSets:
         return self._rng.choice(names), self._rng.choice(SETS), *self._some(SETS, most=3)
 
     def _change_key(self) -> Command:
-        """Give all that is under a key another name, or put something else in its place."""
+        """Return a command that deletes, renames, copies or overwrites a whole key."""
         key, other = self._rng.sample((*HASHES, *SETS), 2)
         commands: dict[Command, int] = {
             ("DEL", key): 4,
@@ -126,7 +126,7 @@ class RandomHashesAndSets:
         return self._one_of(commands)
 
     def _end(self) -> Command:
-        """Let a set end some time, or not."""
+        """Return a command that sets or removes the TTL of the expiring set."""
         lasts = str(round(SHORTEST_MS * (LONGEST_MS / SHORTEST_MS) ** self._rng.random()))
         commands: dict[Command, int] = {("PEXPIRE", EXPIRING_SET, lasts): 3, ("PERSIST", EXPIRING_SET): 1}
         return self._one_of(commands)

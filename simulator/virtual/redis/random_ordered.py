@@ -1,4 +1,4 @@
-"""Single commands on what has an order, drawn at random."""
+"""Generation of random commands on sorted sets and lists, and of PUBLISH."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ LISTS: Final = ("l0", "l1")
 ORDERED_KEYS: Final = (*SORTED_SETS, *LISTS)
 
 CHANNEL: Final = "news"
-"""Some listen to it."""
+"""The pub/sub channel that clients publish and subscribe to."""
 LONGEST_WAIT_S: Final = 2.0
 WAITING: Final = frozenset({"BLPOP", "BRPOP", "BLMOVE", "BZPOPMIN"})
-"""Commands that wait until there is something to take."""
+"""The blocking commands, which wait until an element is available."""
 
 
 def waits_s(command: Command) -> float:
-    """How long a client is ready to wait for what a command takes."""
+    """Return the seconds for which a command may block; 0 if it is not a blocking command."""
     if command[0] == "CHANGES":
         return int(command[-1]) / 1000
     return float(command[-1]) if command[0] in WAITING else 0.0
@@ -28,24 +28,24 @@ def waits_s(command: Command) -> float:
 
 _MEMBERS: Final = tuple(f"m{number}" for number in range(5))
 _WORD: Final = "w"
-"""An element that lists have more than once."""
+"""A list element that occurs repeatedly, unlike the unique values."""
 _SCORES: Final = ("0", "1", "1.5", "2", "-3")
 
 
 class RandomOrdered:
-    """Commands on few keys with few members, scores and elements, so that clients meet."""
+    """Generates commands on few keys, members, scores and elements, so that clients conflict."""
 
     def __init__(self, rng: Random, text: Callable[[], str]) -> None:
-        """`text` gives texts that are new."""
+        """Create the generator; `text` returns a unique value on each call."""
         self._rng: Final = rng
         self._text: Final = text
 
     def read(self) -> Command:
-        """Something that changes nothing."""
+        """Return a random read-only command on a sorted set or list."""
         return self._read_scores() if self._rng.random() < 0.5 else self._read_list()
 
     def write(self) -> Command:
-        """Something that may change something."""
+        """Return a random write command on a sorted set or list, or a PUBLISH."""
         return self._change_scores() if self._rng.random() < 0.5 else self._change_list()
 
     def _read_scores(self) -> Command:
@@ -128,7 +128,7 @@ class RandomOrdered:
         return self._one_of(commands)
 
     def _timeout(self) -> str:
-        """So many seconds."""
+        """Return a random timeout in seconds for a blocking command, biased towards short ones."""
         return f"{LONGEST_WAIT_S * self._rng.random() ** 2 + 0.01:.2f}"
 
     def _score(self) -> str:

@@ -1,4 +1,4 @@
-"""Commands of those who wait for something to take, or bring it, drawn at random; mostly nothing is there."""
+"""Generation of random blocking pops and pushes on lists that are mostly empty."""
 
 from __future__ import annotations
 
@@ -11,30 +11,29 @@ from simulator.virtual.redis.random_commands import Command
 _LONGEST_WAIT_S: Final = 0.5
 _SHORTEST_WAIT_S: Final = 0.01
 _EACH: Final = 30
-"""So many commands use the same lists; if there were more, nobody could tell whether the answers can be."""
+"""Number of commands per pair of lists; with more, the linearizability check would become intractable."""
 
 
 class RandomQueues:
-    """Pairs of lists: what is put into one of them is taken there, or moved on to the other.
+    """Generates queue commands on pairs of lists: elements pushed to the first are popped, or moved to the second.
 
-    All clients use the same pair, and then all use the next. More take than bring, so somebody's time is often over
-    just when something comes.
+    All clients use one pair, and then move on to the next. Pops outnumber pushes, so a timeout often races with a push.
     """
 
     def __init__(self, rng: Random, text: Callable[[], str]) -> None:
-        """`text` gives texts that are new."""
+        """Create the generator; `text` returns a unique value on each call."""
         self._rng: Final = rng
         self._text: Final = text
         self._drawn = 0
 
     @property
     def keys(self) -> tuple[str, ...]:
-        """All lists that were used."""
+        """The keys of all lists used so far."""
         pairs = (self._drawn + _EACH - 1) // _EACH
         return tuple(f"{letter}{number}" for number in range(pairs) for letter in "qd")
 
     def command(self) -> Command:
-        """Wait, or be waited for."""
+        """Return a random blocking pop or move, or a push that can serve one."""
         first, second = (f"{letter}{self._drawn // _EACH}" for letter in "qd")
         self._drawn += 1
         seconds = f"{_LONGEST_WAIT_S * self._rng.random() ** 2 + _SHORTEST_WAIT_S:.2f}"

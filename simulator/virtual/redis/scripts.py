@@ -1,4 +1,4 @@
-"""The scripts of simulated clients, and what one of them means for a history: commands that are done together."""
+"""The Lua scripts of simulated clients, and their translation into atomic groups of commands for the checker."""
 
 from __future__ import annotations
 
@@ -18,45 +18,45 @@ while ARGV[at] do
 end
 return answers
 """
-"""All of these commands, each behind the number of its words."""
+"""A script that runs the commands in ARGV, each preceded by its number of words."""
 
 FAILING: Final = TOGETHER.replace("return answers", "error('in vain')")
-"""The same, and then it fails."""
+"""A script that runs the commands in ARGV and then raises an error, so that none may take effect."""
 
 IF_SAME: Final = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call(unpack(ARGV, 2)) end"
-"""A command, if a key holds a certain text: so locks are given back, and their holders get their numbers."""
+"""A script that runs a command only if a key has a given value; used to release locks and take fencing tokens."""
 
 DIGESTS: Final = {
     hashlib.sha1(text.encode(), usedforsecurity=False).hexdigest(): text for text in (TOGETHER, FAILING, IF_SAME)
 }
 
 Meaning: TypeAlias = tuple[Sequence[object], object]
-"""What was asked for, and answered, as the checker knows it."""
+"""A request and its reply, in the form that the linearizability checker takes."""
 
 
 def call(text: str, key: str, *arguments: str) -> Command:
-    """Run a script that may be known; `as_eval` if it is not."""
+    """Return the EVALSHA command for a script; `as_eval` gives the fallback if the script is not cached."""
     digest = next(digest for digest, known in DIGESTS.items() if known == text)
     return "EVALSHA", digest, "1", key, *arguments
 
 
 def as_eval(command: Command) -> Command:
-    """The same by the script's text."""
+    """Convert an EVALSHA command into the equivalent EVAL."""
     return "EVAL", DIGESTS[command[1]], *command[2:]
 
 
 def text_of(command: Command) -> str:
-    """The script that a command runs."""
+    """Return the source of the script that an EVAL or EVALSHA command runs."""
     return DIGESTS.get(command[1], command[1])
 
 
 def together(text: str, commands: Sequence[Command]) -> Command:
-    """Have a script do these commands."""
+    """Return the EVALSHA command that makes the script `text` run `commands`."""
     return call(text, commands[0][1], *(word for command in commands for word in (str(len(command)), *command)))
 
 
 def meant(command: Command, answer: object) -> Meaning:
-    """What a script has done, by its answer."""
+    """Translate a script call and its reply into the commands that it executed and their replies."""
     key, *arguments = command[3:]
     if text_of(command) != IF_SAME:
         return tuple(_commands(arguments)), answer
@@ -67,7 +67,10 @@ def meant(command: Command, answer: object) -> Meaning:
 
 
 def maybe_done(command: Command) -> Sequence[object] | None:
-    """What a script may have done of which nothing was heard; a condition may have held, or not."""
+    """Return the commands that a script with no reply may have executed, or None for the script that always fails.
+
+    A condition in the script is omitted, because it may or may not have held.
+    """
     if text_of(command) == FAILING:
         return None
     arguments = command[4:]

@@ -1,4 +1,4 @@
-"""What makes a node of virtual time one that serves Redis clients: its actors, its door, and its time of day."""
+"""The Redis side of a virtual node: its store and gateway actors, client connections and wall clock."""
 
 from __future__ import annotations
 
@@ -20,20 +20,20 @@ from simulator.virtual.world.node import Node
 
 FRAMING: Final = Framing(frame_bytes_max=64 * 2**20)
 CLOCK_S: Final = 1.0
-"""A store is told the time of day so often."""
+"""Interval in seconds at which a store is sent the wall-clock time."""
 _SET: Final = 0.2
-"""How likely a clock is set, each time that it is looked at, where they differ."""
+"""Probability per reading that a wall clock gets a new offset, if the configuration lets clocks differ."""
 
 
 def process_of(node: Node) -> str:
-    """What tells a node's process from all others."""
+    """Return a unique id for the node's current process."""
     return f"{node.name}.{node.incarnation}"
 
 
 class RedisNodeBuilder:
-    """Furnishes nodes for `clients`; times of day differ by `apart_s` at most.
+    """Equips virtual nodes to serve `clients`; their wall clocks differ by at most `apart_s` seconds.
 
-    With `wall_clocks`, stores get cluster time. Without, each gets its own machine's time of day: that is the same
+    With `wall_clocks`, stores get cluster time. Without, each gets its own machine's wall-clock time: that is the same
     while all clocks are correct, and tests that the stores agree whatever time they get.
     """
 
@@ -48,7 +48,7 @@ class RedisNodeBuilder:
         return self._apart_s * self._rng.random()
 
     def build(self, node: Node, runtime: Runtime, replica: Replica, to: Addresses) -> None:
-        """Build store and gateway where `wire` has its place for an application."""
+        """Spawn the node's store and gateway; `wire` calls this to build the application."""
         node_connections = NodeConnections(node)
         ServingActors(process=process_of(node), connections=node_connections, node=StubNode())(runtime, replica, to)
         node_connections.gateway = to.gateway
@@ -59,7 +59,7 @@ class RedisNodeBuilder:
             self._wall_clocks.start(node, to.store)
 
     def _tell_time(self, told: tuple[Node, Addresses]) -> None:
-        """As a thread of a real node does; what stands still is told nothing."""
+        """Send the store the wall-clock time periodically, as a real node's thread does, except while paused."""
         node, to = told
         if node.is_dead:
             return
@@ -73,5 +73,5 @@ class RedisNodeBuilder:
         node.world.at(node.world.now + CLOCK_S, self._tell_time, told)
 
     def ended(self, node: Node) -> None:
-        """Its process is gone."""
+        """Close the client connections of a node whose process has ended."""
         self._clients.lost(node)

@@ -1,6 +1,6 @@
-"""Since when one node leads, and nothing keeps the others from it: then no client may hear that its request is lost.
+"""Tracking of periods with a stable, reachable leader, during which no request may get UNKNOWN or UNAVAILABLE.
 
-Where members come and go, the others are those that vote, and a client is judged by that of them which it has asked.
+With membership changes, only voters are considered, and a request counts only if it was sent to a voter.
 """
 
 from __future__ import annotations
@@ -16,21 +16,21 @@ from simulator.virtual.world.world import World
 
 _POLL_INTERVAL_S: Final = 0.1
 _OF_CLIENTS: Final = frozenset({"forward", "answers"})
-"""What nodes say to one another for clients is said again until it arrives."""
+"""Types of the messages that forward requests and replies; they are retransmitted, so some loss is tolerable."""
 _LOST_MAX: Final = 0.05
-"""If no more than this share is lost, something arrives in time: a node asks again only a few times in 4 s."""
+"""Maximum tolerable loss rate of forwarded messages: a node retries only a few times within its 4 s."""
 _LATE_MS_MAX: Final = 300
 _HASTE_MAX: Final = 0.01
 
 
 def _serves(node: Node, leader: str, term: int) -> bool:
-    """Whether a node passes on to this leader what its clients ask."""
+    """Return True if the node knows this leader and has applied an entry of its term, so that it forwards requests."""
     store = node.state_machine
     return isinstance(store, Store) and store.leads == (term, leader) and store.records.last_term == term
 
 
 class StableLeader:
-    """Looks at a world from time to time."""
+    """Polls the cluster to track since when the same leader has been reachable from all voters."""
 
     def __init__(self, world: World) -> None:
         self._world: Final = world
@@ -40,7 +40,9 @@ class StableLeader:
         world.at(_POLL_INTERVAL_S, self._poll, None)
 
     def was_there(self, at: float, asked: NodeId | None) -> bool:
-        """Whether it has been so since then, and for a moment before, and still is, for who has `asked` that node."""
+        """Return True if the leader has been stable, and the node `asked` a voter, from shortly before `at`
+        until now.
+        """
         since = max(self._since, self._voting_since.get(asked, math.inf) if asked in self._voters() else math.inf)
         return since + _POLL_INTERVAL_S < at and self._faults_are_tolerable() and self._leading() == self._leader
 
@@ -56,14 +58,14 @@ class StableLeader:
         self._voting_since = {name: self._voting_since.get(name, world.now) for name in self._voters()}
 
     def _voters(self) -> tuple[NodeId, ...]:
-        """All nodes, but where members come and go."""
+        """Return the voters of the committed configuration, or all nodes if membership is fixed."""
         nodes, configuration = self._world.machines.nodes, self._world.monitor.configuration
         if configuration is None:
             return tuple(nodes)
         return tuple(each.node for each in configuration.members if each.standing == "voter" and each.node in nodes)
 
     def _leading(self) -> tuple[str, int] | None:
-        """The only leader, and its term, when all nodes have heard of it, and applied an entry of that term."""
+        """Return the only leader and its term, if all voters know it and have applied an entry of that term."""
         shown = self._world.monitor.replicas.items()
         leaders = [(name, replica.leadership.term) for name, replica in shown if replica.is_leading]
         nodes = self._world.machines.nodes

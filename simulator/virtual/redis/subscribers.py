@@ -1,4 +1,4 @@
-"""Clients that listen to a channel: what they hear was said, is heard once, and in the order of the log."""
+"""Pub/sub subscribers, which must receive only published messages, each once and in log order."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _SUBSCRIBE: Final = b"SUBSCRIBE %b\r\n" % CHANNEL.encode()
 
 
 class Subscriber:
-    """Listens at one node after another; what it hears on one connection is one row."""
+    """A client that subscribes at a random node and reconnects on failure; each connection is checked separately."""
 
     def __init__(self, clients: ClientEnvironment) -> None:
         self._clients: Final = clients
@@ -30,7 +30,7 @@ class Subscriber:
         self._is_over = False
 
     def begin(self) -> None:
-        """Listen at anybody who lives."""
+        """Connect to a random live node and subscribe, retrying until one is available."""
         if self._is_over:
             return
         self._connection = self._clients.connect(self._on_data, 0.0, None)
@@ -54,13 +54,15 @@ class Subscriber:
                     pass
 
     def leave(self) -> None:
-        """Listen no more."""
+        """Close the connection and stop reconnecting."""
         self._is_over = True
         if self._connection is not None:
             self._connection.reset()
 
     def wrong(self, log: Sequence[Entry]) -> str | None:
-        """What it has heard that was not said, or not right behind what it had heard; no text is said twice."""
+        """Describe a message that was not published, out of order or skipped, or return None; all messages are
+        unique.
+        """
         said = [
             text
             for entry in log

@@ -1,4 +1,4 @@
-"""What one connection asked and was answered: a history for the checker, and a second opinion on the protocol."""
+"""The requests and replies of one connection: input for the linearizability checker, and checks of the protocol."""
 
 from __future__ import annotations
 
@@ -25,27 +25,27 @@ SERVED: Final = "while the same node leads, and all can talk to it, no request i
 NOT_DONE: Final = "UNAVAILABLE"
 UNKNOWN: Final = "UNKNOWN"
 _LOOKS: Final = frozenset({"GET", "HGET", "SMEMBERS"})
-"""What clients ask about keys that they watch."""
+"""The commands with which clients read keys that they WATCH."""
 _SURELY_WAITED: Final = 0.8
-"""Clocks may go wrong by so much at most, and no client waits for less than this share of the time that it has said."""
+"""Minimum fraction of its timeout that a blocking command really waits, given the maximum clock error."""
 _TRUE: Final = ("WRONGTYPE ", "ERR no such key", "ERR changes up to ")
-"""Errors that are answers: whether they are right depends on what is under the key."""
+"""Prefixes of errors that count as normal replies, because their correctness depends on the stored data."""
 _OK: Final = b"OK"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Sent:
-    """A command that was sent as a whole."""
+    """A command whose last byte was sent, and the time of sending."""
 
     command: Command
     at: float
 
 
 class Transcript:
-    """Follows a connection; `note` is given each request whose effect is known, or may be, and `report` what is wrong.
+    """Matches a connection's replies to its commands, and turns them into operations of the history.
 
-    A transaction is one request. What was read from a watched key stands in it, too: it is done only if that still
-    holds.
+    `note` receives each request that took effect or may have; `report` receives protocol violations. A transaction is
+    one request. It includes the reads of its watched keys, because it executes only if those values are still current.
     """
 
     def __init__(
@@ -57,9 +57,9 @@ class Transcript:
         was_steady: Callable[[float], bool],
         known: dict[str, float],
     ) -> None:
-        """`was_steady` says whether the same node leads since then, and can be asked by all others.
+        """Create a transcript; `was_steady(t)` is true if one leader has been reachable from all nodes since `t`.
 
-        `known` says since when each script is known to have been run, by its text; all clients share it.
+        `known` maps each script's source to the time since which it must be cached; all clients share it.
         """
         self._known: Final = known
         self._was_steady: Final = was_steady
@@ -70,25 +70,25 @@ class Transcript:
         self._open: Final[deque[Sent]] = deque()
         self._queue: list[Command] | None = None
         self._watched: dict[str, tuple[Command, object] | None] = {}
-        """By key that is watched, what was read from it then, and how; None before that."""
+        """For each watched key, the command that read it after WATCH and the reply; None until it has been read."""
         self._watched_at = 0.0
 
     @property
     def is_waiting(self) -> bool:
-        """Whether an answer is due."""
+        """True if a command is waiting for its reply."""
         return bool(self._open)
 
     @property
     def waits_for(self) -> str:
-        """The command that is to be answered next."""
+        """The oldest command without a reply, shortened for display."""
         return " ".join(self._open[0].command)[:60]
 
     def asked(self, command: Command, at: float) -> None:
-        """A command is on its way, to its last byte."""
+        """Record a command that has been sent completely."""
         self._open.append(Sent(command=command, at=at))
 
     def answered(self, answer: object, at: float) -> None:
-        """The next answer has come."""
+        """Match a reply to the oldest pending command, check it, and add the operation to the history."""
         if not self._open:
             self._report(IN_ORDER, f"{self._client} has asked nothing, and is answered {answer!r:.80}")
             return
@@ -113,12 +113,12 @@ class Transcript:
             self._add(sent.command, plain(answer), _asked_at(sent, answer, at), at)
 
     def broken(self) -> None:
-        """Nothing more is heard: what was asked may have been done, or may still be."""
+        """Record all pending commands as having an unknown outcome, because the connection broke."""
         while self._open:
             self._lost(self._open.popleft())
 
     def _expected(self, sent: Sent, answer: object) -> None:
-        """What only the connection is concerned by has one right answer."""
+        """Check the reply to a command that affects only connection state, and so has exactly one correct reply."""
         name, *arguments = sent.command
         is_queued = self._queue is not None and name not in {"MULTI", "DISCARD"}
         due = b"QUEUED" if is_queued else arguments[0].encode() if name == "ECHO" else _EXPECTED[name]
@@ -129,7 +129,7 @@ class Transcript:
             self._watched_at = sent.at
 
     def _take_note(self, command: Command) -> None:
-        """What a command does to the connection."""
+        """Apply a command to the tracked connection state: the MULTI queue and the watched keys."""
         match command:
             case ("MULTI",):
                 self._queue = []
@@ -143,13 +143,13 @@ class Transcript:
                 pass
 
     def _end_transaction(self) -> tuple[list[Command], list[tuple[Command, object]]]:
-        """What it consisted of, and what was read from watched keys before."""
+        """Clear the transaction state, and return the queued commands and the reads of watched keys."""
         queue, watched = self._queue or [], self._watched
         self._queue, self._watched = None, {}
         return queue, [read for read in watched.values() if read is not None]
 
     def _executed(self, sent: Sent, answer: object, at: float) -> None:
-        """All of it was done, or, when a watched key has changed, nothing."""
+        """Handle the reply to EXEC: all queued commands executed, or none because a watched key changed."""
         is_watching = bool(self._watched)
         queue, read = self._end_transaction()
         if answer is None:
@@ -165,12 +165,15 @@ class Transcript:
         self._add(asked, (*(plain(was) for _, was in read), *map(plain, answer)), sent.at, at)
 
     def _refused_for_a_change(self, sent: Sent, command: Command, was: object, at: float) -> None:
-        """What was there before WATCH, and was read behind it, is not there any more; a hash may have other changes."""
+        """Record that an aborted EXEC implies a change of the watched key, if the value read predates the WATCH.
+
+        This holds only for GET: a hash or set may have changed in a part that was not read.
+        """
         if command[0] == "GET" and self._order.was_there(was, self._watched_at):
             self._add((CHANGED, command[1], was), None, sent.at, at)
 
     def _ran(self, sent: Sent, answer: object, at: float) -> None:
-        """A script was run, and so it is known."""
+        """Record a script that ran successfully, and which must be cached from now on."""
         text = scripts.text_of(sent.command)
         self._known.setdefault(text, at)
         if text == scripts.FAILING:
@@ -180,7 +183,9 @@ class Transcript:
         self._add(asked, answered, sent.at, at)
 
     def _is_due(self, sent: Sent, error: str) -> bool:
-        """Whether a script has to be answered this: it fails, or nobody has run it before."""
+        """Return True for a script's own errors: its deliberate failure, or NOSCRIPT (reported if it must be
+        cached).
+        """
         if sent.command[0] not in _SCRIPTS:
             return False
         text = scripts.text_of(sent.command)
@@ -191,7 +196,7 @@ class Transcript:
         return text == scripts.FAILING and "in vain" in error
 
     def _refused(self, sent: Sent, error: str) -> None:
-        """An error says that nothing was done, or that nobody knows; any other is one too many."""
+        """Handle an error reply: UNAVAILABLE means not executed, UNKNOWN maybe executed, and any other is a finding."""
         if self._is_due(sent, error):
             return
         word = error.partition(" ")[0]
@@ -205,7 +210,7 @@ class Transcript:
             self._report(SERVED, _told(self._client, sent, error))
 
     def _lost(self, sent: Sent) -> None:
-        """Nobody knows what became of a command."""
+        """Record a command whose outcome is unknown."""
         name = sent.command[0]
         if name == "EXEC":
             queue, _ = self._end_transaction()
@@ -244,11 +249,14 @@ _EXPECTED: Final[dict[str, object]] = {
     "PING": b"PONG",
     "ECHO": None,
 }
-"""What is answered to commands that say nothing of data; to ECHO, what it says."""
+"""The fixed replies to commands that do not touch data; ECHO must return its argument."""
 
 
 def _asked_at(sent: Sent, answer: object, at: float) -> float:
-    """Who has waited in vain was told what was there in the end: nobody who waits is forgotten."""
+    """Return the invocation time for the history; for a blocking command that timed out, near the end of its wait.
+
+    The checker thus requires that no element was available then, which detects lost wake-ups.
+    """
     return min(sent.at + _SURELY_WAITED * waits_s(sent.command), at) if answer is None else sent.at
 
 
@@ -257,7 +265,7 @@ def _told(client: str, sent: Sent, answer: object) -> str:
 
 
 def plain(answer: object) -> object:
-    """An answer as the checker takes it."""
+    """Convert a hiredis reply into the hashable form that the checker takes."""
     if isinstance(answer, hiredis.ReplyError):
         return ERROR
     if isinstance(answer, dict):

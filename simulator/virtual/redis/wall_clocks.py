@@ -14,7 +14,7 @@ from simulator.scenarios.ids import replica_ids
 from simulator.virtual.world.node import Node
 
 UNIX_MS: Final = 1_767_225_600_000
-"""The true time when a run begins."""
+"""The true Unix time at the start of a run, in milliseconds."""
 
 _REPORT_EVERY_S: Final = 0.1
 _SET: Final = 0.05
@@ -41,7 +41,7 @@ class WallClocks:
         self._errors_s: Final = {name: self._error_s() for name in self._rng.sample(self._voters, (replicas - 1) // 2)}
         self._processes: Final[dict[NodeId, _Process]] = {}
         self.was_uncertain = False
-        """Whether a store was without an agreed time while clients ran: keys may expire late then, but not early."""
+        """True if a store was without an agreed time while clients ran: keys may expire late then, but not early."""
 
     def _error_s(self) -> float:
         return self._rng.choice((-1, 0, 1)) * self._wrong_s * self._rng.uniform(0.5, 1)
@@ -76,7 +76,7 @@ class WallClocks:
             self._update(process)
 
     def _update(self, process: _Process) -> int:
-        """Returns what the node's wall clock shows."""
+        """Update the node's cluster clock and its store, and return its wall-clock reading in milliseconds."""
         node = process.node
         wall_ms = UNIX_MS + int((node.date_s() + self._errors_s.get(node.name, 0.0)) * 1000)
         if (time := process.clock.update(wall_ms=wall_ms, at=node.now())) is not None:

@@ -1,1 +1,1 @@
-"""The world of a run in virtual time: its schedule, and the machines, processes and disks in it."""
+"""The simulated world of a virtual run: the scheduler, machines, processes and disks, and the invariant monitor."""

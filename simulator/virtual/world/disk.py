@@ -1,4 +1,4 @@
-"""A replica's disk in virtual time: it outlives processes, and fails in the ways that disks do."""
+"""The simulated disk of a replica: it survives restarts, and can fill up, hang, fail or be corrupted."""
 
 from __future__ import annotations
 
@@ -25,17 +25,17 @@ _NOTHING: Final = LogIndex(0)
 _FIRST: Final = LogIndex(1)
 _NO_NAME: Final = DiskId("disk")
 _CHUNK: Final = 50
-"""So many entries are given back in one message: few, so that there are several."""
+"""Entries or records per restore message; small, so that restores span several messages."""
 _encode: Final = msgspec.json.Encoder().encode
 
 
 class DiskError(OSError):
-    """The disk could not do what it was told, and does not say how much of it was done."""
+    """A simulated I/O error, after which the caller cannot know how much of the write succeeded."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Snapshot:
-    """What is new in the snapshot; `is_whole` where nothing of what was there, entries included, is left."""
+    """The snapshot changes in a transaction; with `is_whole` they replace all stored records and log entries."""
 
     last_included: LogIndex
     term: Term
@@ -45,8 +45,10 @@ class Snapshot:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Transaction:
-    """All that was written since the last sync: term and vote; the log, which begins at `first`, up to `kept` as it is
-    on the disk, and `entries` behind that; the snapshot, if it has changed."""
+    """All writes since the last sync: term and vote, log changes, and the snapshot if it has changed.
+
+    The new log starts at index `first`, keeps the stored entries up to index `kept`, and continues with `entries`.
+    """
 
     term: Term
     voted_for: NodeId | None
@@ -58,16 +60,16 @@ class Transaction:
 
     @property
     def frames(self) -> int:
-        """In so many parts it is written: entries, records, and at last the row that makes all of it count."""
+        """The number of separate writes in the transaction: one per entry and record, plus the final commit row."""
         return len(self.entries) + (0 if self.snapshot is None else len(self.snapshot.changes)) + 1
 
 
 @dataclass(slots=True)
 class Disk:
-    """What is durable, transaction by transaction: each is there as a whole, or not at all.
+    """The durable state of a replica, updated by atomic transactions.
 
-    `is_full` refuses what would need room; `is_broken` fails the next transaction, and nobody is told whether it is
-    there; while it `hangs`, nobody is told anything.
+    Faults: `is_full` rejects writes for lack of space; `is_broken` fails the next transaction with an I/O error,
+    leaving its outcome unknown to the replica; and while the disk `hangs`, no operation completes.
     """
 
     name: DiskId = _NO_NAME
@@ -75,7 +77,7 @@ class Disk:
     voted_for: NodeId | None = None
     first: LogIndex = _FIRST
     entries: list[Entry] = field(default_factory=list)
-    """Those that are kept, from `first` on."""
+    """The retained log entries, starting at index `first`."""
     snapshot_index: LogIndex = _NOTHING
     snapshot_term: Term = _NO_TERM
     records: dict[str, str] = field(default_factory=dict)
@@ -84,14 +86,14 @@ class Disk:
     is_broken: bool = False
     hangs: bool = False
     has_failed: bool = False
-    """Whether it has reported an error."""
+    """True once the disk has reported an I/O error or corruption."""
     full_count: int = 0
-    """How often a transaction found no room."""
+    """The number of transactions rejected because the disk was full."""
     torn_count: int = 0
-    """How often a transaction was there in part when the power went, and so counted for nothing."""
+    """The number of transactions that were partly written at a crash, and therefore discarded."""
     transactions: int = 0
     clock_bound: int = 0
-    """No time of the replica's logical clock has passed it."""
+    """The persisted upper bound of the replica's logical clock."""
     damage: Damage = field(default_factory=Damage)
 
     def commit(self, transaction: Transaction) -> None:
@@ -118,7 +120,7 @@ class Disk:
             self._mend(transaction)
 
     def _mend(self, transaction: Transaction) -> None:
-        """What was written again is as it was written, and what is gone needs not be."""
+        """Clear the corruption of the rows that the transaction has overwritten or deleted."""
         damage, snapshot = self.damage, transaction.snapshot
         damage.rewritten(STATE)
         damage.keep_entries(self.first, transaction.kept)
@@ -141,9 +143,9 @@ class Disk:
                 self.records[name] = content
 
     def crash(self, unfinished: Transaction | None, draw: Callable[[], float]) -> None:
-        """The power goes while `unfinished` is being written, and nobody was told: it is there, or its tail is torn.
+        """Simulate a power cut during the write of `unfinished`, which was not yet acknowledged.
 
-        Half of the time it is all there. If not, what is there of it is no transaction, and is never looked at again.
+        With probability one half the whole transaction survives. Otherwise it is torn, and any part written is ignored.
         """
         if unfinished is None or self.is_full:
             return
@@ -154,22 +156,22 @@ class Disk:
             self.torn_count += 1
 
     def begin_clock(self, date_s: float) -> LogicalClock:
-        """The logical clock of a process that starts at this time of day."""
+        """Return the logical clock for a process that starts at the wall-clock time `date_s`."""
         return LogicalClock(max(int(date_s * 1_000_000), self.clock_bound), self._reserve_clock)
 
     def _reserve_clock(self, time: int) -> int:
         self.clock_bound = time + BLOCK
         return self.clock_bound
 
-    # --- damage ------------------------------------------------------------------------------------------------
+    # --- corruption --------------------------------------------------------------------------------------------
 
     def rows(self) -> tuple[Row, ...]:
-        """All that can be damaged."""
+        """Return all rows that can be corrupted: the state row, the log entries and the snapshot records."""
         entries = (Row("entry", self.first + offset) for offset in range(len(self.entries)))
         return (STATE, *entries, *(Row("record", name) for name in self.records))
 
     def content(self, row: Row) -> bytes:
-        """What was written to a row."""
+        """Return the bytes that were written to a row, before any corruption."""
         if isinstance(row.at, int):
             return _encode(self.entries[row.at - self.first])
         if row.kind == "record":
@@ -177,39 +179,39 @@ class Disk:
         return _encode((self.term, self.voted_for, self.first, self.snapshot_index, self.snapshot_term, self.disks))
 
     def verify(self, row: Row) -> None:
-        """Before it is read: whatever is not as it was written is not used; raises DamageError."""
+        """Verify a row's checksum before it is read; raises DamageError if the row is corrupt."""
         if not self.damage.is_sound(row):
             self.has_failed = True
             raise DamageError.of(Path(f"the disk {self.name}"), f"{row} is not as it was written")
 
     def verify_all(self) -> None:
-        """Before a process begins; likewise."""
+        """Verify all rows, as a process does at start; raises DamageError if one is corrupt."""
         for row in self.damage.found():
             self.verify(row)
 
-    # --- how it is ---------------------------------------------------------------------------------------------
+    # --- state -------------------------------------------------------------------------------------------------
 
     @property
     def stands_still(self) -> bool:
-        """Whether nothing becomes durable."""
+        """True if the disk is full or hangs, so that no write becomes durable."""
         return self.is_full or self.hangs
 
     @property
     def is_bad(self) -> bool:
-        """Whether it fails in any way."""
+        """True if the disk is full, broken or hanging."""
         return self.is_full or self.is_broken or self.hangs
 
     def heal(self) -> None:
-        """There is room, and it answers; one that is broken stays so."""
+        """End the full and hanging faults; a broken disk stays broken."""
         self.is_full = self.hangs = False
 
     def restored(self) -> tuple[RestoredChunk | Restored, ...]:
-        """What a process that starts finds: the snapshot, then the log, in several messages, one at least."""
+        """Return the messages that restore a starting process: snapshot chunks, then the log in one or more parts."""
         starts = range(0, max(len(self.entries), 1), _CHUNK)
         return (*self._chunks(), *(self._part(start) for start in starts))
 
     def _chunks(self) -> Iterator[RestoredChunk]:
-        """In the order of their names, as a database gives them."""
+        """Yield the snapshot in chunks, with records sorted by name as a database returns them."""
         records = tuple(sorted(self.records.items()))
         for start in range(0, max(len(records), 1) if self.snapshot_index else 0, _CHUNK):
             chunk = Chunk(

@@ -1,4 +1,4 @@
-"""The rows of a disk in virtual time, each with a checksum of what it says and of its place; and what damages them."""
+"""Rows of a simulated disk, with checksums over content and location, and the injection of corruption into them."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ Kind: TypeAlias = Literal["state", "entry", "record"]
 
 
 class Row(NamedTuple):
-    """A place on a disk: the one of term and vote, or that of an entry, by its index, or of a record, by its name."""
+    """A disk location: the row of term and vote, a log entry (by index), or a snapshot record (by name)."""
 
     kind: Kind
     at: int | str = ""
 
     def __str__(self) -> str:
-        """As people read it."""
+        """Describe the row for error messages."""
         match self.kind:
             case "state":
                 return "the row of the term and the vote"
@@ -30,39 +30,39 @@ STATE: Final = Row("state")
 
 
 class Written(NamedTuple):
-    """What stands in a row, and the checksum that stands beside it."""
+    """The stored content of a row and its stored checksum."""
 
     content: bytes
     checksum: int
 
 
 def written(row: Row, content: bytes) -> Written:
-    """What is put there by whoever writes `content` to `row`."""
+    """Return the content and checksum that a correct write of `content` to `row` stores."""
     return Written(content, _checksum(row, content))
 
 
 def _checksum(row: Row, content: bytes) -> int:
-    """What was written to another place is as wrong as what was never written."""
+    """Compute a checksum that includes the row's location, so that misdirected writes are detected too."""
     return zlib.crc32(f"{row.kind} {row.at}\n".encode() + content)
 
 
 class Damage:
-    """Which rows of a disk do not hold what was written to them, and what they hold.
+    """The corrupted rows of a disk, with the content and checksum that they now hold.
 
-    The others need no checksum to be worked out: they are as they were written. Whatever is written again is well.
+    All other rows are intact, so no checksum is computed for them. Overwriting a row clears its corruption.
     """
 
     def __init__(self) -> None:
         self._rows: Final[dict[Row, Written]] = {}
 
     def __bool__(self) -> bool:
-        """Whether there is any."""
+        """Return True if any row is corrupted."""
         return bool(self._rows)
 
     def flip(self, row: Row, content: bytes, drawn: float) -> None:
-        """One bit of what was written is another one; `drawn`, from 0 to 1, says which.
+        """Flip one bit of a row's content, selected by the random number `drawn` in [0, 1).
 
-        A row that says nothing has a checksum all the same: then it is one of these.
+        If the content is empty, a bit of the checksum is flipped instead.
         """
         checksum = _checksum(row, content)
         if not content:
@@ -74,28 +74,28 @@ class Damage:
         self._rows[row] = Written(bytes(flipped), checksum)
 
     def misdirect(self, row: Row, other: Row, content: bytes) -> None:
-        """What was written to `other` stands in `row`, too, with its checksum."""
+        """Overwrite `row` with the content and checksum of the row `other`."""
         self._rows[row] = written(other, content)
 
     def rewritten(self, row: Row) -> None:
-        """It is as it should be again."""
+        """Clear the corruption of a row that has been overwritten."""
         self._rows.pop(row, None)
 
     def forget(self, kind: Kind) -> None:
-        """No row of that kind is left."""
+        """Clear the corruption of all rows of this kind, because they were deleted."""
         for row in [row for row in self._rows if row.kind == kind]:
             del self._rows[row]
 
     def keep_entries(self, first: int, last: int) -> None:
-        """Of the entries, only these are left."""
+        """Clear the corruption of the log entries outside the index range `first` to `last`, which were deleted."""
         for row in [row for row in self._rows if isinstance(row.at, int) and not first <= row.at <= last]:
             del self._rows[row]
 
     def found(self) -> Iterator[Row]:
-        """The rows whose checksum is not that of their content, in the order in which they were damaged."""
+        """Yield the rows whose checksum does not match their content, in the order in which they were corrupted."""
         return (row for row in self._rows if not self.is_sound(row))
 
     def is_sound(self, row: Row) -> bool:
-        """Whether its checksum is that of its content."""
+        """Return True if the row's checksum matches its content."""
         found = self._rows.get(row)
         return found is None or found.checksum == _checksum(row, found.content)

@@ -1,4 +1,4 @@
-"""The port Storage on a simulated disk."""
+"""The `Storage` port on a simulated disk."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from simulator.virtual.world.disk_rows import Row
 
 
 class DiskStorage(SyncedMemoryStorage):
-    """Implements the Storage port on a simulated disk: what was written since the last `sync` goes there as one."""
+    """Implements `Storage` on a simulated disk: each `sync` commits all writes since the last as one transaction."""
 
     def __init__(self, disk: Disk) -> None:
         super().__init__()
@@ -24,27 +24,27 @@ class DiskStorage(SyncedMemoryStorage):
         self._changes: dict[str, str | None] = {}
         self._durable_index = self.snapshot_index()
         self._is_other = False
-        """Whether nothing of what is on the disk is part of it any more."""
+        """True if a snapshot installed since the last sync replaces everything on the disk."""
 
     def save_snapshot(self, last_included: LogIndex, changes: tuple[Change, ...], first: LogIndex) -> None:
-        """Change the snapshot; on the disk, with the next sync."""
+        """Update the snapshot and compact the log; the change reaches the disk with the next sync."""
         super().save_snapshot(last_included, changes, first)
         self._changes.update(changes)
 
     def install_snapshot(self, last_included: LogIndex, term: Term, records: tuple[Record, ...]) -> None:
-        """Begin anew with a snapshot; likewise."""
+        """Replace the snapshot and the log with a received snapshot; it reaches the disk with the next sync."""
         super().install_snapshot(last_included, term, records)
         self._changes = dict(records)
         self._is_other = True
         self._kept = last_included
 
     def truncate(self, after: LogIndex) -> None:
-        """Drop every entry behind `after`; on the disk, with the next sync."""
+        """Drop all entries after the index `after`; the change reaches the disk with the next sync."""
         super().truncate(after)
         self._kept = min(self._kept, after)
 
     def read(self, first: LogIndex, count_max: int) -> tuple[Entry, ...]:
-        """Entries, those that are durable from the disk; raises DamageError when one is not as it was written."""
+        """Read log entries, verifying those that are on disk; raises DamageError if one is corrupt."""
         entries = super().read(first, count_max)
         if self._disk.damage:
             for index in range(first, min(first + len(entries) - 1, self._kept) + 1):
@@ -52,7 +52,7 @@ class DiskStorage(SyncedMemoryStorage):
         return entries
 
     def read_snapshot(self, offset: int, after: str, count_max: int) -> tuple[Record, ...]:
-        """Records; likewise."""
+        """Read snapshot records, verifying those that are on disk; raises DamageError if one is corrupt."""
         records = super().read_snapshot(offset, after, count_max)
         if self._disk.damage and not self._is_other:
             for name in (name for name, _ in records if name not in self._changes):
@@ -60,9 +60,9 @@ class DiskStorage(SyncedMemoryStorage):
         return records
 
     def sync(self) -> None:
-        """All that was written is durable; raises DiskFullError, or DiskError.
+        """Make all writes durable; raises DiskFullError or DiskError.
 
-        What is only aside takes no room, and is given up where there is none.
+        If only staged records of an incoming snapshot are pending, a full disk is not an error.
         """
         if self._is_dirty or not self._disk.is_full:
             self._disk.commit(self._transaction())
@@ -73,7 +73,7 @@ class DiskStorage(SyncedMemoryStorage):
         super().sync()
 
     def unfinished(self) -> Transaction | None:
-        """What was written and not synced; None when there is nothing."""
+        """Return the unsynced writes as a transaction, or None if there are none."""
         return self._transaction() if self.needs_sync() else None
 
     def _transaction(self) -> Transaction:

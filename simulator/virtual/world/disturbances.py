@@ -1,4 +1,4 @@
-"""What machines do to actors that no network can: they do not schedule them, ring late, and lose what finds no room."""
+"""Machine-level faults: delayed scheduling of actors, late timers, and overflowing socket buffers."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _FROM_CLIENTS: Final = (b'{"type":"get"', b'{"type":"put"')
 
 
 class Disturbances:
-    """The disturbances that are on; `draw` gives a random number below 1. `counts` says how often each occurred."""
+    """The active machine-level faults; `draw` returns a random number in [0, 1), and `counts` counts the effects."""
 
     def __init__(self, draw: Callable[[], float]) -> None:
         self._draw: Final = draw
@@ -25,10 +25,10 @@ class Disturbances:
         self.slow: Slow | None = None
         self.counts: Final[Counter[str]] = Counter()
         self.until = 0.0
-        """When the last of them will be over, in seconds of the run: infinity while one is on."""
+        """The run time in seconds at which the last effect of a disturbance ends; infinity while one is active."""
 
     def set(self, event: Slow | LateTimers | Buffers | None, now: float) -> None:
-        """Take on one, instead of an earlier one of its kind; None ends all."""
+        """Activate a disturbance, replacing an earlier one of its kind; None ends all of them."""
         match event:
             case Slow():
                 self.slow = event if event.rate and event.max_ms else None
@@ -46,7 +46,7 @@ class Disturbances:
         self.until = math.inf if is_on else now + self._longest_s
 
     def falls_asleep(self, mailbox: AnyMailbox, slow: Slow, now: float) -> bool:
-        """Whether the actor is not scheduled now, but later; once for each message at most."""
+        """Decide randomly whether to delay the actor, and if so set `wakes_at`; a message is delayed at most once."""
         if mailbox.is_rested or (slow.actor != "any" and not mailbox.name.startswith(slow.actor)):
             return False
         if self._draw() >= slow.rate:
@@ -56,14 +56,16 @@ class Disturbances:
         return True
 
     def lateness_s(self) -> float:
-        """How late the next timer rings."""
+        """Return a random delay in seconds for the next timer."""
         if self._late is None:
             return self._draw() * _TIMER_LATE_S
         self.counts["rang late"] += 1
         return self._draw() * self._late.max_ms / 1000
 
     def has_capacity(self, waiting: int, payload: bytes) -> bool:
-        """Whether a socket in which so many datagrams wait takes one more; what clients send always finds room."""
+        """Return True if a socket with `waiting` queued datagrams accepts another; client requests are never
+        dropped.
+        """
         buffers = self._buffers
         if buffers is None or waiting < buffers.datagrams or payload.startswith(_FROM_CLIENTS):
             return True

@@ -1,4 +1,4 @@
-"""What a process has around it in virtual time: schedule, disturbances, network, and who watches."""
+"""The environment of a simulated process: scheduler, machine faults, outgoing network and invariant monitor."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from simulator.virtual.world.schedule import Schedulable, Schedule
 
 
 class Environment(Schedule):
-    """What processes, their disks and their clients may use of the world that they are in."""
+    """The part of the world that processes, disks and clients may use; the base class of `World`."""
 
     def __init__(self, run: Run, settings: Settings, draw: Callable[[], float]) -> None:
         super().__init__()
@@ -27,5 +27,5 @@ class Environment(Schedule):
         self._outbox: list[tuple[Schedulable, bytes]] = []
 
     def sent(self, node: Schedulable, payload: bytes) -> None:
-        """A datagram leaves; the network gets it when its sender has done with its message."""
+        """Queue an outgoing datagram; the network gets it once the sender has finished handling its current message."""
         self._outbox.append((node, payload))

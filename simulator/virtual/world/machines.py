@@ -1,4 +1,4 @@
-"""The machines that replicas run on in virtual time: processes that start, stand still, fail and are ended."""
+"""The simulated machines of the replicas: starting, failing and terminating processes, and their clocks and disks."""
 
 from __future__ import annotations
 
@@ -19,36 +19,36 @@ from simulator.virtual.world.node import Node
 from storage.errors import DamageError
 
 _START_S: Final = (0.1, 0.4)
-"""A process takes so long until its actors run."""
+"""Minimum and maximum seconds from the start of a process until its actors run."""
 _REFUSED: Final = 2
-"""The exit code of a process that does not begin."""
+"""The exit code of a process that refuses to start."""
 _DRIFTS: Final = 6
-"""For so many of the longest election timeouts, at most, a clock keeps its rate."""
+"""Maximum time for which a drifting clock keeps one rate, in longest election timeouts."""
 
 _TRANSFER: Final = 3
-"""In so many of the longest election timeouts, a transfer of leadership has come about or was given up."""
+"""Maximum time until a leadership transfer has completed or been abandoned, in longest election timeouts."""
 
 
 class ReplicaFactory(Protocol):
-    """What builds the actors of a node when its process begins."""
+    """Builds a node's actors when its process starts, and is notified when the process ends."""
 
     def build(self, node: Node) -> None:
-        """Build the node's actors, and have them start."""
+        """Build and start the node's actors."""
 
     def failed(self, node: Node, error: Exception) -> None:
-        """An actor has raised: the node's last words."""
+        """Handle the end of a node whose actor raised `error`."""
 
     def stopped(self, node: Node) -> None:
-        """The node was ended from outside."""
+        """Handle the end of a node that the simulator terminated."""
 
 
 class Machines:
-    """Owns the processes; each incarnation of a replica is a node of its own, on a clock of its own."""
+    """Owns the processes and disks; each restart of a replica creates a new `Node` with its own clock."""
 
     def __init__(
         self, world: Environment, factory: ReplicaFactory, random: Random, refused: Callable[[NodeId, Exit], None]
     ) -> None:
-        """`refused` is told of processes that end before they have begun."""
+        """Create the machines; `refused` is called for each process that exits before its actors start."""
         virtual = world.run.config.virtual
         self._world: Final = world
         self._factory: Final = factory
@@ -60,13 +60,13 @@ class Machines:
         self._transfer_s: Final = _TRANSFER * world.settings.election_timeout_max_ms / 1000
         self._incarnations: Final[Counter[NodeId]] = Counter()
         self.nodes: Final[dict[NodeId, Node]] = {}
-        """The latest node of each name."""
+        """The most recent process of each replica, alive or dead."""
         self.damaged: Final[Counter[str]] = Counter()
-        """How many rows of disks were damaged, by their kind."""
+        """The number of corrupted disk rows, by kind of row."""
         self.stopped_by_damage = 0
-        """How many processes have ended, or not begun, because of that."""
+        """The number of processes that stopped, or refused to start, because of disk corruption."""
         self.has_unknown_voters = False
-        """Whether it is not known of some replica if it can ever vote."""
+        """True if it is unknown for some replica whether it can ever vote again."""
         self.disks: Final = (
             {NodeId(name): Disk(DiskId(f"{name}-1")) for name in world.run.cluster.replicas}
             if world.run.config.durable
@@ -75,17 +75,17 @@ class Machines:
 
     @property
     def living(self) -> Mapping[NodeId, Node]:
-        """The nodes that run."""
+        """The nodes whose process has not ended, including paused ones."""
         return {name: node for name, node in self.nodes.items() if not node.is_dead}
 
     def start(self, name: NodeId) -> None:
-        """Start a process; its actors run a little later."""
+        """Start a replica's process; its actors run after a random start-up delay."""
         self._incarnations[name] += 1
         begins_at = self._world.now + self._random.uniform(*_START_S)
         self._world.at(begins_at, self._begin, (name, self._incarnations[name]))
 
     def _begin(self, process: tuple[NodeId, int]) -> None:
-        """The process runs, unless it was ended before."""
+        """Verify the disk and build the node after the start-up delay, unless the process was killed meanwhile."""
         name, incarnation = process
         run = self._world.run
         is_wanted = run.cluster.replicas[RunId(name)].state is State.STARTING
@@ -108,13 +108,13 @@ class Machines:
             self._drift(node)
 
     def _drift(self, node: Node) -> None:
-        """Its clock goes at one bound of its rate for a while, then at the other, or at the same."""
+        """Set the clock rate randomly to its lower or upper bound, and schedule the next change."""
         if not node.is_dead:
             node.drift(self._clock_rate())
             self._world.at(self._world.now + self._random.uniform(0, self._drifts_s), self._drift, node)
 
     def _clock_rate(self) -> float:
-        """Within what the settings allow for, or just at its bounds."""
+        """Choose a clock rate: exact, random within the allowed error, or at one of its bounds."""
         error = self._world.settings.clock_error_percent / 100
         match self._clocks:
             case "exact":
@@ -127,7 +127,7 @@ class Machines:
                 assert_never(self._clocks)
 
     def terminate(self, name: NodeId) -> Exit:
-        """End a process at once; how it ended."""
+        """Kill a replica's process immediately, and return its exit status."""
         node = self.nodes.get(name)
         if node is not None and not node.is_dead:
             node.is_dead = True
@@ -136,14 +136,14 @@ class Machines:
         return Exit(code=0)
 
     def hand_over(self, name: NodeId) -> None:
-        """Have a replica hand over what it leads; one whose process has not begun leads nothing."""
+        """Make a replica transfer its leadership; do nothing if its process is not running."""
         node = self.nodes.get(name)
         if node is not None and not node.is_dead:
             node.hands_over_until = self._world.now + self._transfer_s
             node.consensus.tell(HandOver(at=node.now()))
 
     def inject_disk_fault(self, name: NodeId, event: DiskFault) -> None:
-        """Have a disk fail, or damage what is on it."""
+        """Make a replica's disk full, broken or hanging, or corrupt one of its rows."""
         disk = self.disks[name]
         match event:
             case DiskFull():
@@ -158,7 +158,9 @@ class Machines:
                 assert_never(event)
 
     def _damage(self, disk: Disk, kind: DiskRow, *, is_misdirected: bool) -> None:
-        """Any row of that kind, or else any; where there is only one, nothing can stand in its place."""
+        """Corrupt a random row of this kind, or of any kind if there is none; with a single row, always by a
+        bit flip.
+        """
         rows = disk.rows()
         row = self._random.choice([row for row in rows if row.kind == kind] or rows)
         if is_misdirected and len(rows) > 1:
@@ -169,21 +171,22 @@ class Machines:
         self.damaged[row.kind] += 1
 
     def wipe(self, name: NodeId) -> None:
-        """Its disk is lost, and an empty one takes its place.
+        """Replace a replica's disk with an empty one.
 
-        Of one that was not introduced for good, nobody knows here whether it may be with its next disk.
+        If the old disk's id was not durably registered with the peers, it is unknown whether the replica may vote with
+        the new one.
         """
         if all(replica != name for replica, _ in self.disks[name].disks):
             self.has_unknown_voters = True
         self.disks[name] = Disk(DiskId(f"{name}-{self._incarnations[name] + 1}"))
 
     def is_introduced(self, name: NodeId) -> bool:
-        """Whether a replica may vote: it need not be introduced, or its disk says that it was."""
+        """Return True if the replica may vote: it has no disk, or its disk records that its id is registered."""
         disk = self.disks.get(name)
         return disk is None or (name, disk.name) in disk.disks
 
     def heal_disks(self) -> None:
-        """Disks have room, and answer."""
+        """End the full and hanging faults of all disks, and wake the actors that were blocked on them."""
         for name, disk in self.disks.items():
             disk.heal()
             if name in self.nodes:
@@ -191,11 +194,11 @@ class Machines:
 
     @property
     def have_bad_disks(self) -> bool:
-        """Whether the disk of anybody who runs is about to fail, or does not do what it is told."""
+        """True if the disk of any running node is full, broken or hanging."""
         return any(self.disks[name].is_bad for name in self.living if name in self.disks)
 
     def fail(self, name: NodeId, error: Exception) -> Exit:
-        """An actor has raised: its process ends (Raft assumes fail-stop); how."""
+        """End the process of a node whose actor raised (Raft assumes fail-stop), and return its exit status."""
         node = self.nodes[name]
         node.is_dead = True
         self.stopped_by_damage += isinstance(error, DamageError)
@@ -204,7 +207,7 @@ class Machines:
 
 
 def _refusal(disk: Disk) -> Exit | None:
-    """How a process ends that does not begin with what it finds; None when all of it is as it was written."""
+    """Return the exit status of a process that refuses to start on a corrupt disk; None if the disk is intact."""
     try:
         disk.verify_all()
     except DamageError as error:

@@ -1,4 +1,4 @@
-"""Mailboxes of virtual time: what was told waits there until the scheduler lets its actor take it."""
+"""Actor mailboxes in virtual time: messages wait there until the scheduler picks the actor."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ M = TypeVar("M")
 
 
 class Mailbox(Generic[M]):
-    """The address of an actor, and its messages, oldest first.
+    """An actor's address and its FIFO message queue.
 
-    For each message it stands once among those that are ready. The actor takes nothing before `wakes_at`, in seconds of
-    the run: threads are not scheduled fairly. It `is_rested` when it has just woken up.
+    The mailbox appears in the world's ready list once per queued message. The actor handles nothing before `wakes_at`
+    (seconds of the run), which models unfair thread scheduling. `is_rested` is true just after such a delay.
     """
 
     def __init__(self, node: Process, name: str, actor: Receives[M]) -> None:
@@ -29,13 +29,13 @@ class Mailbox(Generic[M]):
         self._ready: Final = node.world.ready
 
     def tell(self, message: M, /) -> None:
-        """Put `message` into the mailbox."""
+        """Queue `message` and mark the actor as ready."""
         self._waiting.append(message)
         self._ready.append(self)
 
     @property
     def told(self) -> int:
-        """How many messages wait in it."""
+        """The number of queued messages."""
         return len(self._waiting)
 
     def take(self) -> None:
@@ -43,23 +43,23 @@ class Mailbox(Generic[M]):
         self._handle(self._waiting.popleft())
 
     def holds(self, kind: type[object]) -> bool:
-        """Whether a message of this class waits in it."""
+        """Return True if a message of class `kind` is queued."""
         return any(isinstance(_bare(each), kind) for each in self._waiting)
 
     def begins_with(self, kind: type[object]) -> bool:
-        """Whether the oldest message is of this class."""
+        """Return True if the oldest queued message is of class `kind`."""
         return isinstance(_bare(self._waiting[0]), kind)
 
 
 class MonitoredMailbox(Mailbox[M]):
-    """The mailbox of a state machine: what it is told is shown to the world's watch, as it is told."""
+    """The mailbox of a state machine, which shows each message to the invariant monitor when it is queued."""
 
     def tell(self, message: M, /) -> None:
-        """Put `message` into the mailbox."""
+        """Show `message` to the invariant monitor, and queue it."""
         self.node.world.monitor.told(self.node, _bare(message))
         super().tell(message)
 
 
 def _bare(message: object) -> object:
-    """Those of a recorded actor come with their causes."""
+    """Unwrap a message to a recorded actor, which is queued as a (cause, message) pair."""
     return message[1] if isinstance(message, tuple) else message

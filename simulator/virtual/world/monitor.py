@@ -1,4 +1,4 @@
-"""What is looked at while a cluster runs in virtual time: each fact, as it happens, beside all of Raft's rules."""
+"""Online checking of Raft's invariants in virtual time, on every storage write, commit and message."""
 
 from __future__ import annotations
 
@@ -40,50 +40,50 @@ from simulator.virtual.world.result import Checker, Finding
 
 
 class MonitoredProcess(Protocol):
-    """A process, as far as its watch must know it."""
+    """The interface of a simulated process that the invariant monitor needs."""
 
     @property
     def name(self) -> NodeId:
-        """The replica's."""
+        """The id of the replica that the process runs."""
 
     @property
     def incarnation(self) -> int:
-        """Which of its processes this is, from 1."""
+        """The number of this process among the replica's starts, from 1."""
 
     @property
     def has_disk(self) -> bool:
-        """Whether anything outlives it."""
+        """True if the process has a disk, so that its state survives a restart."""
 
     @property
     def syncs(self) -> bool:
-        """Whether its storage is durable only when it says so."""
+        """True if writes to its storage count as durable only after a sync."""
 
     @property
     def last_applied(self) -> LogIndex:
-        """How far its state machine is."""
+        """The last log index that its state machine has applied."""
 
 
 class Step(msgspec.Struct, frozen=True, gc=False):
-    """One message that an actor took, as the place of a fact: `line` counts them, from 1."""
+    """The location of an observed fact in a virtual run: `line` is the number of the handled message, from 1."""
 
     line: int
 
     @property
     def file(self) -> str:
-        """What the steps of a run are called."""
+        """The label used in place of a trail's file name."""
         return "step"
 
     @property
     def place(self) -> str:
-        """As people read it."""
+        """The location as shown in findings, such as `step 12`."""
         return f"step {self.line}"
 
 
 class InvariantMonitor:
-    """Is told by the nodes what is written, sent, committed and said, in the order in which it happens.
+    """Checks the invariants as the nodes report their writes, messages, commits and audit events, in order.
 
-    `findings` are what broke a rule. `replicas` are the rules' own picture of the nodes: they believe no actor. `step`
-    and `acting` say which delivery is being handled, and by whom.
+    `findings` lists the violations. `replicas` is the checker's own model of each node, independent of the actors'
+    state. `step` and `acting` identify the message being handled and its actor.
     """
 
     def __init__(self, run: Run, names: Iterable[NodeId], *, open_max: int) -> None:
@@ -96,25 +96,25 @@ class InvariantMonitor:
         )
         self._seen = 0
         self.records: Final = Records() if run.config.redis is not None else None
-        """What the committed log says, where nodes serve Redis clients."""
+        """The model of the store's records; None unless nodes serve Redis clients."""
         self.findings: Final[list[Finding]] = []
         self.replicas: Final[dict[NodeId, Replica]] = {}
         self.entries: Final[list[Entry]] = []
-        """The committed log, as it was first committed."""
+        """The committed log, each entry as the first replica to commit it had it."""
         self.configuration: Configuration | None = None
-        """Who belongs to the cluster, where the committed log says it."""
+        """The latest committed membership configuration; None if membership is fixed."""
         self.configured_at = 0
-        """Which entry that is."""
+        """The log index of `configuration`."""
         self.logged: Final[set[str]] = set()
-        """The MIDs of all writes that any log has held."""
+        """The message ids (MIDs) of all writes that were ever appended to any log."""
         self.sent_at: Final[dict[tuple[NodeId, NodeId], float]] = {}
-        """When a replica last sent anything to another."""
+        """The time of the last message for each (sender, receiver) pair of replicas."""
         self.now = 0.0
         self.step = Step(0)
         self.acting = ""
 
     def enter(self, node: MonitoredProcess) -> None:
-        """A process begins; what an earlier one of that name held in memory is gone."""
+        """Register a starting process; the in-memory state of the replica's previous process is discarded."""
         before = self.replicas.get(node.name)
         if before is not None and not node.has_disk:
             before.truncated(0)
@@ -125,7 +125,7 @@ class InvariantMonitor:
             replica.synced()
 
     def restored(self, node: MonitoredProcess, parts: Iterable[Founded | RestoredChunk | Restored]) -> None:
-        """A process begins with what its disk holds."""
+        """Check the state that a starting process restores from its disk."""
         replica = self.replicas[node.name]
         for part in parts:
             if isinstance(part, Founded):
@@ -141,49 +141,49 @@ class InvariantMonitor:
 
     @property
     def committed_index(self) -> int:
-        """How much of the log anybody has committed."""
+        """The highest log index that any replica has committed."""
         return len(self.entries)
 
     @property
     def model(self) -> Mapping[str, str]:
-        """What that makes of an empty map, or of no records (Raft §2, §8)."""
+        """The state that results from applying the committed log: values by key, or records by name (Raft §2, §8)."""
         return self._answers.values if self.records is None else self.records.all
 
     # --- the storage -------------------------------------------------------------------------------------------
 
     def saved(self, node: MonitoredProcess, term: Term, voted_for: NodeId | None) -> None:
-        """A storage is told to keep a term and a vote."""
+        """Check a write of term and vote to a node's storage."""
         self._rules.saved(self.replicas[node.name], HardState(term, voted_for), self.step)
 
     def appended(self, node: MonitoredProcess, entries: tuple[Entry, ...]) -> None:
-        """A storage is told to keep entries."""
+        """Check an append of entries to a node's log."""
         self.logged.update(entry.write.MID for entry in entries if entry.write is not None)
         self._rules.appended(self.replicas[node.name], entries, self.step)
 
     def truncated(self, node: MonitoredProcess, after: LogIndex) -> None:
-        """A storage is told to forget entries."""
+        """Check a truncation of a node's log."""
         self._rules.truncated(self.replicas[node.name], after, self.step)
 
     def snapshot_saved(
         self, node: MonitoredProcess, last_included: LogIndex, changes: tuple[Change, ...], first: LogIndex
     ) -> None:
-        """A storage is told to change its snapshot, and to drop entries."""
+        """Check a snapshot update and the log compaction that goes with it."""
         self._rules.snapshot_saved(self.replicas[node.name], last_included, changes, first, self.step)
 
     def snapshot_installed(
         self, node: MonitoredProcess, last_included: LogIndex, term: Term, records: tuple[Record, ...]
     ) -> None:
-        """A storage is told to begin anew with a snapshot."""
+        """Check the installation of a received snapshot, which replaces the node's log."""
         self._rules.snapshot_installed(self.replicas[node.name], last_included, term, records, self.step)
 
     def synced(self, node: MonitoredProcess) -> None:
-        """A storage has made everything durable."""
+        """Record that all writes to a node's storage are now durable."""
         self.replicas[node.name].synced()
 
     # --- the state machine -------------------------------------------------------------------------------------
 
     def told(self, node: MonitoredProcess, message: object) -> None:
-        """Consensus tells the state machine what is committed."""
+        """Check a message to a node's state machine: committed entries, or the last chunk of a snapshot."""
         if isinstance(message, Apply):
             replica = self.replicas[node.name]
             led = replica.leadership.term if replica.is_leading else None
@@ -207,7 +207,7 @@ class InvariantMonitor:
     # --- the network -------------------------------------------------------------------------------------------
 
     def sent(self, node: MonitoredProcess, message: Outbound) -> None:
-        """A datagram leaves."""
+        """Check an outgoing message: a reply against the committed log, or a peer message against Raft's rules."""
         match message:
             case PutOk() | Redirect() | Fail():
                 self._answers.answered(message)
@@ -219,10 +219,10 @@ class InvariantMonitor:
                 self.sent_at[node.name, message.dst] = self.now
                 self._rules.sent(self.replicas[node.name], self.acting, _sent(message), self.step)
 
-    # --- what is said ------------------------------------------------------------------------------------------
+    # --- audit events ------------------------------------------------------------------------------------------
 
     def said(self, node: MonitoredProcess, event: str, fields: Mapping[str, object]) -> None:
-        """A named event that tells of a role or a term."""
+        """Check an audit event that announces a change of role or term."""
         replica = self.replicas[node.name]
         term = fields.get("term")
         assert isinstance(term, int), "both events name the term"
@@ -233,10 +233,10 @@ class InvariantMonitor:
         else:
             replica.step_down()
 
-    # --- what was found ----------------------------------------------------------------------------------------
+    # --- findings ----------------------------------------------------------------------------------------------
 
     def check(self) -> None:
-        """After a step: whatever it broke is a finding."""
+        """Turn the rule violations of the step that has just ended into findings."""
         kept = self._violations.kept
         if self._answers.promised:
             self._answers.check_promised()
@@ -246,18 +246,18 @@ class InvariantMonitor:
             self.report(violation.rule, f"{violation.sentence} ({', '.join(violation.places)})", "Raft's rules")
 
     def report(self, rule: str, sentence: str, checker: Checker) -> None:
-        """Something that must hold did not."""
+        """Record a finding at the current time and step."""
         at = self.now - self._run.config.start_wait
         finding = Finding(rule=str(rule), sentence=sentence, at=at, step=self.step.line, checker=checker)
         self.findings.append(finding)
 
     def conclude(self) -> None:
-        """Nothing more comes: judge what can only be judged as a whole."""
+        """Run the end-of-run check that all acknowledged puts are committed."""
         self._answers.conclude()
 
 
 def _sent(message: Outbound) -> Sent:
-    """As much of a datagram between replicas as the rules look at."""
+    """Extract the fields of a peer message that the invariant rules need."""
     match message:
         case AppendAccepted():
             return Sent(

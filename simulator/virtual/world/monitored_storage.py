@@ -1,4 +1,4 @@
-"""The port Storage in virtual time, whatever is behind it: all that is written is watched."""
+"""A wrapper for the `Storage` port that reports writes to the invariant monitor."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from simulator.virtual.world.process import Process
 
 
 class MonitoredStorage:
-    """A replica's storage, which shows all that is done to it."""
+    """Delegates to a replica's storage, and reports log, term, vote and snapshot writes to the invariant monitor."""
 
     def __init__(self, node: Process, storage: Storage) -> None:
         self._node: Final = node
@@ -27,45 +27,45 @@ class MonitoredStorage:
         self.stage_records: Final = storage.stage_records
 
     def save_hard_state(self, term: Term, voted_for: NodeId | None) -> None:
-        """Keep term and vote."""
+        """Report and store the term and vote."""
         self._monitor.saved(self._node, term, voted_for)
         self._storage.save_hard_state(term, voted_for)
 
     def save_disk(self, replica: NodeId, disk: DiskId) -> None:
-        """Keep which disk a replica has."""
+        """Store the disk id of a replica; this write is not monitored."""
         self._storage.save_disk(replica, disk)
 
     def save_members(self, members: tuple[NodeId, ...]) -> None:
-        """Keep who belongs to the cluster."""
+        """Store the list of cluster members; this write is not monitored."""
         self._storage.save_members(members)
 
     def append(self, entries: tuple[Entry, ...]) -> None:
-        """Keep entries behind the last one."""
+        """Report and append entries to the end of the log."""
         self._monitor.appended(self._node, entries)
         self._storage.append(entries)
 
     def truncate(self, after: LogIndex) -> None:
-        """Drop every entry behind `after`."""
+        """Report and drop all entries after the index `after`."""
         self._monitor.truncated(self._node, after)
         self._storage.truncate(after)
 
     def save_snapshot(self, last_included: LogIndex, changes: tuple[Change, ...], first: LogIndex) -> None:
-        """Change the snapshot, and drop entries."""
+        """Report and store a snapshot update, which also compacts the log."""
         self._node.entries_found = 0
         self._monitor.snapshot_saved(self._node, last_included, changes, first)
         self._storage.save_snapshot(last_included, changes, first)
 
     def install_snapshot(self, last_included: LogIndex, term: Term, records: tuple[Record, ...]) -> None:
-        """Begin anew with a snapshot."""
+        """Report and install a received snapshot, which replaces the log."""
         self._monitor.snapshot_installed(self._node, last_included, term, records)
         self._storage.install_snapshot(last_included, term, records)
 
     def read_snapshot(self, offset: int, after: str, count_max: int) -> tuple[Record, ...]:
-        """Records, for somebody who lacks them."""
+        """Read snapshot records for a follower, and mark the node as a snapshot sender for the log size check."""
         self._node.gives_snapshot = True
         return self._storage.read_snapshot(offset, after, count_max)
 
     def sync(self) -> None:
-        """Make durable what was written."""
+        """Make all writes durable, and report that to the monitor."""
         self._storage.sync()
         self._monitor.synced(self._node)

@@ -1,4 +1,4 @@
-"""One replica in virtual time: its actors, its socket and its timers. It is its own runtime and its own way out."""
+"""One replica in virtual time, with its actors, socket and timers; it serves as their runtime and transport."""
 
 from __future__ import annotations
 
@@ -29,14 +29,14 @@ M = TypeVar("M")
 
 
 class Node(Process):
-    """The process that a replica's actors run in; each of them has a mailbox that the world lets it take from.
+    """A simulated process that hosts a replica's actors, each with a mailbox that the world schedules.
 
-    On threads, some actors share one; here everybody is scheduled by himself, so every order of that is among those
-    that can occur.
+    In production some actors share a thread. Here each is scheduled independently, so the possible interleavings
+    include all those of production.
     """
 
     consensus: Address[ConsensusMessage]
-    """Where whoever runs the process tells it something."""
+    """The address of the consensus actor, for operator commands such as a leadership transfer."""
 
     def __init__(
         self,
@@ -57,7 +57,7 @@ class Node(Process):
         self._socket: Socket
 
     def drift(self, rate: float) -> None:
-        """From now on its clock goes at another rate; what it shows now, and what timers are set for, stays so."""
+        """Change the clock rate from now on, preserving the current reading and the timers' due readings."""
         self._clock_start = self.now() - self.world.now * rate
         self._clock_rate = rate
         for timer in self._timers:
@@ -73,7 +73,7 @@ class Node(Process):
     # --- the runtime -------------------------------------------------------------------------------------------
 
     def spawn(self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs) -> Address[M]:
-        """Build an actor with a mailbox of this world."""
+        """Create an actor with a simulated mailbox, and return its address."""
         built = actor(*args, **kwargs)
         seen: object = built
         mailbox = Mailbox(self, name, built)
@@ -86,26 +86,26 @@ class Node(Process):
     def spawn_beside(
         self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
-        """The same."""
+        """Create an actor as `spawn` does; virtual time has no threads to share."""
         return self.spawn(name, actor, *args, **kwargs)
 
     def spawn_core(
         self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
-        """The same."""
+        """Create an actor as `spawn` does; virtual time has no core thread."""
         return self.spawn(name, actor, *args, **kwargs)
 
     def spawn_reader(
         self, name: str, reader: Callable[P, Receives[Datagrams | M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
-        """Build the actor that is handed what the socket holds."""
+        """Create the actor that receives the datagrams from the node's socket."""
         built = reader(*args, **kwargs)
         self._socket = Socket(self, name, built)
         mailbox = self._mailboxes[f"{name}'s mailbox"] = Mailbox(self, name, built)
         return mailbox
 
     def timer(self, owner: Address[Rang], /) -> Timer:
-        """A timer on this node's clock."""
+        """Create a timer for `owner` that runs on this node's clock."""
         timer = VirtualTimer(self, owner)
         self._timers.append(timer)
         return timer
@@ -113,25 +113,27 @@ class Node(Process):
     # --- the network -------------------------------------------------------------------------------------------
 
     def send(self, message: Outbound, /) -> None:
-        """The port Datagrams, of a node that is not recorded."""
+        """Stamp and send a message; this is the `Datagrams` port of a node that writes no trail."""
         self.transmit(message, self.clock.tick())
 
     def transmit(self, message: Outbound, stamp: int) -> None:
-        """What is behind the port Datagrams of a node that is recorded."""
+        """Send a message with the given logical clock stamp; a node that writes a trail calls this through its
+        recorder.
+        """
         self.world.monitor.sent(self, message)
         self.world.sent(self, stamped(encode(message), stamp))
 
     def arrive(self, payload: bytes) -> None:
-        """A datagram from the network; a node that stands still collects, one that is gone does not."""
+        """Queue an incoming datagram in the socket; a paused node buffers it, and a dead one drops it."""
         if not self.is_dead:
             self._socket.put(payload)
 
     def told(self, actor: str) -> int:
-        """How many messages wait for an actor."""
+        """Return the number of messages queued for the named actor."""
         mailbox = self._mailboxes.get(actor)
         return 0 if mailbox is None else mailbox.told
 
     def holds(self, actor: str, kind: type[object]) -> bool:
-        """Whether a message of this class waits for an actor."""
+        """Return True if a message of class `kind` is queued for the named actor."""
         mailbox = self._mailboxes.get(actor)
         return mailbox is not None and mailbox.holds(kind)

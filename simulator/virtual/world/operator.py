@@ -1,4 +1,4 @@
-"""Whoever runs a cluster whose members come and go: asks the leader for a change until it is made, or refused."""
+"""The simulated operator, which sends each membership change to the leader until it is done or refused."""
 
 from __future__ import annotations
 
@@ -31,18 +31,18 @@ from simulator.virtual.world.environment import Environment
 from simulator.virtual.world.node import Node
 
 _AGAIN_S: Final = (0.02, 0.3)
-"""Whoever waits for a change asks again within this, from - to."""
+"""Minimum and maximum seconds between retries of a membership change."""
 _KNOWN_S: Final = 1.0
-"""Replicas hear so often what the others know."""
+"""Interval in seconds at which replicas are sent the data versions that their peers support."""
 _NO_MEMBERS: Final = Configuration(members=(), next=0)
 
 
 class Machines(Protocol):
-    """Where nodes run."""
+    """The part of the simulated machines that the operator needs: access to the nodes."""
 
     @property
     def nodes(self) -> Mapping[NodeId, Node]:
-        """The latest of each name."""
+        """The most recent process of each replica, alive or dead."""
 
 
 @dataclass(slots=True)
@@ -51,14 +51,14 @@ class _PendingChange:
     change: MemberChange
     replica: NodeId | None
     newcomer: NodeId | None = None
-    """Who joins: whoever asks again asks for the same one."""
+    """The joining replica, remembered so that each retry names the same one."""
 
 
 class Operator:
-    """Owns what is wanted, and what each node has noted of the cluster beside its log, as `node.json` is for real ones.
+    """Tracks the pending membership changes, and each node's stored member list (`node.json` on a real node).
 
-    Of the replicas `names`, the first `founders` found the cluster. The others are members by and by, one after the
-    other, so that each is given the name that it has here.
+    The first `founders` of the replicas `names` are the initial members. The others join one at a time and in order, so
+    that the cluster assigns each the id that it has in the simulation.
     """
 
     def __init__(
@@ -78,55 +78,55 @@ class Operator:
         self._draw: Final = draw
         self._committed: Final[dict[NodeId, Configuration]] = dict.fromkeys(names[:founders], self._founded)
         self.counted_by: Final[dict[NodeId, Configuration]] = {}
-        """Which configuration counts for each node, committed or not, as it said last."""
+        """The active configuration that each node last reported, committed or not."""
         self._pending: Final[dict[int, _PendingChange]] = {}
         self._joining: Final[deque[_PendingChange]] = deque()
-        """One at a time; the others wait here."""
+        """The queue of pending joins; only the first is in progress."""
         self._numbers: Final = count(1)
         world.monitor.configuration = self._founded
         self._is_upgraded: Final = any(
             isinstance(event, ChangeMembersAt) and event.change == "upgrade" for event in world.run.config.all_events
         )
-        """Whether this cluster begins with an older release."""
+        """True if the run has an `upgrade` event, so that the cluster starts with an older release."""
         if self._is_upgraded:
             world.at(world.now, self._tell_known, None)
 
     @property
     def is_waiting(self) -> bool:
-        """Whether anything that was asked for is neither done nor refused."""
+        """True if a requested change is neither done nor refused."""
         return bool(self._pending)
 
     def known_to(self, name: NodeId) -> Configuration:
-        """What that node knows to be committed; who has not joined yet knows nothing."""
+        """Return the last configuration that the node knows to be committed; it is empty before the node joins."""
         return self._committed.get(name, _NO_MEMBERS)
 
     def noted_by(self, name: NodeId) -> Configuration:
-        """With what a process of that node begins."""
+        """Return the stored configuration with which the node's process starts; outdated if `stale_notes` is set."""
         is_stale = self._world.run.config.virtual.stale_notes and name in self._founders
         return self._founded if is_stale else self.known_to(name)
 
     # --- releases ----------------------------------------------------------------------------------------------
 
     def release_of(self, node: Node) -> int:
-        """Which version of the data a process knows; one that is started again has been updated.
+        """Return the data version that a process supports; in an upgrade run, a restart installs the new release.
 
-        Some newcomers are forgotten the first time.
+        Every second joining node is upgraded only at its second restart.
         """
         is_forgotten = node.name not in self._founders and int(node.name, 16) % 2
         return NEWEST if self._is_upgraded and node.incarnation > 1 + is_forgotten else FIRST
 
     def _tell_known(self, _: None) -> None:
-        """As processes do: what the others that run have said when they were linked."""
+        """Periodically send each running node the data versions of all running nodes, as peer handshakes do."""
         running = [node for node in self._machines.nodes.values() if not node.is_dead and not node.is_paused]
         versions = tuple((node.name, self.release_of(node)) for node in running)
         for node in running:
             node.consensus.tell(Known(versions=versions, at=node.now()))
         self._world.at(self._world.now + _KNOWN_S, self._tell_known, None)
 
-    # --- wishes ------------------------------------------------------------------------------------------------
+    # --- requested changes -------------------------------------------------------------------------------------
 
     def wants(self, change: MemberChange, replica: NodeId | None) -> None:
-        """Ask for it from now on."""
+        """Request a membership change, and keep retrying it until it is done or refused."""
         pending = _PendingChange(next(self._numbers), change, replica)
         if change in {"join", "learn", "replace"}:
             self._joining.append(pending)
@@ -135,10 +135,10 @@ class Operator:
         self._pending[pending.number] = pending
         self._ask(pending)
 
-    # --- asking ------------------------------------------------------------------------------------------------
+    # --- sending requests --------------------------------------------------------------------------------------
 
     def _ask(self, pending: _PendingChange) -> None:
-        """Tell whoever seems to lead; somebody else, now and then, who will say that he does not."""
+        """Send the request to a leader or, occasionally, to a random node that may reject it; schedule a retry."""
         if pending.number not in self._pending:
             return
         least, most = _AGAIN_S
@@ -160,7 +160,7 @@ class Operator:
             node.consensus.tell(message)
 
     def _message(self, pending: _PendingChange, at: Instant) -> ChangeMembers | None:
-        """What to ask for; None where there is nobody whom it could be about."""
+        """Build the request message for a change; return None if there is no replica that it could apply to."""
         number, replica = pending.number, pending.replica
         match pending.change:
             case "join" | "learn" | "replace":
@@ -189,7 +189,7 @@ class Operator:
                 assert_never(pending.change)
 
     def _newcomer(self, pending: _PendingChange) -> NodeId | None:
-        """The replica that is to join; None where there is none left, or where it has joined and was removed."""
+        """Return the replica that is to join; None if none is left, or if it has joined and been removed since."""
         configuration = self._world.monitor.configuration
         assert configuration is not None
         if pending.newcomer is None and configuration.next < len(self._names):
@@ -203,10 +203,10 @@ class Operator:
         assert configuration is not None
         return next((member.node for member in configuration.members if member.standing == "learner"), None)
 
-    # --- hearing -----------------------------------------------------------------------------------------------
+    # --- notifications -----------------------------------------------------------------------------------------
 
     def heard(self, node: Node, message: ForSuperior) -> None:
-        """A node says what has come of a change, or who belongs now: what is committed, it notes for good."""
+        """Handle a node's report of a change's outcome, or of a new configuration, which is stored once committed."""
         if isinstance(message, Configured):
             self.counted_by[node.name] = message.configuration
             if message.is_committed:
@@ -224,12 +224,12 @@ class Operator:
 
 
 class OperatorAddress:
-    """What a node's `superior` is here."""
+    """The `superior` address of a virtual node: it delivers the node's membership notifications to the operator."""
 
     def __init__(self, operator: Operator, node: Node) -> None:
         self._operator: Final = operator
         self._node: Final = node
 
     def tell(self, message: ForSuperior, /) -> None:
-        """Pass it on."""
+        """Deliver the notification to the operator immediately."""
         self._operator.heard(self._node, message)

@@ -1,4 +1,4 @@
-"""A replica's process in virtual time: its clock, its disk, and how it stands still, waits and ends."""
+"""A replica's simulated process: its clock and disk, and its behaviour on pauses, disk waits and crashes."""
 
 from __future__ import annotations
 
@@ -16,14 +16,14 @@ from simulator.virtual.world.environment import Environment
 from simulator.virtual.world.schedule import AnyMailbox
 
 _COMMIT_S: Final = 0.02
-"""So long a transaction takes at most; an eighth of that in the median, and a quarter on average."""
+"""Maximum duration of a disk transaction in seconds; the median is an eighth of this, and the mean a quarter."""
 
 
 class Process:
-    """Its clock, its disk, its life; the actors in it are those of `Node`.
+    """The clock, disk and life cycle of a simulated process; the subclass `Node` adds the actors.
 
-    `clock_start` and `clock_rate` say what its own clock shows when the run begins, and how fast it is; `back_s`, how
-    far the time of day has gone back on its machine.
+    `clock_start` is the monotonic clock's reading at the start of the run, and `clock_rate` its speed. `back_s` is the
+    number of seconds by which the machine's wall clock is behind.
     """
 
     state_machine: StateMachine | Store
@@ -48,14 +48,14 @@ class Process:
         self.is_dead = False
         self.is_paused = False
         self.resumed_at = 0.0
-        """When it last went on after a pause."""
+        """The run time at which the process last resumed from a pause."""
         self.hands_over_until = 0.0
-        """By when it will have said what came of it that it was told to hand over what it leads."""
+        """The run time by which a requested leadership transfer must have ended; 0 once its outcome is reported."""
         self.gives_snapshot = False
-        """Whether its snapshot was read, to be sent to somebody."""
+        """True once the node's snapshot has been read for sending to a follower."""
         self.disk: Final = disk
         self.entries_found = 0 if disk is None else len(disk.entries)
-        """So many its disk held when it began, if it has taken no snapshot since then."""
+        """The number of log entries on disk at start; reset to 0 by the first snapshot that the process saves."""
         self._clock_start = clock_start
         self._clock_rate = clock_rate
         self._stopped_clock: Instant | None = None
@@ -66,36 +66,36 @@ class Process:
 
     @property
     def has_disk(self) -> bool:
-        """Whether anything outlives it."""
+        """True if the process has a disk, so that its state survives a restart."""
         return self.disk is not None
 
     @property
     def syncs(self) -> bool:
-        """Whether its memory is durable only when it says so."""
+        """True if writes to its in-memory storage count as durable only after a sync."""
         return self.world.syncs
 
     @property
     def last_applied(self) -> LogIndex:
-        """How far its state machine is."""
+        """The last log index that its state machine has applied."""
         return self.state_machine.last_applied
 
-    # --- its clock ---------------------------------------------------------------------------------------------
+    # --- clocks ------------------------------------------------------------------------------------------------
 
     def now(self) -> Instant:
-        """What its own clock says: it began anywhere, and goes a little wrong."""
+        """Read the process's monotonic clock, which has an arbitrary origin and a small rate error."""
         if self._stopped_clock is not None:
             return self._stopped_clock
         return Instant(self._clock_start + self.world.now * self._clock_rate)
 
     def date_s(self) -> float:
-        """The time of day on its machine, in seconds of the run."""
+        """Read the machine's wall clock, in seconds since the start of the run."""
         return self.world.now - self._back_s
 
     def time_of(self, due: Instant) -> float:
-        """When its clock will say `due`, in seconds of the run."""
+        """Return the run time in seconds at which the monotonic clock will read `due`."""
         return (due - self._clock_start) / self._clock_rate
 
-    # --- its life ----------------------------------------------------------------------------------------------
+    # --- life cycle --------------------------------------------------------------------------------------------
 
     def pause(self, *, stops_clock: bool = False) -> None:
         """Stop until `resume`. With `stops_clock` the monotonic clock leaves the pause out, as in a paused VM."""
@@ -104,20 +104,20 @@ class Process:
             self._stopped_clock = self.now()
 
     def park(self, mailbox: AnyMailbox) -> None:
-        """It stands still, and this actor would have been next."""
+        """Set aside a mailbox that was scheduled during a pause, until `resume`."""
         self._parked.append(mailbox)
 
     def is_hung(self, mailbox: AnyMailbox) -> bool:
-        """Whether this actor waits for a disk that hangs; it is kept until that is over."""
+        """Return True if the disk hangs, and then set the mailbox aside until `unhang`."""
         if self.disk is None or not self.disk.hangs:
             return False
         self._hung.append(mailbox)
         return True
 
     def begins_commit(self, mailbox: AnyMailbox, draw: Callable[[], float]) -> bool:
-        """Whether this actor is about to write to the disk, and waits for it, once for each time; until `wakes_at`.
+        """Return True if the actor is about to sync, and then delay it (once per sync) by setting `wakes_at`.
 
-        Meanwhile nothing of it is durable, and if the process ends, all of it may be, or nothing.
+        The writes are not durable during the delay; after a crash, either all of them survive or none.
         """
         if mailbox.is_rested or not mailbox.begins_with(Flush) or not self.storage.needs_sync():
             return False
@@ -126,31 +126,31 @@ class Process:
 
     @property
     def state(self) -> Mapping[str, str]:
-        """What it has made of the log: values by key, or records by name."""
+        """The applied state: values by key for the plain state machine, or records by name for the Redis store."""
         machine = self.state_machine
         return machine.values if isinstance(machine, StateMachine) else dict(machine.records.keyspace.records())
 
     @property
     def has_hung_writes(self) -> bool:
-        """Whether anything waits for the disk that is to be written, and reported."""
+        """True if an append or a term and vote update is blocked by the hanging disk."""
         return any(mailbox.holds(kind) for mailbox in self._hung[:1] for kind in (Append, SaveHardState))
 
     def unhang(self) -> None:
-        """The disk answers again."""
+        """Reschedule the actors that were blocked by the hanging disk."""
         self.world.ready.extend(self._hung)
         self._hung.clear()
 
     def crash(self, draw: Callable[[], float]) -> None:
-        """It is ended from outside: of what was written and not synced, all may be on the disk, or nothing."""
+        """Simulate a kill: the unsynced writes reach the disk either completely or not at all."""
         if self.disk is not None:
             self.disk.crash(self.storage.unfinished(), draw)
 
     def when_resumed(self, task: Callable[[], None]) -> None:
-        """Do this when it goes on."""
+        """Defer `task` until the process resumes."""
         self._to_do.append(task)
 
     def resume(self) -> None:
-        """Go on as if nothing had been."""
+        """End the pause: reschedule the parked mailboxes and run the deferred tasks."""
         self.is_paused = False
         self.resumed_at = self.world.now
         self.world.ready.extend(self._parked)

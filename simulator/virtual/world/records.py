@@ -1,4 +1,4 @@
-"""What the committed entries of a store make of an empty one, worked out by the simulator itself (Raft §2)."""
+"""A model of the store's records, computed from the committed log independently of the store's code (Raft §2)."""
 
 from __future__ import annotations
 
@@ -12,31 +12,31 @@ _MEMBER: Final = "m/"
 _GENERATION: Final = "g/"
 _MESSAGE: Final = "p/"
 _OWNING: Final = ("h", "u", "z", "l")
-"""What begins the record of a hash or a set, which ends with its owner."""
+"""Type prefixes of the records of hashes, sets, sorted sets and lists; such a record ends with its collection id."""
 
 
 class StoredValue(NamedTuple):
-    """What is under a key: a text, or what a hash or a set has: fields with their texts, or members with nothing."""
+    """The value of a key: a string in `text`, or a collection in `members` (name to value, empty for a set)."""
 
     type: str
-    """As records have it."""
+    """The one-letter type code used in records."""
     deadline: str
-    """When it ends; nothing when it does not."""
+    """The expiry time as stored; empty if the key has no TTL."""
     text: str
     members: dict[str, str]
 
 
 class Records:
-    """All records by name; those of a database that was emptied since say nothing any more.
+    """All live records by name.
 
-    Nor do fields and members whose owner no key's record names.
+    Records of a flushed database are dropped, as are fields and members of collections that no key refers to.
     """
 
     def __init__(self) -> None:
         self._records: Final[dict[str, str]] = {}
 
     def apply(self, changes: Iterable[Change]) -> None:
-        """Take in what an entry changes."""
+        """Apply the record changes of one committed entry."""
         for name, content in changes:
             if name.startswith(_MESSAGE):
                 continue
@@ -64,11 +64,11 @@ class Records:
 
     @property
     def all(self) -> Mapping[str, str]:
-        """As they are now."""
+        """The current content of all records, by name."""
         return self._records
 
     def under(self, key: str) -> StoredValue | None:
-        """All that is to be said of a key in database 0; None when there is none."""
+        """Return the value of a key in database 0, or None if the key does not exist."""
         generation = self._records.get(f"{_GENERATION}0", "0")
         content = self._records.get(f"{_KEY}0.{generation}/{key}")
         if content is None:

@@ -1,4 +1,4 @@
-"""What clients are owed: each request is answered once, and the answer is true (the contract; Raft §8)."""
+"""The check that each client request gets one reply, consistent with the committed log (Raft §8)."""
 
 from __future__ import annotations
 
@@ -29,9 +29,9 @@ _NEGATIVE: Final = frozenset({"redirect", "fail"})
 
 
 class ReplyCheck:
-    """Compares what clients asked and were answered with what was committed; what is untrue goes to `report`.
+    """Compares the clients' requests and replies with the committed log, and passes violations to `report`.
 
-    A replica may refuse what comes beyond `open_max` requests whose answer is not known.
+    A replica may reply `fail` only if it has had more than `open_max` requests pending.
     """
 
     def __init__(self, run: Run, report: Report, *, open_max: int) -> None:
@@ -39,23 +39,23 @@ class ReplyCheck:
         self._run: Final = run
         self._report: Final = report
         self._committed: Final[defaultdict[str, list[int]]] = defaultdict(list)
-        """By MID, the indexes at which a put was committed."""
+        """The log indexes at which each put was committed, by message id (MID)."""
         self._effective: Final[dict[str, int]] = {}
-        """By MID, the last of these at which it had an effect."""
+        """The last log index at which each put took effect and was not deduplicated, by message id (MID)."""
         self._answers: Final[defaultdict[str, list[str]]] = defaultdict(list)
         self._times: Final[list[float]] = []
-        """When each index was committed, in seconds of the run; it never falls."""
+        """The commit time of each log index, in seconds of the run; non-decreasing."""
         self._writes: Final[defaultdict[str, list[tuple[int, str]]]] = defaultdict(list)
-        """By key, what was committed for it and had an effect, in order, with its index."""
+        """The committed writes that took effect on each key, as (index, value) in log order."""
         self.values: Final[dict[str, str]] = {}
-        """What the committed log makes of an empty map (Raft §2)."""
+        """The key-value map that results from applying the committed log (Raft §2)."""
         self.promised: Final[list[str]] = []
-        """Puts that were answered `ok` in this step."""
+        """The ids of the puts that were acknowledged with `ok` in the current step."""
 
-    # --- what is committed -------------------------------------------------------------------------------------
+    # --- commits -----------------------------------------------------------------------------------------------
 
     def committed(self, now: float, index: int, entry: Entry) -> None:
-        """An entry is committed, for the first time anywhere."""
+        """Check and apply an entry when the first replica commits it."""
         self._times.append(now)
         write = entry.write
         if write is None:
@@ -73,7 +73,7 @@ class ReplyCheck:
             self._report(Rule.ANSWER_KEPT, f"{write.MID}, which was answered {answers}, is committed at {index}")
 
     def _apply(self, write: Write, index: int) -> None:
-        """A write that is repeated has no effect, unless it was forgotten meanwhile (Raft §8)."""
+        """Apply a write to the model, skipping a duplicate that is within the deduplication window (Raft §8)."""
         before = self._effective.get(write.MID)
         if before is None or index - before > DEDUPLICATION_WINDOW:
             self._effective[write.MID] = index
@@ -81,18 +81,18 @@ class ReplyCheck:
             self.values[write.key] = write.value
 
     def _sent(self, mid: str) -> int:
-        """How often clients have sent it."""
+        """Return the number of times that clients have sent the request."""
         attempt = self._run.clients.attempt(mid)
         return 1 if attempt is None else len(attempt.transmissions)
 
     def _is_ruled_out(self, mid: str) -> bool:
-        """Whether everybody who was asked has said that it will not be."""
+        """Return True if every transmission of the request got `redirect` or `fail`, so that it must never commit."""
         return sum(answer in _NEGATIVE for answer in self._answers[mid]) >= self._sent(mid)
 
-    # --- what is answered --------------------------------------------------------------------------------------
+    # --- replies -----------------------------------------------------------------------------------------------
 
     def answered(self, answer: PutOk | Redirect | Fail) -> None:
-        """A put is answered, or anything is turned away."""
+        """Check an `ok` reply to a put, or a `redirect` or `fail` reply to any request."""
         self._once(answer.MID, answer.src, answer.type)
         if answer.type == "ok":
             self.promised.append(answer.MID)
@@ -105,17 +105,17 @@ class ReplyCheck:
             self._report(Rule.ANSWER_KEPT, f"{answer.MID} is answered {answer.type}, and was committed at {indexes}")
 
     def check_promised(self) -> None:
-        """Behind the step: whoever answers `ok` to a put has committed it by then."""
+        """Check, after a step, that every put acknowledged in that step is committed."""
         for mid in self.promised:
             if not self._committed[mid]:
                 self._report(Rule.OK_MEANS_COMMITTED, f"{mid} is answered ok, and is not committed")
         self.promised.clear()
 
     def read(self, answer: GetOk, applied: LogIndex) -> None:
-        """A get is answered from a map into which, as its replica has it, the log was applied up to `applied`.
+        """Check the reply to a get from a replica that claims to have applied the log up to `applied`.
 
-        It must have applied all that anybody had committed when the get was asked; and whatever it says of that, the
-        value must be one that the key has had since then.
+        The replica must have applied all entries committed anywhere when the get was sent. Independently of that claim,
+        the value must be one that the key has held since then.
         """
         self._once(answer.MID, answer.src, answer.type)
         attempt = self._run.clients.attempt(answer.MID)
@@ -131,7 +131,7 @@ class ReplyCheck:
             self._report(READS_SEE_COMMITS, sentence)
 
     def _values_since(self, key: str, index: int) -> Iterator[str]:
-        """What a key held when the log was committed up to `index`, and whatever was written to it behind that."""
+        """Yield the key's value at log index `index`, and all values written to it later."""
         writes = self._writes.get(key, [])
         first = bisect_right(writes, index, key=itemgetter(0))
         yield writes[first - 1][1] if first else ""
@@ -144,10 +144,10 @@ class ReplyCheck:
             self._report(Rule.ANSWERED_ONCE, sentence)
         before.append(answer)
 
-    # --- the whole ---------------------------------------------------------------------------------------------
+    # --- end of the run ----------------------------------------------------------------------------------------
 
     def conclude(self) -> None:
-        """What clients were answered is true; the run itself has judged the order of answers."""
+        """Check that every acknowledged put is committed; the order of replies is checked by the run itself."""
         for attempt in self._run.clients.attempts():
             if attempt.outcome is Outcome.OK and attempt.request.kind == "put" and not self._committed[attempt.mid]:
                 self._report(Rule.OK_MEANS_COMMITTED, f"{attempt.mid} was answered ok, and is not committed")

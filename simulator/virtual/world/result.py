@@ -1,4 +1,4 @@
-"""What came of a run in virtual time."""
+"""The result of a run in virtual time, and its findings."""
 
 from __future__ import annotations
 
@@ -12,40 +12,40 @@ from simulator.scenarios.config import Config
 Checker: TypeAlias = Literal[
     "assertions", "Raft's rules", "answers", "liveness", "linearizability", "contract", "simulator"
 ]
-"""Who found it: the actors themselves, the invariants, what clients are owed, and so on; or the simulator failed."""
+"""The source of a finding: an actor's assertion, one of the checkers, or a failure of the simulator itself."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Finding:
-    """Something that must hold, and did not."""
+    """One violation of a rule that must hold in every run."""
 
     rule: str
-    """What must hold, in words that are the same for all findings of its kind."""
+    """The violated rule; the text is the same for all findings of this kind."""
     sentence: str
-    """What was seen, with the names and numbers."""
+    """The observed violation, with replica ids and numbers."""
     at: float
-    """Seconds from the first request."""
+    """The time of the violation, in seconds from the first request."""
     step: int
-    """How many messages actors had taken by then."""
+    """The number of messages that actors had handled at the time of the violation."""
     checker: Checker = "Raft's rules"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RunResult:
-    """One run: all of it is decided by the configuration and the seed, so it is played alike again."""
+    """The result of one virtual run; the same configuration and seed always reproduce it."""
 
     scenario: str
     config: Config
     seed: int
     findings: tuple[Finding, ...]
-    """In the order in which they showed; none when all held."""
+    """The violations in order of detection; empty if all rules held."""
     steps: int
-    """How many messages actors took."""
+    """The number of messages that actors handled."""
     virtual_s: float
-    """How much time passed for the replicas."""
+    """The virtual duration of the run, in seconds."""
     events: Mapping[str, int]
-    """How often each named event occurred, by its name and, where it has one, its reason: `vote.refused: ...`."""
+    """The count of each audit event, keyed by its name and, if it has one, its reason: `vote.refused: ...`."""
     faults: Mapping[str, int]
-    """How often each kind of fault was injected."""
+    """The number of injected faults, by kind."""
     report: Report
-    """As of a run with real processes; its checks are those, the invariants, and what clients were owed."""
+    """The same report as for a run with real processes, plus the invariant, reply and convergence checks."""

@@ -1,4 +1,4 @@
-"""Who may run next in virtual time, and what happens when: the least that all else stands on."""
+"""The core of virtual time: the clock, the list of ready mailboxes and the queue of timed events."""
 
 from __future__ import annotations
 
@@ -13,59 +13,59 @@ T = TypeVar("T")
 
 
 class Schedulable(Protocol):
-    """The process whose actors are scheduled, as far as the schedule must know it."""
+    """The interface of a simulated process that the scheduler needs."""
 
     @property
     def name(self) -> NodeId:
-        """The replica's."""
+        """The id of the replica that the process runs."""
 
     @property
     def is_dead(self) -> bool:
-        """Whether it has ended."""
+        """True if the process has ended."""
 
     @property
     def is_paused(self) -> bool:
-        """Whether it stands still."""
+        """True if the process is paused."""
 
     def park(self, mailbox: AnyMailbox) -> None:
-        """It stands still, and this actor would have been next."""
+        """Set aside a mailbox that was scheduled during a pause, until the process resumes."""
 
     def is_hung(self, mailbox: AnyMailbox) -> bool:
-        """Whether this actor waits for a disk that hangs; it is kept until that is over."""
+        """Return True if the disk hangs, and then set the mailbox aside until the disk recovers."""
 
     def begins_commit(self, mailbox: AnyMailbox, draw: Callable[[], float]) -> bool:
-        """Whether this actor is about to write to the disk, and waits for it until `wakes_at`."""
+        """Return True if the actor is about to sync, and then delay it by setting `wakes_at`."""
 
 
 class AnyMailbox(Protocol):
-    """A mailbox, whatever its messages are."""
+    """The interface of a mailbox that the scheduler needs, independent of its message type."""
 
     name: str
     needs_disk: bool
-    """Whether its actor writes to a disk, and waits for it."""
+    """True if the mailbox's actor writes to a disk, and so can be blocked by it."""
     wakes_at: float
     is_rested: bool
 
     @property
     def node(self) -> Schedulable:
-        """Whose it is."""
+        """The process that owns the mailbox."""
 
     @property
     def told(self) -> int:
-        """How many messages wait in it that actors told."""
+        """The number of queued messages that came from actors, as opposed to the network."""
 
     def take(self) -> None:
         """Let the actor handle the oldest message."""
 
     def holds(self, kind: type[object]) -> bool:
-        """Whether a message of this class waits in it."""
+        """Return True if a message of class `kind` is queued."""
 
     def begins_with(self, kind: type[object]) -> bool:
-        """Whether the oldest message is of this class."""
+        """Return True if the oldest queued message is of class `kind`."""
 
 
 class Schedule:
-    """The time, in seconds since the run began; the mailboxes from which somebody may take; and what is to happen."""
+    """The virtual clock (seconds since the run began), the mailboxes with messages to handle, and the timed events."""
 
     def __init__(self) -> None:
         self.now = 0.0
@@ -74,6 +74,6 @@ class Schedule:
         self._order: Final = count()
 
     def at(self, time_s: float, event: Callable[[T], None], value: T) -> None:
-        """Have `event` happen at `time_s`, or now if that is past."""
+        """Schedule the call `event(value)` for `time_s`, or for now if that time is past."""
         due = time_s if time_s > self.now else self.now
         heapq.heappush(self._events, (due, next(self._order), event, value))  # type: ignore[misc]  # they fit

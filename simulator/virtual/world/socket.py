@@ -1,4 +1,4 @@
-"""The socket of a replica, as a mailbox: datagrams wait there until the reader takes all of them at once."""
+"""A replica's simulated socket: a mailbox in which datagrams queue until the reader takes them as a batch."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ from simulator.virtual.world.process import Process
 
 
 class Socket:
-    """What a replica was sent, and what hands it to the reader; bounded for what other replicas send.
+    """The receive buffer of a replica; a `buffers` event can limit it for datagrams from peers.
 
-    Clients lose nothing, by contract: what they send always finds room.
+    Client requests are never dropped, as the simulator protocol guarantees.
     """
 
     def __init__(self, node: Process, name: str, reader: Receives[Datagrams]) -> None:
@@ -29,7 +29,7 @@ class Socket:
         self._is_ready = False
 
     def put(self, payload: bytes) -> None:
-        """Take a datagram, or lose it."""
+        """Queue a datagram, or drop it if the buffer is full."""
         world = self.node.world
         if world.disturbances.has_capacity(len(self._waiting), payload):
             self._waiting.append(payload)
@@ -39,19 +39,19 @@ class Socket:
 
     @property
     def told(self) -> int:
-        """None: all comes from the network."""
+        """The number of queued actor messages: always 0, because everything comes from the network."""
         return 0
 
     def holds(self, kind: type[object]) -> bool:
-        """Datagrams only."""
+        """Return True only for `bytes`: a socket holds datagrams and no actor messages."""
         return kind is bytes
 
     def begins_with(self, kind: type[object]) -> bool:
-        """Likewise."""
+        """Return True only for `bytes`: the oldest item is a datagram, never an actor message."""
         return kind is bytes
 
     def take(self) -> None:
-        """Hand the reader all that has come, up to the bound that the node on threads has, too."""
+        """Pass the queued datagrams to the reader, up to the same batch limit as on a real node."""
         waiting, node = self._waiting, self.node
         payloads = tuple([waiting.popleft() for _ in range(min(len(waiting), DATAGRAMS_AT_ONCE))])
         self._is_ready = bool(waiting)

@@ -1,4 +1,4 @@
-"""The port Timer in virtual time."""
+"""The `Timer` port in virtual time."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from simulator.virtual.world.process import Process
 
 
 class VirtualTimer:
-    """One owner's timer, on its node's clock; like any timer, it rings a little late, and sometimes a lot."""
+    """An actor's timer on its node's clock; it always fires slightly late, and much later under `late_timers`."""
 
     def __init__(self, node: Process, owner: Address[Rang]) -> None:
         self._node: Final = node
@@ -20,19 +20,19 @@ class VirtualTimer:
         self._alarm: tuple[Instant, int] | None = None
 
     def set_again(self) -> None:
-        """The clock goes at another rate: the same alarm is at another time."""
+        """Reschedule the pending expiry after the node's clock rate has changed."""
         if self._alarm is not None:
             self.set(*self._alarm)
 
     def set(self, due: Instant, epoch: int) -> None:
-        """Replace the alarm."""
+        """Set the timer to fire when the node's clock reads `due`, replacing any pending expiry."""
         self._serial += 1
         self._alarm = due, epoch
         node = self._node
         node.world.at(node.time_of(due) + node.world.disturbances.lateness_s(), self._fire, (self._serial, due, epoch))
 
     def _fire(self, alarm: tuple[int, Instant, int]) -> None:
-        """Tell the owner, unless the alarm was replaced; a node that stands still rings when it goes on."""
+        """Notify the owner, unless the timer was set again meanwhile; on a paused node, wait until it resumes."""
         serial, due, epoch = alarm
         if serial != self._serial or self._node.is_dead:
             return

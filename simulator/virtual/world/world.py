@@ -1,4 +1,4 @@
-"""Virtual time: who runs next, what arrives when, and what passes in between, all of it decided by one seed."""
+"""The main loop of virtual time: one seed decides the order of actor steps, message latencies and time advances."""
 
 from __future__ import annotations
 
@@ -46,22 +46,22 @@ _STEPS_AT_ONCE_MAX: Final = 200_000
 
 
 class WorldCheck(Protocol):
-    """Who looks at a world while it is played."""
+    """A cluster-wide check that can extend a run, and that has a final step at its end."""
 
     @property
     def needs_more_time(self) -> bool:
-        """Whether the run goes on beyond its time, for something is still to be seen."""
+        """True if the run must continue past its configured end, because the check is still undecided."""
 
     def conclude(self) -> None:
-        """The run is over, and nothing was found: judge what can only be judged as a whole."""
+        """Run the end-of-run checks; called only if the run has no findings so far."""
 
 
 class World(Environment):
-    """Drives one run: the replicas' actors, the time, and what the run asks for.
+    """Drives one virtual run: schedules the actors, advances time and executes the run's actions.
 
-    `factory` builds the actors of each node. `play` ends when the run is over, or as soon as anything broke a rule;
-    at the latest at `ends_at`, unless it is still to be seen whether the cluster settles. After `steps_max` steps it
-    ends whatever else there is, and `is_cut_short`.
+    `factory` builds each node's actors. `play` returns when the run is over or a rule is violated, and at the latest at
+    `ends_at`, unless convergence is still undecided. After `steps_max` steps it returns regardless, and sets
+    `is_cut_short`.
     """
 
     def __init__(
@@ -85,16 +85,16 @@ class World(Environment):
         self._spread_s: Final = virtual.latency_ms[1] / 1000 - self._least_s
         self._last_step: Final = math.inf if steps_max is None else steps_max
         self.is_cut_short = False
-        """Whether it was ended because of its steps."""
+        """True if the run was ended because it reached `steps_max`."""
         self._steps_max = min(_STEPS_AT_ONCE_MAX, self._last_step)
-        """Time must have passed by this step, or all is over."""
+        """The step count at which the run stops unless time advances first; it detects livelock."""
         self._ends_at: Final = ends_at
         self.world_check: WorldCheck
         self.operator: Operator | None = None
-        """Where members come and go."""
+        """The simulated operator; None if membership is fixed."""
 
     def attach_check(self, world_check: WorldCheck, events_until: float) -> None:
-        """Be looked at by `world_check`; behind `events_until`, machines do at once what they have to do."""
+        """Attach the cluster-wide check; after the time `events_until`, time advances only when all actors are idle."""
         self.world_check = world_check
         self.at(events_until, self._end_haste, None)
         self.at(self._ends_at, self._end_unless_awaited, None)
@@ -102,7 +102,7 @@ class World(Environment):
     # --- time --------------------------------------------------------------------------------------------------
 
     def play(self) -> None:
-        """Play the run to its end, or to the first finding."""
+        """Execute the run until its end or its first finding."""
         run, ready, findings, draw = self.run, self.ready, self.monitor.findings, self._draw
         while not (run.over or findings):
             if ready and not (self._haste and draw() < self._haste):
@@ -116,12 +116,12 @@ class World(Environment):
             self.world_check.conclude()
 
     def _stop(self, first: Finding) -> None:
-        """What follows upon a broken rule tells nothing."""
+        """Log the first finding and end the run, because behaviour after a violation is meaningless."""
         self.run.journal.add(self.now, f"BROKEN: {first.rule}: {first.sentence}")
         self.end()
 
     def _step(self) -> None:
-        """Somebody takes a message: any of those who have one, each as likely as it has messages."""
+        """Schedule a random ready actor, with a probability proportional to its number of queued messages."""
         ready = self.ready
         chosen = int(self._draw() * len(ready))
         mailbox = ready[chosen]
@@ -142,7 +142,7 @@ class World(Environment):
             self._take(node, mailbox)
 
     def _has_to_wait(self, node: Schedulable, mailbox: AnyMailbox) -> bool:
-        """Whether its actor takes nothing before `wakes_at`: it is not scheduled, or its disk is at work."""
+        """Return True if the actor must wait until `wakes_at`, for a scheduling delay or a disk sync."""
         slow = self.disturbances.slow
         is_asleep = slow is not None and self.disturbances.falls_asleep(mailbox, slow, self.now)
         return is_asleep or (mailbox.needs_disk and node.begins_commit(mailbox, self._draw))
@@ -152,7 +152,7 @@ class World(Environment):
         self.ready.append(mailbox)
 
     def _take(self, node: Schedulable, mailbox: AnyMailbox) -> None:
-        """A step: one message is handled."""
+        """Execute one step: the actor handles one message, and the invariants are checked."""
         if self.steps >= self._steps_max:
             self._stand()
             return
@@ -164,7 +164,7 @@ class World(Environment):
         told = len(self.ready)
         try:
             mailbox.take()
-        except Exception as error:  # noqa: BLE001  # whatever it is, it stops the node
+        except Exception as error:  # noqa: BLE001 # any exception stops the node
             self._fail(node, mailbox.name, error)
         if self._outbox:
             self._send_all()
@@ -173,9 +173,9 @@ class World(Environment):
             self._complete(node, [mailbox for mailbox in self.ready[told:] if mailbox.node is node])
 
     def _complete(self, node: Schedulable, told_to: Iterable[AnyMailbox]) -> None:
-        """What was told in the step that broke a rule is taken, for its trail to show that; what follows is no finding.
+        """Deliver the node's internal messages from the step that violated a rule, so that its trail shows them.
 
-        Nothing leaves the node any more.
+        Further findings and outgoing messages from these deliveries are discarded.
         """
         found = len(self.monitor.findings)
         with suppress(Exception):
@@ -186,7 +186,7 @@ class World(Environment):
         self._outbox.clear()
 
     def _stand(self) -> None:
-        """No more steps: too many were taken at one instant, or as many as there may be."""
+        """Stop at a step limit: cut the run short at `steps_max`, or report a livelock if time has not advanced."""
         if self.steps >= self._last_step:
             self.is_cut_short = True
             self.end()
@@ -195,7 +195,9 @@ class World(Environment):
             self.monitor.report(COMES_TO_REST, sentence, "liveness")
 
     def _fail(self, node: Schedulable, actor: str, error: Exception) -> None:
-        """A node that fails is a finding, whatever follows; what it sent before has left."""
+        """Stop a node whose actor raised, after sending its earlier messages; unless a disk fault, this is a
+        finding.
+        """
         self._send_all()
         if isinstance(error, DiskError | DamageError):
             self._perform(self.run.exited(self.now, RunId(node.name), self.machines.fail(node.name, error)))
@@ -206,7 +208,7 @@ class World(Environment):
         self._perform(self.run.exited(self.now, RunId(node.name), how))
 
     def _pass_time(self) -> None:
-        """To what comes first: something that arrives or rings, or something that the run has on its agenda."""
+        """Advance time to the next timed event (a delivery or timer) or the run's next task, and execute it."""
         events, due = self._events, self.run.next_time
         if due is None or events[0][0] < due:
             self._move_to(events[0][0])
@@ -218,11 +220,11 @@ class World(Environment):
             self._perform(self.run.advance(self.now))
 
     def _end_haste(self, _: None) -> None:
-        """Behind the last event, machines do at once what they have to do."""
+        """Stop advancing time while actors have messages to handle; called after the last event."""
         self._haste = 0.0
 
     def _end_unless_awaited(self, _: None) -> None:
-        """The run's own time is over: it goes on only to see whether all settles."""
+        """End the run at its configured time, unless convergence is still undecided."""
         if not self.world_check.needs_more_time:
             self.end()
 
@@ -231,19 +233,19 @@ class World(Environment):
             self._steps_max = min(self.steps + _STEPS_AT_ONCE_MAX, self._last_step)
             self.now = self.monitor.now = time
 
-    # --- what nodes ask ----------------------------------------------------------------------------------------
+    # --- output of nodes ---------------------------------------------------------------------------------------
 
     def _refused(self, name: NodeId, how: Exit) -> None:
-        """A process ends before it has begun."""
+        """Report to the run that a process exited before its actors started."""
         self._perform(self.run.exited(self.now, RunId(name), how))
 
     def _send_all(self) -> None:
         outbox, self._outbox = self._outbox, []
         for node, payload in outbox:
-            if not node.is_dead:  # what the first of them brings about may be its end; the others were never sent
+            if not node.is_dead:  # an earlier datagram may have triggered its kill; the rest are then not sent
                 self._perform(self.run.receive(self.now, RunId(node.name), payload))
 
-    # --- what the run asks -------------------------------------------------------------------------------------
+    # --- actions of the run ------------------------------------------------------------------------------------
 
     def _perform(self, actions: Iterable[Action]) -> None:
         for action in actions:
@@ -288,21 +290,21 @@ class World(Environment):
             self.machines.heal_disks()
 
     def _tick(self, time_s: float) -> float:
-        """The next whole tick, where machines have ticks."""
+        """Round a time up to the next multiple of the tick interval, if one is configured."""
         return math.ceil(time_s / self._tick_s) * self._tick_s if self._tick_s else time_s
 
-    # --- how it stands -----------------------------------------------------------------------------------------
+    # --- state -------------------------------------------------------------------------------------------------
 
     def model(self) -> Mapping[str, str]:
-        """What the committed log makes of an empty map (Raft §2)."""
+        """Return the state that results from applying the committed log (Raft §2)."""
         return self.monitor.model
 
     def end(self) -> None:
-        """Nothing more will happen, or matter: the run need not go on."""
+        """End the run now, and terminate all replicas."""
         self._perform(self.run.end(self.now))
 
 
 def _place_of(error: Exception) -> str:
-    """Where it was raised: the file, without what is above its folder, and the line."""
+    """Return the location where the exception was raised, as `folder/file:line`."""
     last = traceback.extract_tb(error.__traceback__)[-1]
     return f"{'/'.join(last.filename.split('/')[-2:])}:{last.lineno}"
