@@ -50,9 +50,9 @@ _LOSS: Final = {
 }
 
 _KILLS: Final = {
-    "kill-follower": short("a replica that does not lead is killed", KillNonLeader(time=3)),
+    "kill-follower": short("a follower is killed", KillNonLeader(time=3)),
     "kill-two-followers": short(
-        "two replicas that do not lead are killed: three of five are left",
+        "two followers are killed: three of five are left",
         KillNonLeader(time=3),
         KillNonLeader(time=6),
     ),
@@ -84,7 +84,7 @@ _PARTITIONS: Final = {
         lifetime=14,
     ),
     "oneway-partition": short(
-        "the leader can send and not hear for 4 s; then a follower can hear and not send for 3 s",
+        "the leader can send but not receive for 4 s; then a follower can receive but not send for 3 s",
         own=(
             PartOneway(time=2, replica="leader", direction="send_only"),
             Heal(time=6),
@@ -176,7 +176,7 @@ _NETWORK: Final = {
         own=(Hostile(time=0, per_second=200), Heal(time=8)),
     ),
     "hostile-flood": short(
-        "more than 100,000 malformed datagrams in 9 s, in the names of clients, strangers and peers",
+        "more than 100,000 malformed datagrams in 9 s, in the names of clients, outsiders and peers",
         own=(Hostile(time=0, per_second=2400), Heal(time=9)),
     ),
 }

@@ -8,10 +8,10 @@ from typing import Final
 _BYTE: Final = re.compile(r" \(byte (?P<offset>\d+)\)$")
 _SHOWN_CHARACTERS: Final = 20
 _CAUSES: Final = (
-    (re.compile(r"//|/\*|#"), "has a comment, which JSON does not know"),
+    (re.compile(r"//|/\*|#"), "has a comment, which JSON does not allow"),
     (re.compile(r"```|~~~"), "is Markdown around the configuration"),
-    (re.compile("['\u2018-\u201f\u00ab\u00bb]"), 'has other quotation marks than "'),
-    (re.compile(r"(?i:nan|infinity|none|null|true|false|undefined)\b"), "has `{}`, which is no value of JSON"),
+    (re.compile("['\u2018-\u201f\u00ab\u00bb]"), 'has quotation marks other than "'),
+    (re.compile(r"(?i:nan|infinity|none|null|true|false|undefined)\b"), "has `{}`, which is not a JSON value"),
 )
 
 
@@ -26,7 +26,7 @@ def cause_of(text: str, error: str) -> str:
     before = content[: int(place["offset"])].decode(errors="ignore")
     behind = text[len(before) :]
     if reason.startswith("trailing comma"):
-        return f"line {_line(before.rstrip())} has a comma with nothing behind it"
+        return f"line {_line(before.rstrip())} has a trailing comma"
     for pattern, cause in _CAUSES:
         if found := pattern.match(behind):
             return f"line {_line(before)} {cause.format(found[0])}"

@@ -121,16 +121,16 @@ def problems(config: Config) -> Iterator[str]:
         for number, event in enumerate(events):
             yield from _event_problems(f"{name}[{number}]", event, config.lifetime, known)
             if isinstance(event, Wipe | DiskFault) and not config.durable:
-                yield f"`{name}[{number}]` is {type_of(event)}, and only `durable` replicas have disks."
+                yield f"`{name}[{number}]` is {type_of(event)}, which requires `durable` replicas."
 
 
 def _founders_problems(config: Config) -> Iterator[str]:
     if config.founders > config.replicas:
-        yield f"`founders` is {config.founders}, and there are only {config.replicas} replicas."
+        yield f"`founders` is {config.founders}, but there are only {config.replicas} replicas."
     if config.founders and (config.redis is None or not config.durable):
-        yield "`founders` needs `redis` and `durable`: only nodes for Redis clients, with disks, come and go."
+        yield "`founders` requires `redis` and `durable`: only Redis nodes with disks can change membership."
     if not config.founders and any(isinstance(event, ChangeMembers) for event in config.all_events):
-        yield "an event is change_members, and without `founders` the members of a cluster stay the same."
+        yield "a change_members event requires `founders`; without it, membership is fixed."
 
 
 def virtual_only(config: Config) -> str | None:
@@ -149,13 +149,13 @@ def virtual_only(config: Config) -> str | None:
 def _environment_problems(config: Config) -> Iterator[str]:
     for name, value in config.environment.items():
         if not name or "=" in name or "\0" in name:
-            yield f"`environment` names {name!r}, which no environment variable can be called."
+            yield f"`environment` names {name!r}, which is not a valid variable name."
         elif "\0" in value:
-            yield f"`environment` gives {name} a value with a NUL in it, which no environment variable can have."
+            yield f"`environment` gives {name} a value with a NUL character, which is not allowed."
         elif name == "RAFT_TRAIL":
-            yield "`environment` names RAFT_TRAIL; where trails go is said on the command line."
+            yield "`environment` names RAFT_TRAIL; set the trail directory on the command line instead."
         elif name == "RAFT_DATA":
-            yield "`environment` names RAFT_DATA; say `durable` instead, and each run has a directory of its own."
+            yield "`environment` names RAFT_DATA; set `durable` instead, which gives each run its own directory."
 
 
 def _virtual_problems(virtual: Virtual) -> Iterator[str]:
@@ -175,9 +175,9 @@ def _redis_problems(config: Config) -> Iterator[str]:
     for field, (low, high) in _REDIS_RANGES.items():
         yield from _outside(f"redis.{field}", getattr(config.redis, field), low, high)
     if any(isinstance(event, Hostile) for event in config.all_events):
-        yield "`redis` cannot go with hostile events: nodes that serve Redis clients speak over connections."
+        yield "`redis` cannot be combined with hostile events: Redis nodes use connections, not datagrams."
     if config.redis.wrong_clocks_s and (config.founders or config.redis.dates_apart_s):
-        yield "`redis.wrong_clocks_s` cannot go with `founders` or `redis.dates_apart_s`: it needs a fixed minority."
+        yield "`redis.wrong_clocks_s` needs a fixed minority, so it excludes `founders` and `redis.dates_apart_s`."
 
 
 def _event_problems(place: str, event: AnyEvent, lifetime: float, known: tuple[NodeId, ...]) -> Iterator[str]:
@@ -199,11 +199,11 @@ def _event_problems(place: str, event: AnyEvent, lifetime: float, known: tuple[N
             yield from _not_among(f"{place}.a", event.a, _DESCRIPTIONS, known)
             yield from _not_among(f"{place}.b", event.b, _DESCRIPTIONS, known)
             if event.a == event.b and event.a in known:
-                yield f"`{place}.b` is '{event.b}', and so is `{place}.a`; a link has two ends."
+                yield f"`{place}.b` is '{event.b}', and so is `{place}.a`; they must be different replicas."
         case Resume():
             yield from _not_among(f"{place}.replica", event.replica, ("all",), known)
         case Caption() if len(event.text) > _CAPTION_MAX:
-            yield f"`{place}.text` has {len(event.text)} characters; it may have {_CAPTION_MAX}."
+            yield f"`{place}.text` has {len(event.text)} characters; the maximum is {_CAPTION_MAX}."
         case _:
             return
 

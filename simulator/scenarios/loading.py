@@ -66,7 +66,7 @@ def load(path: Path) -> Loaded:
     try:
         size = path.stat().st_size
         if size > FILE_BYTES_MAX:
-            raise ConfigError(f"{path}: the file has {size} bytes; a configuration has at most {FILE_BYTES_MAX}.")
+            raise ConfigError(f"{path}: the file has {size} bytes; the maximum is {FILE_BYTES_MAX}.")
         content = path.read_bytes()
     except OSError as error:
         reason = (error.strerror or "it cannot be read").lower()
@@ -90,7 +90,7 @@ def parse(content: bytes, name: str) -> Loaded:
     except msgspec.DecodeError as error:
         raise ConfigError(f"{name}: the file is not JSON: {cause_of(text, str(error))}.") from None
     except RepeatedKeyError as error:
-        raise ConfigError(f"{name}: `{error.key}` is there twice; an object may name each field once.") from None
+        raise ConfigError(f"{name}: `{error.key}` occurs twice; the keys of an object must be unique.") from None
     except RecursionError:
         raise ConfigError(f"{name}: the file is nested too deeply for a configuration.") from None
     for problem in problems(config):
@@ -120,7 +120,7 @@ def _sentence(error: str) -> str:
         return f"`{_joined(path, missing['field'])}` is missing."
     if unknown := _UNKNOWN.match(error):
         where = "parameter of this event" if "events[" in path else f"field of `{path}`"
-        return f"`{_joined(path, unknown['field'])}` is no {where}."
+        return f"`{_joined(path, unknown['field'])}` is not a {where}."
     if shape := _SHAPE.match(error):
         return f"{subject} must be {_wanted(shape)}{_got(shape)}."
     if value := _VALUE.match(error[: place.start()] if place else error):
@@ -141,7 +141,7 @@ def _got(shape: re.Match[str]) -> str:
 
 def _allowed(path: str) -> str:
     if path.endswith(".type"):
-        return f", which is no type of event; there are {', '.join(EVENT_TYPES)}"
+        return f", which is not an event type; the types are {', '.join(EVENT_TYPES)}"
     field = path.rpartition(".")[2]
     words = _WORDS.get(field)
     return f"; it must be {_either(words)}" if words else f"; each of `kinds` must be {_either(CORRUPTIONS)}"

@@ -61,7 +61,7 @@ SNAPSHOTS: Final[dict[str, Scenario]] = {
         environment=_LITTLE_KEPT | _IN_PARTS,
     ),
     "catch-up": short(
-        "a follower is cut off for 5 s, and takes the snapshot when it is back, while clients go on",
+        "a follower is cut off for 5 s, and catches up from a snapshot while clients keep writing",
         PartEasy(time=2),
         PartEnd(time=7),
         lifetime=10,

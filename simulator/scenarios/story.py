@@ -9,7 +9,7 @@ from simulator.scenarios.events import Caption, Drops, Heal, KillLeader, PartEnd
 from simulator.scenarios.scenario import Scenario
 
 STORY: Final = Scenario(
-    description="what the demonstration shows: load throughout, a leader killed, another cut off, loss",
+    description="the demo: constant load, a leader killed, another cut off, message loss",
     config=Config(
         lifetime=30,
         replicas=5,

@@ -40,7 +40,7 @@ def with_event(kind: str, parameters: str) -> str:
         (
             "cut_link",
             '"a": "0001", "b": "0001"',
-            "b` is '0001', and so is `extra_events[0].a`; a link has two ends.",
+            "b` is '0001', and so is `extra_events[0].a`; they must be different replicas.",
         ),
         ("cut_link", '"both": 1', "both` must be true or false, not a whole number."),
         ("flood", '"requests": 0', "requests` is 0; it must be from 1 to 10,000."),
@@ -60,7 +60,7 @@ def with_event(kind: str, parameters: str) -> str:
         ("unseat", '"times": 1001', "times` is 1,001; it must be from 0 to 1,000."),
         ("unseat", '"flood": 10001', "flood` is 10,001; it must be from 0 to 10,000."),
         ("late_timers", '"max_ms": -1', "max_ms` is -1; it must be from 0 to 60,000."),
-        ("late_timers", '"rate": 1', "rate` is no parameter of this event."),
+        ("late_timers", '"rate": 1', "rate` is not a parameter of this event."),
         ("buffers", '"datagrams": 100001', "datagrams` is 100,001; it must be from 0 to 100,000."),
         ("buffers", '"datagrams": -1', "datagrams` is -1; it must be from 0 to 100,000."),
         ("disk_flip", '"row": "log"', "row` is 'log'; it must be any, state, entry or record."),
@@ -88,7 +88,7 @@ def test_who_keeps_nothing_on_disk_has_no_disk_that_could_fail(kind: str) -> Non
     event = with_event(kind, '"replica": "random"')
     with pytest.raises(ConfigError) as raised:
         config_of(event)
-    assert str(raised.value) == f"x.json: `extra_events[0]` is {kind}, and only `durable` replicas have disks."
+    assert str(raised.value) == f"x.json: `extra_events[0]` is {kind}, which requires `durable` replicas."
     assert len(config_of(f'{event}, "durable": true').all_events) == 1
 
 
@@ -101,25 +101,25 @@ def test_ends_of_a_link_that_are_only_described_may_be_described_alike(ends: str
     ("fields", "sentence"),
     [
         ('"environment": []', "`environment` must be an object, not a list."),
-        ('"environment": {"": "x"}', "`environment` names '', which no environment variable can be called."),
-        ('"environment": {"A=B": "x"}', "`environment` names 'A=B', which no environment variable can be called."),
+        ('"environment": {"": "x"}', "`environment` names '', which is not a valid variable name."),
+        ('"environment": {"A=B": "x"}', "`environment` names 'A=B', which is not a valid variable name."),
         (
             '"environment": {"A\\u0000": ""}',
-            "`environment` names 'A\\x00', which no environment variable can be called.",
+            "`environment` names 'A\\x00', which is not a valid variable name.",
         ),
         (
             '"environment": {"A": "b\\u0000"}',
-            "`environment` gives A a value with a NUL in it, which no environment variable can have.",
+            "`environment` gives A a value with a NUL character, which is not allowed.",
         ),
         (
             '"environment": {"RAFT_TRAIL": "/x"}',
-            "`environment` names RAFT_TRAIL; where trails go is said on the command line.",
+            "`environment` names RAFT_TRAIL; set the trail directory on the command line instead.",
         ),
         ('"repeats": 101', "`repeats` is 101; it must be from 0 to 100."),
         ('"repeats": -1', "`repeats` is -1; it must be from 0 to 100."),
         ('"repeats": true', "`repeats` must be a number, not true or false."),
         ('"virtual": []', "`virtual` must be an object, not a list."),
-        ('"virtual": {"latency": 1}', "`virtual.latency` is no field of `virtual`."),
+        ('"virtual": {"latency": 1}', "`virtual.latency` is not a field of `virtual`."),
         ('"virtual": {"latency_ms": 1}', "`virtual.latency_ms` must be a list, not a whole number."),
         ('"virtual": {"latency_ms": [1]}', "`virtual.latency_ms` must be a list of length 2."),
         ('"virtual": {"latency_ms": [2, 1]}', "`virtual.latency_ms` is 2, 1; the second must not be below the first."),
@@ -132,7 +132,7 @@ def test_ends_of_a_link_that_are_only_described_may_be_described_alike(ends: str
         ('"virtual": {"storage": "disk"}', "`virtual.storage` is 'disk'; it must be memory or synced."),
         (
             '"late_start": {"replica": "0000", "delay": 1, "x": 1}',
-            "`late_start.x` is no field of `late_start`.",
+            "`late_start.x` is not a field of `late_start`.",
         ),
     ],
 )

@@ -54,7 +54,7 @@ def test_another_kind_of_row_or_an_unknown_replica_gets_one_sentence(kind: str) 
 @pytest.mark.parametrize("kind", DAMAGES)
 def test_only_durable_replicas_have_disks_that_can_be_damaged(kind: str) -> None:
     assert complaint(damaged(kind), durable=False) == (
-        f"x.json: `extra_events[0]` is {kind}, and only `durable` replicas have disks."
+        f"x.json: `extra_events[0]` is {kind}, which requires `durable` replicas."
     )
 
 

@@ -70,15 +70,15 @@ def test_built_in_scenarios_keep_own_events_where_other_simulators_ignore_them(n
     [
         ("{", "x.json: the file is not JSON: input data was truncated."),
         ("\n", "x.json: the file is not JSON: it is empty."),
-        (f"{{{GOOD},\n}}", "x.json: the file is not JSON: line 1 has a comma with nothing behind it."),
-        (f"{{{GOOD}\n// five\n}}", "x.json: the file is not JSON: line 2 has a comment, which JSON does not know."),
+        (f"{{{GOOD},\n}}", "x.json: the file is not JSON: line 1 has a trailing comma."),
+        (f"{{{GOOD}\n// five\n}}", "x.json: the file is not JSON: line 2 has a comment, which JSON does not allow."),
         (f"```json\n{{{GOOD}}}\n```", "x.json: the file is not JSON: line 1 is Markdown around the configuration."),
-        ("{\n'lifetime': 6}", 'x.json: the file is not JSON: line 2 has other quotation marks than ".'),
+        ("{\n'lifetime': 6}", 'x.json: the file is not JSON: line 2 has quotation marks other than ".'),
         (f'{{{GOOD},\n"mix": .5}}', "x.json: the file is not JSON: invalid character in line 2, at `.5}`."),
         (f'{{{GOOD}, "value_size": 32.5}}', "x.json: `value_size` must be a whole number, not one with a fraction."),
         ("[]", "x.json: the configuration must be an object, not a list."),
         ("{}", "x.json: `lifetime` is missing."),
-        (f'{{{GOOD}, "mix": NaN}}', "x.json: the file is not JSON: line 1 has `NaN`, which is no value of JSON."),
+        (f'{{{GOOD}, "mix": NaN}}', "x.json: the file is not JSON: line 1 has `NaN`, which is not a JSON value."),
         (f'{{{GOOD}, "mix": "most"}}', "x.json: `mix` must be a number, not a string."),
         (f'{{{GOOD}, "mix": 1.5}}', "x.json: `mix` is 1.5; it must be from 0 to 1."),
         (f'{{{GOOD}, "drops": -0.1}}', "x.json: `drops` is -0.1; it must be from 0 to 1."),
@@ -99,7 +99,7 @@ def test_built_in_scenarios_keep_own_events_where_other_simulators_ignore_them(n
         ),
         (
             f'{{{GOOD}, "events": [{{"type": "kil_leader", "time": 1}}]}}',
-            "x.json: `events[0].type` is 'kil_leader', which is no type of event; there are kill_leader, ",
+            "x.json: `events[0].type` is 'kil_leader', which is not an event type; the types are kill_leader, ",
         ),
         (f'{{{GOOD}, "events": [{{"type": "kill_leader"}}]}}', "x.json: `events[0].time` is missing."),
         (f'{{{GOOD}, "events": [{{"time": 1}}]}}', "x.json: `events[0].type` is missing."),
@@ -110,11 +110,11 @@ def test_built_in_scenarios_keep_own_events_where_other_simulators_ignore_them(n
         ),
         (
             f'{{{GOOD}, "extra_events": [{{"type": "drops", "time": 1, "rat": 1}}]}}',
-            "x.json: `extra_events[0].rat` is no parameter of this event.",
+            "x.json: `extra_events[0].rat` is not a parameter of this event.",
         ),
         (
             f'{{{GOOD}, "extra_events": [{{"type": "pause", "time": 1, "repl": "0000"}}]}}',
-            "x.json: `extra_events[0].repl` is no parameter of this event.",
+            "x.json: `extra_events[0].repl` is not a parameter of this event.",
         ),
         (
             f'{{{GOOD}, "extra_events": [{{"type": "pause", "time": 1, "replica": "0005"}}]}}',
@@ -145,10 +145,10 @@ def test_built_in_scenarios_keep_own_events_where_other_simulators_ignore_them(n
             f'{{{GOOD}, "late_start": {{"replica": "leader", "delay": 1}}}}',
             "x.json: `late_start.replica` is 'leader'; it must be an ID from 0000 to 0004.",
         ),
-        (f'{{{GOOD}, "lifetime": 9}}', "x.json: `lifetime` is there twice; an object may name each field once."),
+        (f'{{{GOOD}, "lifetime": 9}}', "x.json: `lifetime` occurs twice; the keys of an object must be unique."),
         (
             f'{{{GOOD}, "events": [{{"type": "kill_leader", "time": 1, "time": 2}}]}}',
-            "x.json: `time` is there twice; an object may name each field once.",
+            "x.json: `time` occurs twice; the keys of an object must be unique.",
         ),
         (
             f'{{{GOOD}, "tests": {{"benchmarks": {{"duplicates": [5, 2, 1]}}}}}}',
@@ -197,5 +197,5 @@ def test_a_file_that_cannot_be_read_is_named(tmp_path: Path) -> None:
 def test_a_file_of_absurd_size_is_refused_unread(tmp_path: Path) -> None:
     path = tmp_path / "big.json"
     path.write_bytes(b" " * 1_000_001)
-    with pytest.raises(ConfigError, match="the file has 1000001 bytes; a configuration has at most 1000000"):
+    with pytest.raises(ConfigError, match="the file has 1000001 bytes; the maximum is 1000000"):
         load(path)

@@ -33,5 +33,5 @@ class ActiveConfigurationCheck:
         found, (index, due) = to_membership(counted), latest
         if found != due:
             voters = " ".join(sorted(found.voters)), " ".join(sorted(due.voters))
-            sentence = f"{node.name} counts the votes of {voters[0]}, and entry {index} of its log names {voters[1]}"
+            sentence = f"{node.name} counts the votes of {voters[0]}, but entry {index} of its log names {voters[1]}"
             self._world.monitor.report(COUNTS_BY_ITS_LOG, sentence, "Raft's rules")

@@ -86,10 +86,10 @@ class ConvergenceCheck:
     def describe(self) -> str:
         """Return the state of convergence as a line for the report."""
         if self._calm_since is None:
-            return "not asked, for something was wrong until the end"
+            return "not checked, because a fault lasted until the end"
         if self.settled_at is None:
             calm_s = self._world.now - self._calm_since
-            return f"nothing was wrong for {calm_s:.1f} s, {self._allowed_s():.1f} s are allowed"
+            return f"no fault for {calm_s:.1f} s, {self._allowed_s():.1f} s are allowed"
         after_s, quiet_s = self.settled_at - self._calm_since, self._world.now - self.settled_at
         return f"settled {after_s:.1f} s after the last fault and request, and quiet for {quiet_s:.1f} s"
 
@@ -153,14 +153,14 @@ class ConvergenceCheck:
         replicas = self._world.monitor.replicas
         leaders = [name for name in reached if replicas[NodeId(name)].is_leading]
         if len(leaders) != 1:
-            return f"{' and '.join(leaders) or 'nobody'} leads"
+            return f"{' and '.join(leaders) or 'no replica'} leads"
         (leader,), majority = leaders, self._membership.majority
         if len(reached[leader]) < majority:
-            return f"{leader} leads, and can talk to {len(reached[leader]) - 1} others"
+            return f"{leader} leads, but can reach only {len(reached[leader]) - 1} others"
         sent_at = self._world.monitor.sent_at
         heard = sum(sent_at.get((NodeId(name), NodeId(leader)), 0.0) >= since for name in reached[leader])
         if heard + 1 < majority:
-            return f"{leader} leads, and has heard {heard} others"
+            return f"{leader} leads, but has received messages from only {heard} others"
         for name, others in reached.items():
             waits = self._waits(name, reaches_leader=leader in others)
             if waits and len(others) >= majority:
@@ -202,7 +202,7 @@ class ConvergenceCheck:
         if (log.last_index, applied) != (last, last):
             return f"{node.name} has a log of {log.last_index} entries, {applied} of them applied; {last} are committed"
         if node.state != self._world.model():
-            return f"{node.name} has applied all, and its map is another than the log makes"
+            return f"{node.name} has applied all entries, but its state differs from the committed log"
         return None
 
     # --- the idle cluster --------------------------------------------------------------------------------------
@@ -211,7 +211,7 @@ class ConvergenceCheck:
         """Check that the converged cluster holds no election and sends no more messages than heartbeats need."""
         term = self._highest_term()
         if term != self._term:
-            sentence = f"term {term} began in a cluster that had agreed in {self._term}"
+            sentence = f"term {term} began after the cluster had converged in term {self._term}"
             self._world.monitor.report(STAYS_QUIET, sentence, "liveness")
         elif now - since > self._quiet_s:
             self._check_follower_contact(now)
@@ -230,7 +230,9 @@ class ConvergenceCheck:
             for other in sorted(filter(self._membership.belongs, others)):
                 silent_s = now - max(monitor.sent_at.get((NodeId(other), NodeId(name)), 0.0), calm_since)
                 if silent_s > self._silence_s:
-                    sentence = f"{name} has not heard {other} for {silent_s:.1f} s; {self._silence_s:.1f} s are allowed"
+                    sentence = (
+                        f"{name} got no reply from {other} for {silent_s:.1f} s; {self._silence_s:.1f} s are allowed"
+                    )
                     monitor.report(HEARS_ALL, sentence, "liveness")
 
     def _count_messages(self, seconds: float) -> None:
@@ -241,7 +243,7 @@ class ConvergenceCheck:
         gone = sum(1 for replica in replicas if replica.state in GONE)
         allowed = (len(replicas) - 1) * (seconds * per_s + _SLACK) + gone * _SLACK_GONE
         if sent > allowed:
-            sentence = f"{sent} messages in {seconds:.1f} s, and heartbeats are at most {allowed:.0f}"
+            sentence = f"{sent} messages in {seconds:.1f} s, but heartbeats need at most {allowed:.0f}"
             self._world.monitor.report(SAYS_LITTLE, sentence, "liveness")
 
 

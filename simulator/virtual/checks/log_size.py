@@ -39,7 +39,7 @@ class LogSizeCheck:
             kept, bound = shown.log.last_index - shown.first_index + 1, self.bound_of(node)
             has_yet_to = node.holds("log_store", SaveSnapshot) or any(node.holds(name, Apply) for name in _MACHINES)
             if kept > bound and not has_yet_to and not _saves_soon(node):
-                sentence = f"{name} keeps {kept} entries of its log, and may keep {bound}"
+                sentence = f"{name} keeps {kept} log entries; the maximum is {bound}"
                 self._world.monitor.report(KEEPS_LITTLE, sentence, "liveness")
 
     def _has_lived(self, node: Node) -> bool:

@@ -62,12 +62,12 @@ class CommittedMembership:
         if operator is None or configuration is None:
             return None
         if operator.is_waiting:
-            return "a change of members is neither done nor refused"
+            return "a membership change is neither done nor refused"
         for member in configuration.members:
             if RunId(member.node) in reached and operator.counted_by.get(member.node) != configuration:
-                return f"{member.node} counts by other members than the log says"
+                return f"{member.node} does not use the committed configuration"
             if member.standing == "newcomer" and RunId(member.node) in reached:
-                return f"{member.node} has not been given its vote"
+                return f"{member.node} has not been promoted to voter"
             if member.replaces is not None and member.standing == "voter":
                 return f"{member.replaces} was replaced by {member.node}, and has not been removed"
         return None

@@ -36,7 +36,7 @@ class StalledDiskCheck:
         is_disturbed = now < self._world.disturbances.until
         for name, node in self._world.machines.nodes.items():
             if node.disk is not None and node.disk.has_failed and not node.is_dead:
-                self._world.monitor.report(STOPS, f"{name} goes on", "assertions")
+                self._world.monitor.report(STOPS, f"{name} is still running", "assertions")
             if is_disturbed or not self._waits(node):
                 self._since.pop(name, None)
             elif now - self._since.setdefault(name, now) > self.bound_s:

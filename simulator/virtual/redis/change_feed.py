@@ -58,7 +58,7 @@ class ChangeFeedReader:
         if [index for index, *_ in self._heard] != [index for index, *_ in due] or sorted(self._heard) != sorted(due):
             odd = sorted({*due} ^ {*self._heard}) or self._heard
             return (
-                f"up to {self._since}, {len(self._heard)} changes were heard of {len(due)}, and not the same: {odd[:3]}"
+                f"up to {self._since}, {len(self._heard)} changes received, {len(due)} expected; different: {odd[:3]}"
             )
         return None
 

@@ -160,7 +160,7 @@ class RedisClients:
         world = self._world
         if node.is_dead or node.resumed_at >= since or node.is_paused or world.disturbances.until >= since:
             return
-        sentence = f"{client} has heard nothing of {node.name} for {world.now - since:.1f} s, and waits for {waits_for}"
+        sentence = f"{client} has waited {world.now - since:.1f} s for the reply of {node.name} to {waits_for}"
         world.monitor.report(IN_TIME, sentence, "answers")
 
     # --- liveness ----------------------------------------------------------------------------------------------

@@ -51,7 +51,7 @@ def check_history(world: World, clients: RedisClients, clocks: WallClocks | None
     try:
         found = judge(history, model=Lifetimes(history), steps_max=STEPS_MAX, zero_s=world.run.config.start_wait)
     except ValueError as error:
-        return Check(name=ONE_COPY, held=False, detail=f"an answer has not the shape that is due: {error}")
+        return Check(name=ONE_COPY, held=False, detail=f"a reply has an unexpected shape: {error}")
     if isinstance(found, Unexplained):
         return Check(name=ONE_COPY, held=False, detail=found.explanation)
     unknown = sum(request.returned_at is None for request in clients.history)

@@ -53,7 +53,7 @@ class ProgramOrder:
 
     def _read(self, key: str, text: str, behind: Iterable[Command]) -> None:
         if any(command[:3] == ("SET", key, text) for command in behind):
-            self._report(TAKES_EFFECT_IN_ORDER, f"{self._client} reads {text[:20]} in {key}, and writes it only then")
+            self._report(TAKES_EFFECT_IN_ORDER, f"{self._client} reads {text[:20]} in {key} before it sends that write")
         written, asked_at = self._written.get(key, (text, 0.0))
         if text != written and (text in self._overwritten or self._done_at.get(text, asked_at) < asked_at):
             sentence = f"{self._client} has written {written[:20]} to {key}, and then reads {text[:20]}, which is older"

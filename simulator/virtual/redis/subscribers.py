@@ -75,8 +75,8 @@ class Subscriber:
             last = -1
             for text in row:
                 if places.get(text or "", -1) <= last:
-                    return f"{text!r:.40} was heard behind {said[last] if last >= 0 else None!r:.40}, and not said then"
+                    return f"{text!r:.40} came after {said[last] if last >= 0 else None!r:.40}, unlike in the log"
                 if 0 <= last < places[text] - 1:
-                    return f"{said[last + 1]!r:.40} was not heard, but what was said before and behind it"
+                    return f"{said[last + 1]!r:.40} is missing between two messages that were received"
                 last = places[text]
         return None

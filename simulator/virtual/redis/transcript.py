@@ -90,7 +90,7 @@ class Transcript:
     def answered(self, answer: object, at: float) -> None:
         """Match a reply to the oldest pending command, check it, and add the operation to the history."""
         if not self._open:
-            self._report(IN_ORDER, f"{self._client} has asked nothing, and is answered {answer!r:.80}")
+            self._report(IN_ORDER, f"{self._client} has no pending request, but got the reply {answer!r:.80}")
             return
         sent = self._open.popleft()
         name = sent.command[0]
@@ -154,12 +154,12 @@ class Transcript:
         queue, read = self._end_transaction()
         if answer is None:
             if not is_watching:
-                self._report(IN_ORDER, f"{self._client} watches nothing, and its transaction is refused")
+                self._report(IN_ORDER, f"{self._client} watches no key, but its transaction was aborted")
             elif len(read) == 1:
                 self._refused_for_a_change(sent, *read[0], at)
             return
         if not isinstance(answer, list) or len(answer) != len(queue):
-            self._report(IN_ORDER, f"{self._client} is answered {answer!r:.60} to a transaction of {len(queue)}")
+            self._report(IN_ORDER, f"{self._client} got {answer!r:.60} for a transaction of {len(queue)} commands")
             return
         asked = (*(command for command, _ in read), *queue)
         self._add(asked, (*(plain(was) for _, was in read), *map(plain, answer)), sent.at, at)
@@ -261,7 +261,7 @@ def _asked_at(sent: Sent, answer: object, at: float) -> float:
 
 
 def _told(client: str, sent: Sent, answer: object) -> str:
-    return f"{client} asked {' '.join(sent.command)!r:.60} and is answered {answer!r:.80}"
+    return f"{client} sent {' '.join(sent.command)!r:.60} and got the reply {answer!r:.80}"
 
 
 def plain(answer: object) -> object:

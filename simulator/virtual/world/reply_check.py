@@ -63,7 +63,7 @@ class ReplyCheck:
         self._apply(write, index)
         attempt = self._run.clients.attempt(write.MID)
         if attempt is None or not _is_write_of(write, attempt):
-            self._report(Rule.ASKED_FOR, f"{write.MID} of {write.client} at {index} was never asked for so")
+            self._report(Rule.ASKED_FOR, f"{write.MID} of {write.client} at {index} matches no client request")
         known = self._committed[write.MID]
         if len(known) >= self._sent(write.MID):
             self._report(COMMITTED_ONCE, f"{write.MID} is committed at {_listed(known)} and at {index}")
@@ -98,7 +98,7 @@ class ReplyCheck:
             self.promised.append(answer.MID)
         elif answer.type == "fail" and self._run.clients.open_max_at(NodeId(answer.src)) <= self._open_max:
             self._report(
-                NOTHING_REFUSED, f"{answer.src} refuses {answer.MID}, and has room for {self._open_max} requests"
+                NOTHING_REFUSED, f"{answer.src} refuses {answer.MID} within its limit of {self._open_max} requests"
             )
         elif self._committed[answer.MID] and self._is_ruled_out(answer.MID):
             indexes = _listed(self._committed[answer.MID])
@@ -127,7 +127,7 @@ class ReplyCheck:
             sentence = f"{answer.src} answers {answer.MID} from the log up to {applied}, and {owed} was committed"
             self._report(READS_SEE_COMMITS, sentence)
         elif answer.value not in self._values_since(attempt.request.key, owed):
-            sentence = f"{answer.src} answers {answer.MID} with what the key has not held since index {owed}"
+            sentence = f"{answer.src} answers {answer.MID} with a value that the key has not held since index {owed}"
             self._report(READS_SEE_COMMITS, sentence)
 
     def _values_since(self, key: str, index: int) -> Iterator[str]:

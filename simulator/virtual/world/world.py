@@ -191,7 +191,7 @@ class World(Environment):
             self.is_cut_short = True
             self.end()
         else:
-            sentence = f"{_STEPS_AT_ONCE_MAX} messages were taken at {self.now:.3f} s"
+            sentence = f"{_STEPS_AT_ONCE_MAX} messages were handled at {self.now:.3f} s"
             self.monitor.report(COMES_TO_REST, sentence, "liveness")
 
     def _fail(self, node: Schedulable, actor: str, error: Exception) -> None:

@@ -87,7 +87,7 @@ def test_one_of_two_that_goes_lets_the_other_know_it_however_late(later: tuple[A
 def test_that_nobody_leads_is_found_though_clients_ask_until_long_after_the_end(monkeypatch) -> None:
     monkeypatch.setattr(Configurations, "is_taking_vote_of", lambda _, node: False)
     (finding,) = simulate(config(*REMOVED_ALONE, founders=2, replicas=3), 1).findings
-    assert (finding.rule, finding.sentence.endswith("nobody leads")) == (SETTLES, True)
+    assert (finding.rule, finding.sentence.endswith("no replica leads")) == (SETTLES, True)
 
 
 def test_each_wish_lets_one_replica_join_and_a_learner_votes_when_it_is_promoted(tmp_path) -> None:

@@ -71,7 +71,7 @@ def test_nothing_is_asked_while_anything_is_wrong_or_to_come(events: tuple[AnyEv
 
 def test_a_run_that_is_never_left_alone_says_so() -> None:
     played = Cluster(Slow(time=0.1)).play(lambda: None)
-    assert played.world_check.convergence.describe() == "not asked, for something was wrong until the end"
+    assert played.world_check.convergence.describe() == "not checked, because a fault lasted until the end"
 
 
 def test_nothing_is_asked_while_requests_are_not_sent() -> None:

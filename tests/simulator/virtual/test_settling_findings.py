@@ -43,13 +43,13 @@ def test_a_leader_that_can_talk_to_no_majority_is_found() -> None:
         cluster.agrees()
         cluster.world.run.network.partition.split({RunId(SECOND), RunId(THIRD)})
 
-    assert lacking(cluster, cut_off) == "0000 leads, and can talk to 0 others"
+    assert lacking(cluster, cut_off) == "0000 leads, but can reach only 0 others"
 
 
 def test_a_leader_that_no_majority_talks_to_is_found_though_it_could() -> None:
     cluster = Cluster()
     cluster.silent_towards = frozenset({FIRST})
-    assert lacking(cluster, cluster.agrees) == "0000 leads, and has heard 0 others"
+    assert lacking(cluster, cluster.agrees) == "0000 leads, but has received messages from only 0 others"
 
 
 def test_requests_that_are_not_answered_are_found() -> None:
@@ -109,7 +109,7 @@ def test_a_map_that_is_not_what_the_log_makes_is_found() -> None:
         cluster.monitor.appended(cluster.world.machines.nodes[THIRD], (no_op(Term(1)),))
         cluster.applies(THIRD, put(1, "a"))
 
-    assert lacking(cluster, another) == "0002 has applied all, and its map is another than the log makes"
+    assert lacking(cluster, another) == "0002 has applied all entries, but its state differs from the committed log"
 
 
 def test_of_a_replica_that_is_cut_off_only_little_is_asked() -> None:
@@ -131,7 +131,7 @@ def test_a_term_that_begins_in_the_quiet_is_found() -> None:
     cluster = Cluster()
     cluster.at(3.3, lambda: cluster.monitor.saved(cluster.world.machines.nodes[THIRD], Term(2), None))
     cluster.play()
-    assert cluster.found() == [(STAYS_QUIET, "term 2 began in a cluster that had agreed in 1")]
+    assert cluster.found() == [(STAYS_QUIET, "term 2 began after the cluster had converged in term 1")]
 
 
 def chatter(cluster: Cluster, count: int) -> None:
@@ -155,7 +155,7 @@ def test_a_follower_that_its_leader_never_hears_is_found() -> None:
     cluster = Cluster()
     cluster.silent = frozenset({(THIRD, FIRST)})
     cluster.play()
-    assert cluster.found() == [(HEARS_ALL, "0000 has not heard 0002 for 0.8 s; 0.4 s are allowed")]
+    assert cluster.found() == [(HEARS_ALL, "0000 got no reply from 0002 for 0.8 s; 0.4 s are allowed")]
 
 
 def test_followers_need_not_hear_one_another() -> None:
