@@ -118,7 +118,7 @@ def test_the_heart_of_the_simulator_is_pure(name: str) -> None:
 
 
 def test_the_heart_is_most_of_what_decides() -> None:
-    parts = ("clients.clients", "network.network", "network.router", "run.script", "report.verdict", "run.ways")
+    parts = ("clients.clients", "network.network", "network.router", "run.script", "report.verdict", "run.links")
     assert {f"simulator.{name}" for name in parts} <= heart()
 
 

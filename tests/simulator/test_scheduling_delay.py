@@ -33,7 +33,7 @@ def begun(waited: float) -> tuple[Stage, RunClock, Hands]:
     """A run in which nobody leads yet, and whose replicas have waited so long."""
     stage, hands = Stage(config()), Hands()
     for name in stage.run.cluster.replicas:
-        stage.run.lateness.note(name, waited)
+        stage.run.scheduling_delay.note(name, waited)
     return stage, RunClock(stage.run, hands), hands
 
 
@@ -71,12 +71,12 @@ def test_a_message_before_a_hello_ends_a_replica_unless_the_machine_is_late(wait
     stage = Stage(config(), hello=False)
     for name in (LEADER, "0001"):
         stage.say(name, "FFFF", "hello")
-    stage.run.lateness.note("0002", waited)
+    stage.run.scheduling_delay.note("0002", waited)
     for _ in range(3):
         stage.say(LEADER, "0002", "append")
     assert sum("0002" in entry.text for entry in stage.run.journal.entries) == 1
     assert stage.run.cluster.replicas[stage.run.cluster.replicas["0002"].name].state is state
-    assert bool(stage.run.breaches.early) is (state is State.LOST)
+    assert bool(stage.run.violations.early) is (state is State.LOST)
 
 
 @pytest.mark.parametrize(
@@ -93,19 +93,19 @@ def test_a_message_before_a_hello_ends_a_replica_unless_the_machine_is_late(wait
 def test_a_late_machine_excuses_what_depends_on_time(
     waited: float, serving: float, broken: list[str], is_excused: bool
 ) -> None:
-    lateness = SchedulingDelay()
-    lateness.note("0001", waited)
-    lateness.serve()
-    lateness.note("0001", waited + serving)
-    assert bool(lateness.excuse(broken, 20.0, used_s=3.0)) is is_excused
+    scheduling_delay = SchedulingDelay()
+    scheduling_delay.note("0001", waited)
+    scheduling_delay.serve()
+    scheduling_delay.note("0001", waited + serving)
+    assert bool(scheduling_delay.excuse(broken, 20.0, used_s=3.0)) is is_excused
 
 
 def test_replicas_that_keep_the_machine_busy_themselves_have_no_excuse() -> None:
-    lateness = SchedulingDelay()
-    lateness.processors = 2
-    lateness.note("0001", 15.0)
-    assert lateness.excuse(["clients had keys to read"], 20.0, used_s=19.0)
-    assert not lateness.excuse(["clients had keys to read"], 20.0, used_s=21.0)
+    scheduling_delay = SchedulingDelay()
+    scheduling_delay.processors = 2
+    scheduling_delay.note("0001", 15.0)
+    assert scheduling_delay.excuse(["clients had keys to read"], 20.0, used_s=19.0)
+    assert not scheduling_delay.excuse(["clients had keys to read"], 20.0, used_s=21.0)
 
 
 def reported(monkeypatch: pytest.MonkeyPatch, *reports: Report) -> int:
@@ -119,9 +119,9 @@ def test_too_busy_to_judge_has_a_verdict_and_an_exit_code_of_its_own(
 ) -> None:
     serve = SchedulingDelay.serve
 
-    def late(lateness: SchedulingDelay) -> None:
-        serve(lateness)
-        lateness.note("0001", 90.0)
+    def late(scheduling_delay: SchedulingDelay) -> None:
+        serve(scheduling_delay)
+        scheduling_delay.note("0001", 90.0)
 
     monkeypatch.setattr(SchedulingDelay, "serve", late)
     busy, held, broken = play(config(), Silent), play(config(), Obedient), play(config(), AnswersTwice)

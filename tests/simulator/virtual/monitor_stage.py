@@ -58,30 +58,30 @@ class Scene:
     def saves(self, name: NodeId, term: int, voted_for: NodeId | None) -> None:
         """A storage is told to keep a term and a vote."""
         self.monitor.saved(self._step(name), Term(term), voted_for)
-        self.monitor.look()
+        self.monitor.check()
 
     def appends(self, name: NodeId, *entries: Entry) -> None:
         """A storage is told to keep entries."""
         self.monitor.appended(self._step(name), entries)
-        self.monitor.look()
+        self.monitor.check()
 
     def truncates(self, name: NodeId, after: int) -> None:
         """A storage is told to forget entries."""
         self.monitor.truncated(self._step(name), index(after))
-        self.monitor.look()
+        self.monitor.check()
 
     def syncs(self, *names: NodeId) -> None:
         """Storages have made everything durable."""
         for name in names:
             self.monitor.synced(self._step(name))
-        self.monitor.look()
+        self.monitor.check()
 
     def applies(self, name: NodeId, first: int, *entries: Entry) -> None:
         """A state machine is told what is committed."""
         node, batch = self._step(name), Apply(first=index(first), entries=entries)
         self.monitor.told(node, batch)
         node.state_machine.on_receive(batch)
-        self.monitor.look()
+        self.monitor.check()
 
     def asks(self, at_s: float) -> Get:
         """A client asks for what it reads."""
@@ -96,17 +96,17 @@ class Scene:
     def reads(self, name: NodeId, request: Get) -> None:
         """A state machine is told what may be read."""
         self.monitor.told(self._step(name), Read(requests=(request,), leader=name))
-        self.monitor.look()
+        self.monitor.check()
 
     def sends(self, name: NodeId, message: Outbound) -> None:
         """A datagram leaves."""
         self.monitor.sent(self._step(name), message)
-        self.monitor.look()
+        self.monitor.check()
 
     def says(self, name: NodeId, event: str, **fields: object) -> None:
         """A named event is said."""
         self.monitor.said(self._step(name), event, fields)
-        self.monitor.look()
+        self.monitor.check()
 
     def elects(self, name: NodeId, term: int, *voters: NodeId) -> None:
         """A replica leads a term, with its own vote and those of others."""

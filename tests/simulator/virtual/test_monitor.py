@@ -135,7 +135,7 @@ def test_a_finding_names_its_steps_and_is_reported_once() -> None:
     scene.saves(THIRD, 1, FIRST)
     scene.saves(SECOND, 1, FIRST)
     scene.saves(THIRD, 1, SECOND)
-    scene.monitor.look()
+    scene.monitor.check()
     (finding,) = scene.monitor.findings
     assert finding.sentence == "0002 voted for 0000 and for 0001 in term 1 (step 1, step 3)"
     assert (finding.step, finding.at, finding.checker) == (3, 1.5, "Raft's rules")

@@ -166,7 +166,7 @@ def test_the_trail_holds_all_that_was_told_in_the_step_that_broke_a_rule(
     """A leader that commits what only it has: what is wrong is that it tells its state machine so."""
     monkeypatch.setattr(Leading, "committable", lambda leading: leading._core.log.last_index)
     (finding,) = simulate(PLAIN, SEED, trails=tmp_path).findings
-    assert "an entry of term 1, which is stored by nobody" in finding.sentence
+    assert "an entry of term 1, which is stored by no replica" in finding.sentence
     guilty = finding.sentence[:4]
     (trail,) = (trail for trail in read(tmp_path).nodes if trail.node == guilty)
     last = [each.record for each in trail.records if isinstance(each.record, Took)][-1]

@@ -23,7 +23,7 @@ from tests.simulator.virtual.stage import FIRST, SECOND, THIRD, actor
 
 
 def test_that_nobody_leads_is_found() -> None:
-    assert lacking(Cluster(), lambda: None) == "nobody leads"
+    assert lacking(Cluster(), lambda: None) == "no replica leads"
 
 
 def test_two_leaders_are_found() -> None:
