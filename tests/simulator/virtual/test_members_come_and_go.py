@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
-from msgspec.structs import replace
 
 from actors.consensus import changes
 from actors.consensus.configurations import Configurations
@@ -136,8 +137,8 @@ def test_who_counts_by_other_members_than_its_log_says_is_found(monkeypatch) -> 
 
 def test_a_request_that_is_lost_to_a_change_of_members_is_found(monkeypatch) -> None:
     def lose(self: LeaderState, index: LogIndex) -> None:
-        if self._under_way is not None and self._under_way[0] == index:
-            self._under_way = (index, [])
+        if self._in_flight is not None and self._in_flight[0] == index:
+            self._in_flight = (index, [])
 
     monkeypatch.setattr(LeaderState, "overtaken", lose)
     moves = [ChangeMembers(time=1 + number / 5, change="move", replica="follower") for number in range(10)]

@@ -14,6 +14,7 @@ from messages.wire import LeaderCheck
 from simulator.scenarios.events import CutLink
 from simulator.scenarios.ids import NodeId as RunId
 from simulator.virtual.checks.convergence import HEARS_ALL, SAYS_LITTLE, STAYS_QUIET
+from simulator.virtual.checks.elections import NO_ELECTION
 from simulator.virtual.world.node import Node
 from tests.actors.samples import put
 from tests.simulator.virtual.settling_stage import SETTINGS, Cluster, lacking
@@ -131,7 +132,10 @@ def test_a_term_that_begins_in_the_quiet_is_found() -> None:
     cluster = Cluster()
     cluster.at(3.3, lambda: cluster.monitor.saved(cluster.world.machines.nodes[THIRD], Term(2), None))
     cluster.play()
-    assert cluster.found() == [(STAYS_QUIET, "term 2 began after the cluster had converged in term 1")]
+    assert cluster.found() == [
+        (NO_ELECTION, "0000 led term 1 and lost its leadership, although no fault was injected"),
+        (STAYS_QUIET, "term 2 began after the cluster had converged in term 1"),
+    ]
 
 
 def chatter(cluster: Cluster, count: int) -> None:
