@@ -214,7 +214,7 @@ def _ready_messages(who: Identity, plan: StartPlan, *, is_secure: bool) -> Itera
     if plan.metrics is not None:
         url = f"{'http' if plan.protection.tls is None else 'https'}://{plan.metrics}/"
         yield LogMessage(
-            "info", "metrics.listening", f"Serving metrics, health checks and a live page on {url}", url=url
+            "info", "metrics.listening", f"Serving metrics, health checks and a dashboard on {url}", url=url
         )
     if is_secure:
         files = shlex.quote(str(plan.protection.folder))

@@ -36,13 +36,13 @@ def until(chrome: Browser, expression: str, within_s: float = 60.0) -> int:
 
 
 def test_the_page_follows_a_killed_leader_and_shows_nothing_that_was_stored(nodes, chrome) -> None:
-    leader = nodes.leader()
-    other = next(node for node in nodes.all if node is not leader)
-    with other.endpoint.connect() as client:
+    with nodes.leader().endpoint.connect() as client:
         pipeline = client.pipeline(transaction=False)
         for number in range(10_000):
             pipeline.set(f"<img src=x onerror=alert({number})></script><script>alert(1)</script>", "<b>")
         pipeline.execute()
+    leader = nodes.leader()  # after the writes, which can cause an election on a busy machine
+    other = next(node for node in nodes.all if node is not leader)
     chrome.call("Page.navigate", url=f"http://{metrics_of(other)}/")
     until(chrome, "document.querySelectorAll('#members tr').length === 3")
     until(chrome, "document.querySelectorAll('td.leader').length === 1")
