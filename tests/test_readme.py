@@ -15,7 +15,7 @@ PAGES = "\n".join([README, *(page.read_text(encoding="utf-8") for page in sorted
 
 ALL = [page.relative_to(ROOT).as_posix() for page in sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/*.md")])]
 MODULES = [source.path for source in sources()]
-WRITERS = ("actors", "kvstore", "server", "trail")
+WRITERS = ("actors", "kvstore", "server", "trail", "typed_raft")
 """Where events are written."""
 
 
