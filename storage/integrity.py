@@ -26,7 +26,6 @@ from storage.schema import ACKNOWLEDGED, DATABASE, WAL, data_files, is_named_for
 from storage.wal import fault_in, is_fully_visible
 from storage.watermark import acknowledged
 
-
 _ATTEMPTS_MAX: Final = 20
 """Maximum reads of the write-ahead log. A frame that a running process is writing looks corrupt until the next read."""
 
