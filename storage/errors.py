@@ -5,8 +5,8 @@ from pathlib import Path
 from typing import Final
 
 _REMEDY: Final = (
-    "restore the directory from a copy made after the replica last stopped, "
-    "or remove it to rejoin as a non-voting follower"
+    "restore the directory from a copy that was made after the replica had stopped for the last time, "
+    "or remove it: then the replica comes back without a vote, and follows"
 )
 _PRIMARY: Final = 0xFF
 _DAMAGE: Final = frozenset({sqlite3.SQLITE_ERROR, sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB})

@@ -24,8 +24,8 @@ from tests.actors.samples import ME, index, puts
 from tests.storage.places import COMPACTED, KEPT, altered, compacted, flipped, found_in, kept, opened
 
 REMEDY = (
-    "; restore the directory from a copy made after the replica last stopped, "
-    "or remove it to rejoin as a non-voting follower."
+    "; restore the directory from a copy that was made after the replica had stopped for the last time, "
+    "or remove it: then the replica comes back without a vote, and follows."
 )
 
 
