@@ -14,7 +14,7 @@ README = (ROOT / "README.md").read_text(encoding="utf-8")
 PAGES = "\n".join([README, *(page.read_text(encoding="utf-8") for page in sorted(ROOT.glob("docs/*.md")))])
 
 ALL = [page.relative_to(ROOT).as_posix() for page in sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/*.md")])]
-MODULES = [source.path for source in sources()]
+MODULES = [*(source.path for source in sources()), *(f"tools/{path.name}" for path in ROOT.glob("tools/*.py"))]
 WRITERS = ("actors", "kvstore", "server", "trail", "typed_raft")
 """Where events are written."""
 
