@@ -18,9 +18,6 @@ from simulator.console.program import main as simulator
 from tests.documents import DOCS
 
 PAGE: Final = (DOCS / "debugging.md").read_text(encoding="utf-8")
-_SECTION: Final = "## 6. Where has the log gone?"
-LAGGING: Final = PAGE[PAGE.index(_SECTION) : PAGE.index("## 7.")]
-"""The section whose run is decided by its seed."""
 
 
 class Shown(NamedTuple):
@@ -38,7 +35,9 @@ def blocks(text: str, language: str = "") -> list[str]:
 
 def commands(text: str, program: str) -> list[Shown]:
     """Those that run a program of ours, in order, with its own arguments."""
-    typed = [each for block in blocks(text) for each in re.split(r"^(?:\$ )?python -m ", block, flags=re.MULTILINE)[1:]]
+    typed = [
+        each for block in blocks(text) for each in re.split(r"^(?:\$ )?typed-raft ", block, flags=re.MULTILINE)[1:]
+    ]
     found = []
     for command, *lines in map(str.splitlines, typed):
         name, *arguments = shlex.split(command)
@@ -57,9 +56,9 @@ def name_of(shown: object) -> str:
 def lagging(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A directory in which its reader has run it."""
     directory = tmp_path_factory.mktemp("reader")
-    (configuration,) = blocks(LAGGING, "json")
+    (configuration,) = blocks(PAGE, "json")
     (directory / "lagging.json").write_text(configuration, encoding="utf-8")
-    (typed,) = commands(LAGGING, "simulator")
+    (typed,) = commands(PAGE, "simulate")
     with pytest.MonkeyPatch.context() as patched:
         for name in [name for name in os.environ if name.startswith("RAFT_")]:
             patched.delenv(name)
@@ -68,7 +67,7 @@ def lagging(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return directory
 
 
-@pytest.mark.parametrize("shown", commands(LAGGING, "audit"), ids=name_of)
+@pytest.mark.parametrize("shown", commands(PAGE, "audit"), ids=name_of)
 def test_every_line_that_it_shows_of_the_run_is_there_in_that_order(
     shown: Shown, lagging: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -76,7 +75,7 @@ def test_every_line_that_it_shows_of_the_run_is_there_in_that_order(
     assert audit([*shown.arguments]) == 0
     printed = iter(capsys.readouterr().out.splitlines())
     missing = next((line for line in shown.lines if line.rstrip() not in printed), None)
-    assert missing is None, f"section 6 is to be written anew: where it stands, nobody sees {missing!r}"
+    assert missing is None, f"update docs/debugging.md: the output lacks {missing!r}"
 
 
 def test_what_it_tells_of_the_run_is_so(
@@ -88,13 +87,13 @@ def test_what_it_tells_of_the_run_is_so(
     summary = json.loads(capsys.readouterr().out)["summary"]
     first, second, *_ = summary["leaderships"]
     of = summary["snapshots"][second["node"]]
-    told = " ".join(LAGGING.split())
+    told = " ".join(PAGE.split())
     for sentence in (
         f"{first['node']}, cut off while it led term {first['term']}, had put a write of its own at index 100",
         f"The others elected {second['node']}, which committed another entry there",
         f"{second['node']} took {of['taken']} snapshots; the last includes the entries up to {of['last_included']}, "
         f"and its log is kept from {of['first']} on",
-        f"it sent two, and {of['parts_again']} of their parts again",
+        f"it sent two, and {of['parts_again']} of their chunks again",
     ):
         assert sentence in told
     assert (of["held_back"], sum(of["sent"].values())) == (3, 2), "as the page has it in words"
