@@ -1,1 +1,1 @@
-"""Random scenarios in virtual time, seed after seed, which of them break a rule; and what breaks, made small."""
+"""Fuzzing by deterministic simulation: scenario generation, campaigns over many seeds, and shrinking of failures."""

@@ -1,1 +1,1 @@
-"""Many seeds, one after another or side by side, and what all of them came to."""
+"""Campaigns: running many seeds, in parallel if possible, and summarizing the results."""

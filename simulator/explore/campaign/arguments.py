@@ -1,4 +1,4 @@
-"""The command line of `typed-raft explore`."""
+"""Argument parsing for `typed-raft explore`."""
 
 from __future__ import annotations
 
@@ -32,11 +32,11 @@ after SIGTERM.
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Options:
-    """What the user asked for."""
+    """The parsed options of `typed-raft explore`."""
 
     plan: Plan
     seconds: float | None
-    """For how long; None: until all seeds are played."""
+    """Time limit in seconds, or None to run all planned seeds."""
     jobs: int
     dask: str | None
     json: Path | None
@@ -45,7 +45,7 @@ class Options:
 
 
 def parse_arguments(arguments: Sequence[str]) -> Options:
-    """Understand the command line, or end the program with exit code 2 and what is wrong; may raise `ConfigError`."""
+    """Parse the command line. Usage errors exit with code 2; unusable paths raise `ConfigError`."""
     asked = _parser().parse_args(arguments)
     if asked.json is not None:
         check_file(asked.json, "the report")
@@ -72,7 +72,7 @@ def parse_arguments(arguments: Sequence[str]) -> Options:
 
 
 def _batch_seeds(count: int | None, jobs: int) -> int:
-    """Smaller lots when there are so few seeds that some would go idle."""
+    """Choose the batch size, smaller when there are so few seeds that some workers would idle."""
     return BATCH_SEEDS if count is None else max(1, min(BATCH_SEEDS, count // (2 * jobs)))
 
 
@@ -104,7 +104,7 @@ def _parser() -> argparse.ArgumentParser:
 
 
 def integer_in(low: int, high: int) -> Callable[[str], int]:
-    """A reader of whole numbers between two bounds."""
+    """Return an argparse type that accepts integers from `low` to `high`."""
 
     def read(text: str) -> int:
         if not text.isascii() or not text.isdigit() or not low <= int(text) <= high:
@@ -115,7 +115,7 @@ def integer_in(low: int, high: int) -> Callable[[str], int]:
 
 
 def duration_s(text: str) -> float:
-    """Seconds, from a number and perhaps its unit."""
+    """Parse a duration such as 90, 90s, 10m or 2h into seconds."""
     seconds = seconds_of(text)
     if seconds is None or not 1 <= seconds <= _DURATION_S_MAX:
         raise argparse.ArgumentTypeError(f"{text!r} must be a time from 1s to 168h, such as 90, 90s, 10m or 2h")

@@ -1,4 +1,4 @@
-"""What a worker does: it plays a lot of seeds, and says of each what came of it, briefly enough to travel."""
+"""A worker's unit of work: run a batch of seeds and return a compact result for each."""
 
 from __future__ import annotations
 
@@ -16,10 +16,10 @@ from simulator.explore.generation.generator import generate_scenario, scenario_n
 from simulator.virtual import Finding, RunResult, simulate
 
 BATCH_SEEDS: Final = 8
-"""So many in a lot: enough that handing it over costs next to nothing, few enough that nobody waits for long."""
+"""Seeds per batch: enough to make dispatch overhead negligible, few enough for results to arrive promptly."""
 
 CRASHED: Final = "the simulator plays every scenario to its end"
-"""The rule that is broken when `simulate` raises an exception."""
+"""The rule that is reported as violated when the simulator itself raises an exception."""
 
 _HARNESS_SOURCES: Final = ("node.py", "simulator", "audit", "linearizability", "recording", "trail")
 _DIGITS: Final = 8
@@ -27,7 +27,7 @@ _DIGITS: Final = 8
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SeedBatch:
-    """Seeds that follow one another, to be played by one worker."""
+    """A range of consecutive seeds that one worker runs."""
 
     seeds: range
     amnesia: bool = False
@@ -35,36 +35,36 @@ class SeedBatch:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Result:
-    """What came of a seed."""
+    """The findings and statistics of one seed."""
 
     seed: int
     replicas: int
-    """0 when it is not known, for the simulator itself is at fault."""
+    """Cluster size, or 0 if the simulator itself crashed."""
     findings: tuple[Finding, ...]
     steps: int
     virtual_s: float
     cpu_s: float
-    """What it cost: seconds of one core."""
+    """CPU time of the run, in seconds."""
     events: Mapping[str, int]
     faults: Mapping[str, int]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BatchResult:
-    """The results of a lot, in the order of its seeds, and which code gave them."""
+    """The results of a batch in seed order, with the digest of the code that produced them."""
 
     code: str
     results: tuple[Result, ...]
 
 
 def run_batch(batch: SeedBatch) -> BatchResult:
-    """Play all of them."""
+    """Run every seed of a batch. A crash of the simulator becomes a finding of that seed."""
     results = tuple(_result(seed, amnesia=batch.amnesia) for seed in batch.seeds)
     return BatchResult(code=code_digest(), results=results)
 
 
 def run_seed(seed: int, *, amnesia: bool, trails: Path | None = None) -> RunResult:
-    """Play the random scenario of a seed, as `--virtual random --seed` does."""
+    """Run the generated scenario of a seed, as `--virtual random --seed` does."""
     return simulate(
         generate_scenario(seed, amnesia=amnesia), seed, scenario=scenario_name(amnesia=amnesia), trails=trails
     )
@@ -72,9 +72,9 @@ def run_seed(seed: int, *, amnesia: bool, trails: Path | None = None) -> RunResu
 
 @functools.cache
 def code_digest() -> str:
-    """Which code plays: of the replica, of what surrounds and judges it, and the version; the same on any machine.
+    """Return a machine-independent digest of the version and the source of the replica, simulator and checkers.
 
-    It is that of the first lot: what is changed later, a process that runs has not loaded.
+    It is cached at first use, because a running process does not load later changes to the files.
     """
     return f"{source_digest()}-{digest_of(_HARNESS_SOURCES)[:_DIGITS]}"
 
@@ -98,7 +98,7 @@ def _result(seed: int, *, amnesia: bool) -> Result:
 
 
 def _crashed(seed: int, error: Exception, cpu_s: float) -> Result:
-    """The simulator itself is at fault; where, is the last that is known."""
+    """Turn an exception in the simulator into a result whose finding names the line that raised it."""
     place = traceback.extract_tb(error.__traceback__)[-1]
     sentence = f"{type(error).__name__}: {error} ({Path(place.filename).name}, line {place.lineno})"
     finding = Finding(rule=CRASHED, sentence=sentence, at=0.0, step=0, checker="simulator")

@@ -1,7 +1,7 @@
-"""A campaign: seed after seed until there are enough, the time is over, or, if that is asked for, something breaks.
+"""The campaign loop: run seeds until the count or the time limit is reached or, optionally, until the first failure.
 
-Whoever is done first, results are given in the order of the seeds, and `stop_at_failure` drops those of later seeds: so
-what a campaign finds does not depend on how many workers there are, or on how quick each of them was.
+Results are yielded in seed order, and `stop_at_failure` discards those of later seeds. So the findings do not depend on
+the number or the speed of the workers.
 """
 
 from __future__ import annotations
@@ -20,17 +20,17 @@ POLL_INTERVAL_S: Final = 0.2
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Plan:
-    """Which seeds are to be played."""
+    """The seeds that a campaign runs, and their division into batches."""
 
     first: int
     count: int | None
-    """None: as many as there is time for."""
+    """Number of seeds, or None to run until the time limit."""
     amnesia: bool = False
     stop_at_failure: bool = False
     batch_seeds: int = BATCH_SEEDS
 
     def batches(self) -> Iterator[SeedBatch]:
-        """All lots, in order."""
+        """Yield the batches in seed order."""
         end = None if self.count is None else self.first + self.count
         for first in itertools.count(self.first, self.batch_seeds):
             if end is not None and first >= end:
@@ -40,9 +40,10 @@ class Plan:
 
 
 class Campaign:
-    """Hands lots to workers and takes the results; `poll` is called now and then, and may end it by an exception.
+    """Dispatcher that submits batches to workers and collects their results.
 
-    `has_time` says whether another lot may be begun. `code` is what every worker is to have played.
+    `poll` is called periodically and may abort the campaign by raising. `has_time` returns whether another batch may
+    start. `code` is the code digest that every worker must report.
     """
 
     def __init__(
@@ -57,7 +58,7 @@ class Campaign:
         self._in_flight = 0
 
     def results(self) -> Generator[Result, None, None]:
-        """One for each seed, in order; raises WorkersError. Workers are let go of in any case."""
+        """Yield one result per seed, in order, or raise `WorkersError`. The workers are always released."""
         batches = enumerate(self._plan.batches())
         early: dict[int, tuple[Result, ...]] = {}
         awaited = 0
@@ -77,7 +78,7 @@ class Campaign:
             self._workers.close(at_once=not completed)
 
     def _submit_batches(self, batches: Iterator[tuple[int, SeedBatch]]) -> bool:
-        """Keep every worker busy; whether anything is under way."""
+        """Submit batches up to the workers' capacity, and return whether any are in flight."""
         while self._in_flight < self._workers.capacity and self._has_time():
             following = next(batches, None)
             if following is None:
@@ -91,7 +92,7 @@ class Campaign:
         pending.add_done_callback(lambda done: self._over.put((number, done)))
 
     def _take(self) -> tuple[int, tuple[Result, ...]]:
-        """Wait for a lot to be over, whichever it is."""
+        """Wait for any batch to finish, and return its number and results."""
         while True:
             self._poll()
             try:
@@ -112,7 +113,7 @@ class Campaign:
 
 
 def code_mismatch(theirs: str, ours: str) -> WorkersError:
-    """A worker's results are worth nothing here: its seeds mean something else."""
+    """Build the error for a worker with a different code digest, on which the same seed would be a different run."""
     return WorkersError(
         f"A worker runs other code ({theirs}) than this command ({ours}): start the workers from the same checkout."
     )

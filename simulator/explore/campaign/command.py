@@ -1,4 +1,4 @@
-"""`typed-raft explore`: random scenarios, seed after seed, and which of them break a rule."""
+"""The `typed-raft explore` command: run many random scenarios and report the seeds that violate an invariant."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ Clock = Callable[[], float]
 
 
 def main(arguments: list[str]) -> int:
-    """Do what the command line asks, and return the exit code."""
+    """Run the command and return its exit code."""
     try:
         return exit_code_of(lambda: _run(parse_arguments(arguments)), ConfigError, WorkersError)
     except InterruptedRunError as error:  # before there was anything to report
@@ -38,14 +38,14 @@ def main(arguments: list[str]) -> int:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Outcome:
-    """A campaign that is over, and the signal that ended it, if one did."""
+    """The report of a finished campaign, and the interruption that ended it, if any."""
 
     explored: CampaignReport
     interrupted: InterruptedRunError | None
 
 
 def explore(options: Options, workers: Workers, *, clock: Clock = time.monotonic) -> Outcome:
-    """Play the campaign; raises WorkersError."""
+    """Run a campaign with a progress display. Raises `WorkersError` if the workers fail."""
     summary = Summary(options.plan)
     begun_at = clock()
     seconds = options.seconds
@@ -116,14 +116,14 @@ def _end(options: Options, summary: Summary, interrupted: InterruptedRunError | 
 
 
 def _keep_trails(directory: Path, explored: CampaignReport, *, amnesia: bool) -> None:
-    """Play the first failure again, with trails; what is decided by its seed fails again."""
+    """Rerun the first failing seed and write its audit trails. Runs are deterministic, so it fails again."""
     failure = explored.failed[0]
     trails = _new_directory(directory, f"{explored.scenario}-{failure.seed}")
     print(f"Trails of seed {failure.seed}: {trails}{_rerun(failure, trails, amnesia=amnesia)}")
 
 
 def _rerun(failure: Failure, trails: Path, *, amnesia: bool) -> str:
-    """Play it, and say what is odd about it."""
+    """Rerun a failing seed with trails, and return a remark if it crashed or unexpectedly passed."""
     try:
         played = run_seed(failure.seed, amnesia=amnesia, trails=trails)
     except Exception as error:  # noqa: BLE001 (what broke may be the simulator itself: its trails end there)

@@ -1,4 +1,4 @@
-"""Which of the actors' branches a campaign came through, and which it never did."""
+"""Branch coverage of a campaign: which of the actors' audit events occurred, and which never did."""
 
 from __future__ import annotations
 
@@ -24,12 +24,12 @@ UNREACHABLE: Final[Mapping[str, str]] = {
     "request.answered: whether it was applied before is forgotten": "no client of the simulator says `since`",
     "snapshot.refused: checksum": "only a replica that mixes the parts of two snapshots sends what does not add up",
 }
-"""Branches that no scenario reaches while the actors are right, and why; with amnesia some may be."""
+"""Branches that no scenario reaches with correct actors, each with the reason. Amnesia may reach some."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Exercised:
-    """A branch that was taken, and how often."""
+    """A branch that was taken, with the number of times."""
 
     event: str
     count: int
@@ -37,7 +37,7 @@ class Exercised:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Unexercised:
-    """A branch that never was; `remark` says why, where it could not be."""
+    """A branch that was never taken. `remark` gives the reason if it is known to be unreachable."""
 
     event: str
     place: str
@@ -46,7 +46,7 @@ class Unexercised:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Coverage:
-    """All branches, by whether they were taken; `unknown` are events that the source does not have as read."""
+    """All branches, split into taken and never taken. `unknown` lists events that were not found in the source."""
 
     exercised: tuple[Exercised, ...]
     never: tuple[Unexercised, ...]
@@ -54,7 +54,7 @@ class Coverage:
 
 
 def coverage(events: Mapping[str, int], branches: Iterable[Branch]) -> Coverage:
-    """Hold the events of a campaign against the branches of the source."""
+    """Match a campaign's event counts against the branches found in the source."""
     exercised: list[Exercised] = []
     never: list[Unexercised] = []
     known: dict[str, None] = {}

@@ -1,8 +1,8 @@
-"""Which branches of the actors have a name: every audit event in their source, with each reason that it can give.
+"""Static discovery of the actors' branches: every audit event in their source, with each reason that it can have.
 
-Read off the source by `ast`, so that an event that is new is missed from its first day. A reason that is handed to a
-helper is sought where the helper is called, one that a function returns in its returns; of one that is formatted, what
-is formatted is unknown (`*`).
+The source is parsed with `ast`, so a new event is covered without being registered. A reason that is passed to a helper
+is traced to the helper's callers, and one that a function returns to its return statements. Interpolated parts of an
+f-string become `*`.
 """
 
 from __future__ import annotations
@@ -22,9 +22,9 @@ from util.installation import package_directory
 _LEVELS: Final = frozenset({"info", "warning", "error", "critical"})
 _LOGS: Final = frozenset({"audit", "_audit"})
 _REASON_FIELDS: Final = ("reason", "refusal", "answer")
-"""The fields that tell kinds of an event apart; the first that it has."""
+"""Fields that distinguish the variants of an audit event. The first one present is used."""
 _EXTERNAL_VALUES: Final[Mapping[str, tuple[str, ...]]] = {"decoded.reason": get_args(Reason)}
-"""Expressions whose values stand elsewhere than in the source of the actors."""
+"""Possible values of expressions that are defined outside the actors' source."""
 ANYTHING: Final = "*"
 _PACKAGES: Final = (package_directory(Replica), package_directory(ServingActors))
 
@@ -33,14 +33,14 @@ _Function: TypeAlias = ast.FunctionDef
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
 class Branch:
-    """A place that says something: `event` as campaigns count it, and where it stands."""
+    """An audit event variant, named as campaigns count it, and the file and line that emit it."""
 
     event: str
     place: str
 
 
 def branches(root: Path | None = None) -> tuple[Branch, ...]:
-    """All branches of the actors, or of the package at `root`, each once, in alphabetical order."""
+    """Return the distinct branches of the actors, or of the package at `root`, in alphabetical order."""
     places: dict[str, str] = {}
     for package in (root,) if root is not None else _PACKAGES:
         for each in _Source(package).branches():
@@ -50,7 +50,7 @@ def branches(root: Path | None = None) -> tuple[Branch, ...]:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Call:
-    """A call, the function that it stands in, and its file."""
+    """A call expression, with its enclosing function and file."""
 
     call: ast.Call
     function: _Function
@@ -58,7 +58,7 @@ class _Call:
 
 
 class _Source:
-    """The source of a package, with its functions and calls by name."""
+    """The parsed source of a package, with its functions and calls indexed by name."""
 
     def __init__(self, root: Path) -> None:
         self._root: Final = root
@@ -80,7 +80,7 @@ class _Source:
                     self._audit_calls.append(call)
 
     def branches(self) -> Iterator[Branch]:
-        """Each named event with each of its reasons."""
+        """Yield one branch for each audit event and each of its reasons."""
         for audit_call in self._audit_calls:
             name = ast.literal_eval(audit_call.call.args[0])
             place = f"{audit_call.path.relative_to(self._root.parent).as_posix()}:{audit_call.call.lineno}"
@@ -96,7 +96,7 @@ class _Source:
             yield from self._values(telling, audit_call.function, audit_call.path)
 
     def _values(self, value: ast.expr, function: _Function, path: Path) -> Iterator[str | None]:
-        """What an expression in `function` may be."""
+        """Yield the possible string values of an expression in `function`."""
         match value:
             case ast.Constant(value=str() | None as constant):
                 yield constant
@@ -113,7 +113,7 @@ class _Source:
                 yield from _EXTERNAL_VALUES.get(ast.unparse(value), (ANYTHING,))
 
     def _passed(self, function: _Function, parameter: str, path: Path) -> Iterator[str | None]:
-        """What callers hand to `function` as `parameter`; one of its own file, if its name says that it is private."""
+        """Yield the values that callers pass as `parameter`. For a private function, only callers in its file count."""
         for call in self._calls[function.name]:
             if function.name.startswith("_") and call.path != path:
                 continue
@@ -134,7 +134,7 @@ class _Source:
 
 
 def _is_audit_call(call: ast.Call) -> bool:
-    """Whether it is `...audit.info("noun.past_tense", ...)`, or one of the other levels."""
+    """Return whether a call has the form `...audit.info("noun.past_tense", ...)`, at any log level."""
     match call:
         case ast.Call(func=ast.Attribute(attr=level, value=log), args=[ast.Constant(value=str()), *_]):
             return level in _LEVELS and _name(log) in _LOGS
@@ -166,7 +166,7 @@ def _may_be_none(function: _Function, parameter: str) -> bool:
 
 
 def _argument(call: ast.Call, function: _Function, parameter: str) -> ast.expr | None:
-    """What a call of a method hands over as `parameter`; None when it is not that method, or leaves it out."""
+    """Return the argument that a call passes as `parameter`, or None if it passes none."""
     for keyword in call.keywords:
         if keyword.arg == parameter:
             return keyword.value

@@ -1,4 +1,4 @@
-"""How a campaign stands, while it goes on: drawn on a terminal, a line now and then elsewhere."""
+"""Progress display of a campaign: a live panel on a terminal, periodic lines otherwise."""
 
 from __future__ import annotations
 
@@ -22,20 +22,20 @@ _FAULTS_IN_A_ROW: Final = 4
 
 
 class Progress(Protocol):
-    """Shows a campaign to people."""
+    """Interface of a campaign's progress display."""
 
     def poll(self) -> None:
-        """Called often: show how it stands, if it is time."""
+        """Refresh the display if a refresh is due. The campaign calls this frequently."""
 
     def failed(self, failure: Failure) -> None:
-        """Something did not hold: say so at once."""
+        """Report a failing seed immediately."""
 
     def close(self) -> None:
-        """The campaign is over."""
+        """Stop the display at the end of the campaign."""
 
 
 class LiveProgress:
-    """Draws on a terminal; failures scroll by above."""
+    """Progress display for terminals: a live panel, with failures printed above it."""
 
     def __init__(
         self, summary: Summary, clock: Callable[[], float], seconds: float | None, console: Console | None = None
@@ -49,22 +49,22 @@ class LiveProgress:
         self._live.start()
 
     def poll(self) -> None:
-        """Draw anew, some times a second at most."""
+        """Redraw the panel, at most four times per second."""
         now = self._clock()
         if now - self._drawn_at >= _DRAW_EVERY_S:
             self._drawn_at = now
             self._live.update(self.render(now - self._begun_at), refresh=True)
 
     def failed(self, failure: Failure) -> None:
-        """Print it above the picture."""
+        """Print the failure above the panel."""
         self._live.console.print(Text(_failure_line(failure), style="red"))
 
     def close(self) -> None:
-        """Clear the picture away."""
+        """Remove the panel from the terminal."""
         self._live.stop()
 
     def render(self, wall_s: float) -> RenderableType:
-        """The whole picture, so long after the beginning."""
+        """Build the panel as of `wall_s` seconds after the start."""
         summary = self._summary
         total, done = _extent(summary, self._seconds, wall_s)
         line = Table.grid(padding=(0, 1), expand=True)
@@ -79,7 +79,7 @@ class LiveProgress:
 
 
 class PlainProgress:
-    """Prints a line now and then."""
+    """Progress display for pipes and logs: one line every five seconds."""
 
     def __init__(
         self, summary: Summary, clock: Callable[[], float], seconds: float | None, out: TextIO | None = None
@@ -92,7 +92,7 @@ class PlainProgress:
         self._next_at = self._begun_at + _LINE_EVERY_S
 
     def poll(self) -> None:
-        """Print a line, if the last one is long ago."""
+        """Print a progress line if one is due."""
         now = self._clock()
         if now >= self._next_at:
             self._next_at = now + _LINE_EVERY_S
@@ -103,11 +103,11 @@ class PlainProgress:
             self._print(f"{_done(summary, self._seconds, wall_s)}: {standing}")
 
     def failed(self, failure: Failure) -> None:
-        """Print it."""
+        """Print the failure as one line."""
         self._print(_failure_line(failure))
 
     def close(self) -> None:
-        """Have nothing to stop."""
+        """Do nothing: plain output needs no cleanup."""
 
     def _print(self, line: str) -> None:
         self._out.write(line + "\n")
@@ -119,7 +119,7 @@ def _failure_line(failure: Failure) -> str:
 
 
 def _extent(summary: Summary, seconds: float | None, wall_s: float) -> tuple[float, float]:
-    """How much there is to do, and how much is done: seconds, or seeds."""
+    """Return the total and the completed work: in seconds if there is a time limit, else in seeds."""
     if seconds is not None:
         return seconds, wall_s
     return summary.planned or 1, summary.seeds
@@ -132,7 +132,7 @@ def _done(summary: Summary, seconds: float | None, wall_s: float) -> str:
 
 
 def _faults(summary: Summary) -> RenderableType:
-    """What was injected so far, in a few columns."""
+    """Build a table of the faults injected so far, by kind."""
     table = Table.grid(padding=(0, 2))
     cells = [f"{count:,} {kind}" for kind, count in sorted(summary.faults.items())]
     for at in range(0, len(cells), _FAULTS_IN_A_ROW):

@@ -1,4 +1,4 @@
-"""What a campaign came to: sums over its seeds, its failures, and all of it as JSON."""
+"""The summary of a campaign: totals over all seeds, the failures, and the JSON report."""
 
 from __future__ import annotations
 
@@ -17,34 +17,34 @@ from util.program_name import command
 
 SCHEMA_VERSION: Final = 1
 FAILURES_KEPT: Final = 100
-"""Where everything fails, the first hundred say it; the others are counted."""
+"""Maximum number of failures kept in detail. Further ones are only counted."""
 
 End: TypeAlias = Literal["all seeds played", "time over", "stopped at the first failure", "interrupted"]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Failure:
-    """A seed in which something did not hold: what showed first, and what else."""
+    """A failing seed, with its first finding in detail and any further findings."""
 
     seed: int
     replicas: int
     checker: str
-    """Who found it, as `Finding` has it."""
+    """Name of the checker that reported the finding."""
     rule: str
     sentence: str
     at: float
-    """Seconds from the first request."""
+    """Time of the finding, in seconds after the first request."""
     step: int
     others: tuple[Finding, ...]
     reproduce: str
-    """The command that plays it again."""
+    """Command line that reproduces the failure."""
     shrink: str
-    """The command that makes it small."""
+    """Command line that shrinks the failure."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CampaignReport:
-    """A campaign that is over; the JSON file of `--json` is this object."""
+    """The report of a finished campaign. `--json` writes exactly this object."""
 
     version: int
     passed: bool
@@ -53,25 +53,25 @@ class CampaignReport:
     code: str
     first_seed: int
     seeds: int
-    """How many were played: from the first on."""
+    """Number of seeds that were run, consecutively from `first_seed`."""
     failures: int
     failed: tuple[Failure, ...]
-    """The first of them, in the order of their seeds."""
+    """The first `FAILURES_KEPT` failures, in seed order."""
     wall_s: float
     seeds_per_s: float
     virtual_s: float
     cpu_s: float
     virtual_per_cpu: float
-    """How much faster than real time one core plays."""
+    """Simulated seconds per CPU second."""
     steps: int
     replicas: dict[str, int]
-    """How many clusters there were of each size."""
+    """Number of scenarios for each cluster size."""
     faults: dict[str, int]
     coverage: Coverage
 
 
 class Summary:
-    """Sums up results as they come."""
+    """Running totals of a campaign, updated with each seed's result."""
 
     def __init__(self, plan: Plan) -> None:
         self._plan: Final = plan
@@ -88,11 +88,11 @@ class Summary:
 
     @property
     def planned(self) -> int | None:
-        """How many seeds are to be played; None when only the time says."""
+        """Number of seeds to run, or None if only a time limit applies."""
         return self._plan.count
 
     def add(self, result: Result) -> None:
-        """Take the next seed's result."""
+        """Add the next seed's result to the totals."""
         self.seeds += 1
         self.steps += result.steps
         self.virtual_s += result.virtual_s
@@ -107,7 +107,7 @@ class Summary:
                 self.failed.append(self._failure(result))
 
     def conclude(self, end: End, *, code: str, wall_s: float, branches: tuple[Branch, ...]) -> CampaignReport:
-        """Everything, as plain data."""
+        """Build the final report from the totals."""
         return CampaignReport(
             version=SCHEMA_VERSION,
             passed=not self.failures,
@@ -146,5 +146,5 @@ class Summary:
 
 
 def encode(report: CampaignReport) -> bytes:
-    """The JSON that `--json` promises."""
+    """Encode the report as the JSON that `--json` writes."""
     return to_json(report, indent=2) + b"\n"

@@ -1,4 +1,4 @@
-"""The closing report of a campaign, for people: the verdict first and last, and what reproduces each failure."""
+"""The final text report of a campaign: the verdict, statistics, and a command that reproduces each failure."""
 
 from __future__ import annotations
 
@@ -14,18 +14,18 @@ _HOUR_S: Final = 3600
 
 
 def closing_text(report: CampaignReport) -> str:
-    """All that there is to say."""
+    """Format the complete report, with the verdict on its first and last lines."""
     return "\n".join(_lines(report)) + "\n"
 
 
 def status_line(*, seeds: int, wall_s: float, virtual_s: float, failures: int) -> str:
-    """How a campaign stands, in a line."""
+    """Format a campaign's rate, simulated time and failure count as one line."""
     rate = seeds / wall_s if wall_s else 0.0
     return f"{rate:.1f} seeds/s, {virtual_s / _HOUR_S:.2f} virtual hours, {counted(failures, 'failure')}"
 
 
 def counted(count: int, noun: str) -> str:
-    """A number and its noun."""
+    """Format a count with its noun in singular or plural: "1 seed", "2 seeds"."""
     return f"{count:,} {noun}{'' if count == 1 else 's'}"
 
 

@@ -1,4 +1,4 @@
-"""Who plays lots of seeds: processes on this machine, or workers elsewhere (`workers_dask`), behind one protocol."""
+"""The interface of the workers that run seed batches, and its implementation with local processes."""
 
 from __future__ import annotations
 
@@ -14,45 +14,45 @@ from simulator.explore.campaign.batches import BatchResult, SeedBatch, run_batch
 from simulator.real.orphans import work_for_parent
 
 Work: TypeAlias = Callable[[SeedBatch], BatchResult]
-"""A function of a module, which a worker can import."""
+"""The function that runs a batch. It must be defined at module level, so that workers can import it."""
 
 _BATCHES_PER_POOL: Final = 512
-"""After so many lots the processes are renewed, which bounds what a leak can cost."""
+"""Batches after which the worker processes are replaced, to bound the effect of a memory leak."""
 
 
 class WorkersError(Exception):
-    """Workers cannot be had, or are lost, or run other code; one sentence says which and what to do."""
+    """Workers are unavailable, were lost, or run different code. The message says which, and what to do."""
 
 
 class Pending(Protocol):
-    """A lot that is being played."""
+    """A future for the result of a submitted batch."""
 
     def add_done_callback(self, fn: Callable[[Pending], None], /) -> object:
-        """Have `fn` called, in whatever thread, once it is over."""
+        """Register `fn` to be called, on any thread, when the batch has finished."""
 
     def result(self) -> BatchResult:
-        """What came of it, once it is over; raises what ended it."""
+        """Wait for the batch's result, or raise the exception that ended it."""
 
 
 class Workers(Protocol):
-    """Plays lots, several at the same time."""
+    """A pool of workers that run seed batches concurrently."""
 
     @property
     def capacity(self) -> int:
-        """So many lots keep all of them busy, with some in reserve."""
+        """Number of in-flight batches that keeps all workers busy, including a reserve."""
 
     def submit(self, batch: SeedBatch) -> Pending:
-        """Have a lot played."""
+        """Queue a batch for the next free worker."""
 
     def explain(self, error: Exception) -> WorkersError:
-        """What it means that a lot ended with `error`."""
+        """Translate the exception that ended a batch into an error for the user."""
 
     def close(self, *, at_once: bool) -> None:
-        """Let go of the workers; `at_once`, whatever they are doing."""
+        """Release the workers. With `at_once`, do not wait for running batches."""
 
 
 class Processes:
-    """So many processes of this machine, which end with this one, and leave Ctrl-C to it."""
+    """A pool of local worker processes. They exit with the parent process and leave Ctrl-C to it."""
 
     def __init__(self, jobs: int, work: Work = run_batch) -> None:
         self._jobs: Final = jobs
@@ -63,11 +63,11 @@ class Processes:
 
     @property
     def capacity(self) -> int:
-        """Two lots for each process, that none waits for the next."""
+        """Two batches per process, so that no process idles between batches."""
         return 2 * self._jobs
 
     def submit(self, batch: SeedBatch) -> Future[BatchResult]:
-        """Have a lot played by the first process that is free."""
+        """Queue a batch for the first free process."""
         if self._given == _BATCHES_PER_POOL:
             self._given = 0
             self._pool.shutdown(wait=False)
@@ -77,13 +77,13 @@ class Processes:
             return self._pool.submit(self._work, batch)
 
     def explain(self, error: Exception) -> WorkersError:
-        """What ended a process, or what it could not do."""
+        """Translate the death of a process, or an exception in it, into an error for the user."""
         if isinstance(error, BrokenProcessPool):
             return WorkersError("A process that played seeds ended by itself: perhaps the machine ran out of memory.")
         return WorkersError(f"A process that played seeds failed: {type(error).__name__}: {error}.")
 
     def close(self, *, at_once: bool) -> None:
-        """End the processes, amid a lot if need be."""
+        """Shut down the processes. With `at_once`, kill them in the middle of a batch."""
         if at_once:
             for process in set(multiprocessing.active_children()) - self._others:
                 process.kill()
@@ -95,7 +95,7 @@ class Processes:
 
 
 def _initialize_worker() -> None:
-    """A worker's first steps."""
+    """Make a new worker process ignore Ctrl-C and exit with its parent."""
     work_for_parent(signal.SIGKILL)
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGINT})
@@ -103,7 +103,7 @@ def _initialize_worker() -> None:
 
 @contextmanager
 def _sigint_blocked() -> Iterator[None]:
-    """A process that is started meanwhile does not see Ctrl-C before it has said that it ignores it."""
+    """Block SIGINT, so that a process started meanwhile cannot receive Ctrl-C before it ignores that signal."""
     before = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
     try:
         yield

@@ -1,6 +1,6 @@
-"""Workers of a Dask cluster: the same lots, on as many machines as a scheduler knows.
+"""Workers on a Dask cluster, which spread seed batches over several machines.
 
-The package `distributed` is imported when a scheduler is named, and not before: nothing else needs it.
+The optional package `distributed` is imported only when a scheduler address is given.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from util.installation import IS_CHECKOUT, ROOT
 
 _TIMEOUT_S: Final = 10
 _BATCHES_PER_THREAD: Final = 2
-"""So many lots for each thread of a worker, that none waits for the next."""
+"""In-flight batches per worker thread, so that no thread idles between batches."""
 _POLL_INTERVAL_S: Final = 1.0
 _LOGGERS: Final = ("distributed", "distributed.client")
 _START_IT: Final = (
@@ -32,36 +32,38 @@ _START_IT: Final = (
 
 
 class Client(Protocol):
-    """As much of `distributed.Client` as is used here."""
+    """The subset of `distributed.Client` that this module uses."""
 
     def submit(self, work: Work, batch: SeedBatch, /, *, pure: bool) -> Pending:
-        """Have a worker call `work`."""
+        """Schedule `work(batch)` on a worker."""
 
     def run(self, function: Callable[[], str], /) -> Mapping[str, str]:
-        """Call `function` on every worker: what each said, by its address."""
+        """Call `function` on every worker, and return the results by worker address."""
 
     def wait_for_workers(self, n_workers: int, timeout: float) -> object:
-        """Wait until there are so many; raises TimeoutError."""
+        """Wait until `n_workers` workers are connected, or raise `TimeoutError`."""
 
     def nthreads(self, *, callback_timeout: float) -> Mapping[str, int]:
-        """How many tasks each worker does at the same time; raises TimeoutError after so many seconds."""
+        """Return each worker's thread count, or raise `TimeoutError` after `callback_timeout` seconds."""
 
     def close(self, timeout: float) -> object:
-        """Leave the cluster; what is still to be done for this client is forgotten."""
+        """Disconnect from the cluster, which discards this client's pending tasks."""
 
 
 class Connect(Protocol):
-    """The constructor of `distributed.Client`."""
+    """The signature of the `distributed.Client` constructor."""
 
     def __call__(self, address: str, /, *, timeout: float, set_as_default: bool) -> Client:
-        """Connect to a scheduler; raises OSError, which TimeoutError is, or ValueError for what is no address."""
+        """Connect to a scheduler. Raises `OSError` (including `TimeoutError`), or `ValueError` for an invalid
+        address.
+        """
 
 
 class Dask:
-    """The workers that the scheduler at `address` knows, those also that join later.
+    """The workers of the Dask scheduler at `address`, including those that join later.
 
-    The cluster may keep whoever asks it waiting, for ever when a worker has left with a result: so only threads of this
-    class do. When no worker has been there for `timeout_s`, what is under way ends with a `WorkersError`.
+    Calls to the cluster can block forever if a worker leaves with a result, so results are fetched on background
+    threads. After `timeout_s` without any worker, in-flight batches fail with `WorkersError`.
     """
 
     def __init__(
@@ -83,11 +85,11 @@ class Dask:
 
     @property
     def capacity(self) -> int:
-        """As the cluster is at present: workers come and go."""
+        """Number of in-flight batches that keeps the currently connected workers busy."""
         return _BATCHES_PER_THREAD * max(1, self._threads)
 
     def submit(self, batch: SeedBatch) -> Future[BatchResult]:
-        """Have a lot played wherever there is room."""
+        """Queue a batch for any free Dask worker."""
         result = Future[BatchResult]()
         self._in_flight.add(result)
         result.add_done_callback(self._in_flight.discard)
@@ -99,7 +101,7 @@ class Dask:
         return result
 
     def explain(self, error: Exception) -> WorkersError:
-        """What the cluster says about a lot that it could not play."""
+        """Translate the cluster's error for a failed batch into an error for the user."""
         if isinstance(error, WorkersError):
             return error
         what = (str(error) or type(error).__name__).partition("\n")[0].rstrip(". ")
@@ -108,13 +110,15 @@ class Dask:
         return WorkersError(f"The Dask workers at {self._address} did not play a lot of seeds to its end: {what}.")
 
     def close(self, *, at_once: bool) -> None:
-        """Leave the cluster; its workers stay, and a lot that is being played is played in vain."""
+        """Disconnect from the cluster. Its workers keep running, and results of in-flight batches are discarded."""
         del at_once
         self._left.set()
         self._client.close(timeout=self._timeout_s)
 
     def _watch(self) -> None:
-        """Know how many workers there are, and end what waits for them in vain."""
+        """Track the number of worker threads, and fail in-flight batches when there have been no workers for
+        too long.
+        """
         seen_at = time.monotonic()
         while not self._left.wait(_POLL_INTERVAL_S):
             self._threads = self._count_threads()
@@ -129,14 +133,14 @@ class Dask:
                     _fail(result, gone)
 
     def _count_threads(self) -> int:
-        """Those of all workers; 0 also when the scheduler does not say."""
+        """Return the total number of worker threads, or 0 if the scheduler does not respond."""
         try:
             return sum(self._client.nthreads(callback_timeout=self._timeout_s).values())
         except Exception:  # noqa: BLE001 (a lost scheduler shows in many ways)
             return 0
 
     def _check_workers(self) -> None:
-        """Find out before the first lot what would spoil every one."""
+        """Check before the first batch that workers exist, can import this program, and run the same code."""
         try:
             self._client.wait_for_workers(1, timeout=self._timeout_s)
         except TimeoutError:
@@ -153,7 +157,7 @@ class Dask:
 
 
 def _fetch(there: Pending, result: Future[BatchResult]) -> None:
-    """Take what is over from the cluster, however long that takes."""
+    """Copy a finished task's result or exception from the cluster into `result`. This may block indefinitely."""
     try:
         played = there.result()
     except Exception as error:  # noqa: BLE001 (whoever waits for the result is told)
@@ -164,7 +168,7 @@ def _fetch(there: Pending, result: Future[BatchResult]) -> None:
 
 
 def _fail(result: Future[BatchResult], error: Exception) -> None:
-    """Whoever comes first says what became of it."""
+    """Fail `result` with `error`, unless it is already complete."""
     with suppress(InvalidStateError):
         result.set_exception(error)
 

@@ -1,1 +1,1 @@
-"""Random scenarios, each drawn from its seed."""
+"""Scenario generation: each seed determines one random scenario."""

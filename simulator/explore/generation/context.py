@@ -1,4 +1,4 @@
-"""Where trouble happens, and the measures that its kinds share: who, how soon, for how long."""
+"""The context for fault generation, and shared helpers that choose a fault's target, start and duration."""
 
 from __future__ import annotations
 
@@ -28,26 +28,28 @@ _KINDS_OF_MESSAGES: Final = {
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FaultContext:
-    """What an episode has to know of the run in which it happens."""
+    """The properties of a scenario that fault generators need."""
 
     names: tuple[NodeId, ...]
     lifetime: float
     election_s: tuple[float, float]
     flood_max: int
-    """The largest flood that can be borne twice."""
+    """Maximum requests in one flood, such that the cluster can absorb two floods."""
     amnesia: bool
-    """Whether replicas are restarted that keep nothing."""
+    """True if replicas without persistent state are restarted."""
     durable: bool = False
-    """Whether they keep all on disk, and are restarted."""
+    """True if replicas persist their state and are restarted."""
 
     @property
     def kills(self) -> int:
-        """So many replicas may die: a majority of all stays alive."""
+        """Maximum number of replicas that may die while a majority stays alive."""
         return (len(self.names) - 1) // 2
 
 
 def gap_s(rng: Random, context: FaultContext) -> float:
-    """From one episode to the next: hardly any, some election timeouts at most, or a good while."""
+    """Choose the seconds between two fault episodes: almost none, a few election timeouts, or up to half the
+    lifetime.
+    """
     how = one_of(rng, {"close": 4, "timeout": 4, "far": 2})
     if how == "close":
         return log_uniform(rng, 0.002, 0.1)
@@ -55,32 +57,32 @@ def gap_s(rng: Random, context: FaultContext) -> float:
 
 
 def short_s(rng: Random, context: FaultContext) -> float:
-    """From 50 ms to several election timeouts."""
+    """Choose a duration in seconds, from 50 ms to several election timeouts."""
     return log_uniform(rng, 0.05, min(4 * context.election_s[1], _SHORT_S_MAX))
 
 
 def pick_replica(rng: Random, context: FaultContext) -> str:
-    """Mostly the leader."""
+    """Choose the target of a fault, most often the leader."""
     return one_of(rng, {"leader": 5, "follower": 2, "random": 1, str(rng.choice(context.names)): 1})
 
 
 def fault_end(rng: Random, context: FaultContext, at: float) -> float:
-    """When a fault that was set at `at` ends."""
+    """Choose the end time of a fault that starts at `at`."""
     return milliseconds(at + log_uniform(rng, 0.1, context.lifetime))
 
 
 def kind_of_message(rng: Random) -> str:
-    """Of which messages only something is lost, late or doubled; mostly of any.
+    """Choose the message type that a network fault is limited to, or "" for all types.
 
-    Where it is all the same who says what, clusters come to a standstill before much of it can happen.
+    Faults on all types tend to stall the cluster before many of them have occurred.
     """
     return one_of(rng, _KINDS_OF_MESSAGES) if rng.random() < 0.5 else ""
 
 
 def slowdown(rng: Random, at: float, longest_ms: float) -> Slow:
-    """Actors that are not scheduled for a while, now and then; or a disk that is slow for most of what it is told.
+    """Generate a slowdown: occasional scheduling delays of actors, or a disk that is slow for most operations.
 
-    Such a disk is slower than the network, and not so slow that nobody can be elected any more.
+    The disk is slower than the network, but fast enough for elections to succeed.
     """
     if rng.random() < 0.6:
         max_ms = round(log_uniform(rng, longest_ms / 100, longest_ms / 4), 2)

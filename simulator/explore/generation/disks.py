@@ -1,7 +1,7 @@
-"""Drawing what befalls replicas that keep all on disk: power cuts, and disks that are full, hang or report errors.
+"""Faults of durable replicas: power cuts, and disks that are full, hang, report errors or are corrupted.
 
-What a crash can break is what one process promised and the next one does not know. So processes end close to one
-another, mostly within milliseconds of something being written, and come back before or behind the next election.
+A crash is dangerous when a process has promised something that its successor does not know. So crashes come close
+together, mostly within milliseconds of a write, and replicas return before or after the next election.
 """
 
 from __future__ import annotations
@@ -28,14 +28,16 @@ from simulator.scenarios.events import (
 
 _AFTER_S: Final = (0.02, 2.0)
 _FAILING_SHARE: Final = 0.4
-"""In this share of scenarios, disks fail besides."""
+"""Share of durable scenarios that also have disk failures."""
 _KINDS: Final = {"full": 6, "hang": 6, "error": 2, "wipe": 3, "flip": 6, "misdirect": 4}
 _PERMANENT: Final = frozenset({"error", "wipe", "flip", "misdirect"})
 _ROWS: Final[dict[DiskRow, int]] = {"any": 2, "entry": 3, "record": 4, "state": 1}
 
 
 def disks(rng: Random, context: FaultContext, spare: int) -> Iterator[AnyEvent]:
-    """Restarts, a few of them of all at once; sometimes disks that fail, so many of them as `spare` says for good."""
+    """Generate restarts, some of all replicas at once, and sometimes disk failures, at most `spare` of them
+    permanent.
+    """
     at = rng.uniform(0, context.lifetime / 2)
     for _ in range(one_of(rng, {1: 1, 3: 2, 6: 3, 12: 2})):
         yield _restart(rng, context, milliseconds(at))
@@ -56,7 +58,7 @@ def _lost(rng: Random, context: FaultContext, at: float) -> Wipe:
 
 
 def _failing(rng: Random, context: FaultContext, spare: int) -> Iterator[AnyEvent]:
-    """Full disks and ones that hang get well again, all at once; others do not, or lose all that they held."""
+    """Generate disk failures. Full and hanging disks recover at the next healing; the other kinds are permanent."""
     for _ in range(rng.randint(1, 3)):
         at = milliseconds(rng.uniform(0, context.lifetime))
         kind = one_of(rng, _KINDS)
@@ -72,7 +74,7 @@ def _failing(rng: Random, context: FaultContext, spare: int) -> Iterator[AnyEven
 
 
 def _permanent_failure(rng: Random, context: FaultContext, at: float, kind: str) -> Iterator[AnyEvent]:
-    """A disk that nobody can count on any more; what is damaged is found out when somebody reads it, or starts."""
+    """Generate a permanent disk failure. Corruption is detected when the row is read or the replica restarts."""
     match kind:
         case "wipe":
             yield _lost(rng, context, at)

@@ -1,4 +1,4 @@
-"""The kinds of trouble, each as an episode: it begins at some time, and mostly ends some time later."""
+"""Fault episodes: one generator per kind of fault, which starts the fault and usually ends it later."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ from simulator.scenarios.events import (
 )
 
 Episode: TypeAlias = Callable[[Random, FaultContext, float], Iterator[AnyEvent]]
-"""What happens from a time on; what comes after the run's lifetime is left out."""
+"""Generator of one fault's events from a start time. The caller discards events after the scenario's lifetime."""
 
 
 # --- replicas --------------------------------------------------------------------------------------------------
@@ -59,9 +59,10 @@ def _kill_non_leader(_rng: Random, _stage: FaultContext, at: float) -> Iterator[
 
 
 def _pause(rng: Random, context: FaultContext, at: float) -> Iterator[AnyEvent]:
-    """Stop somebody, mostly the leader: for less than a lease, or for far longer; sometimes the next one too.
+    """Pause a replica, usually the leader, for less than a lease or much longer; sometimes pause a second one too.
 
-    Clients wait for one that they believe to lead; a partition has them look for another, while it stands still.
+    Clients wait for the replica that they consider the leader, so a partition is sometimes added to make them look for
+    another.
     """
     yield Pause(time=at, replica=pick_replica(rng, context))
     end = at + short_s(rng, context)
@@ -77,7 +78,7 @@ def _pause(rng: Random, context: FaultContext, at: float) -> Iterator[AnyEvent]:
 
 
 def _split(event: type[PartEasy | PartHard | PartLeader]) -> Episode:
-    """A partition that heals; often it comes again as soon as the two sides have begun to agree."""
+    """Build an episode of partitions that heal, and often recur just as the two sides begin to converge."""
 
     def split(rng: Random, context: FaultContext, at: float) -> Iterator[AnyEvent]:
         for _ in range(one_of(rng, {1: 5, 2: 3, 4: 1})):
@@ -91,7 +92,7 @@ def _split(event: type[PartEasy | PartHard | PartLeader]) -> Episode:
 
 
 def _part_oneway(rng: Random, context: FaultContext, at: float) -> Iterator[AnyEvent]:
-    """A replica, or two, that can only send or only receive."""
+    """Let one or two replicas only send or only receive."""
     for _ in range(one_of(rng, {1: 3, 2: 1})):
         yield PartOneway(
             time=milliseconds(at),
@@ -108,7 +109,7 @@ def _part_star(rng: Random, context: FaultContext, at: float) -> Iterator[AnyEve
 
 
 def _cut_link(rng: Random, context: FaultContext, at: float) -> Iterator[AnyEvent]:
-    """Some links of many, cut one after another."""
+    """Cut several individual links, one after another."""
     for _ in range(rng.randint(1, len(context.names))):
         a, b = rng.sample(context.names, 2)
         ends = one_of(rng, {("leader", "follower"): 3, ("follower", "leader"): 1, (str(a), str(b)): 3})
@@ -167,7 +168,7 @@ def _corrupt(rng: Random, context: FaultContext, at: float) -> Iterator[AnyEvent
 
 
 def _hostile(rng: Random, _stage: FaultContext, at: float) -> Iterator[AnyEvent]:
-    """For a short time: hostile datagrams cost as much as honest ones, and one is like another."""
+    """Send hostile datagrams, only briefly: they cost as much to simulate as valid ones, and add little variety."""
     yield Hostile(time=at, per_second=float(round(log_uniform(rng, 5, 100))))
     yield Hostile(time=milliseconds(at + rng.uniform(0.2, 2)), per_second=0.0)
 
@@ -218,7 +219,7 @@ EPISODES: Final[dict[str, Episode]] = {
     "buffers": _buffers,
     "flood": _flood,
 }
-"""The kinds of trouble, of which each scenario has some."""
+"""All kinds of fault, by name. Each scenario uses a subset."""
 
 LEADER_CHANGING: Final = ("kill_leader", "pause", "part_hard", "part_leader", "part_oneway", "part_star", "cut_link")
-"""Those that may well cost a leader its office: what else goes wrong matters most while somebody else takes over."""
+"""Fault kinds that are likely to cause a leader change. Other faults matter most during one."""

@@ -1,8 +1,8 @@
-"""Drawing what goes wrong: some kinds of trouble, and when each comes, close to one another.
+"""The fault schedule of an ordinary scenario: which kinds of fault occur, and when.
 
-Bugs live where one thing happens just after another: a leader dies while a partition heals, is paused beyond its lease,
-is cut off within milliseconds of being elected. So episodes follow one another by a few milliseconds, by about an
-election timeout, or by a good while, in turn.
+Bugs tend to need one fault right after another: a leader dies while a partition heals, is paused beyond its lease, or
+is isolated within milliseconds of its election. So the gaps between episodes vary from milliseconds through about one
+election timeout to seconds.
 """
 
 from __future__ import annotations
@@ -32,20 +32,20 @@ from simulator.scenarios.events import (
 )
 
 _PERMANENT: Final = (KillLeader, KillNonLeader, DiskError, DiskFlip, DiskMisdirect, Wipe)
-"""What takes a replica away, or its vote."""
+"""Faults that permanently remove a replica or its vote."""
 _LAST_BEFORE_END_S: Final = 0.05
 _FLOODS: Final = 2
 _SMALL_FLOOD: Final = 12
-"""So many requests at once are no flood that would have to be counted."""
+"""Floods of at most this many requests do not count towards the limit on floods."""
 _CHURN_SHARE: Final = 0.6
-"""In this share of scenarios, one leader after another is taken away."""
+"""Share of scenarios with leader churn."""
 _SINGLE_KIND_SHARE: Final = 0.1
 _FINAL_ISOLATION_SHARE: Final = 0.15
-"""... and in this one, one is when all is nearly over."""
+"""Share of scenarios in which the leader is isolated shortly before the end."""
 
 
 def faults(rng: Random, context: FaultContext) -> tuple[AnyEvent, ...]:
-    """All that goes wrong, in the order of time; at the end everything is healed, but for a minority, sometimes."""
+    """Generate all faults in time order. They are healed at the end, except sometimes for a minority of replicas."""
     events: list[AnyEvent] = []
     has_churn = rng.random() < _CHURN_SHARE
     kinds = _some_kinds(rng, has_churn=has_churn)
@@ -71,9 +71,9 @@ def faults(rng: Random, context: FaultContext) -> tuple[AnyEvent, ...]:
 
 
 def _some_kinds(rng: Random, *, has_churn: bool) -> tuple[str, ...]:
-    """The swarm: each kind is in or out; sometimes few are in, sometimes most; once in a while one, or none.
+    """Choose the subset of fault kinds for swarm testing: few, most, or occasionally one or none.
 
-    Mostly one at least is in that changes who leads; where there is unrest, that is enough, and fewer are.
+    Usually at least one kind changes the leader. Leader churn already does that, so fewer kinds are chosen with it.
     """
     if rng.random() < _SINGLE_KIND_SHARE:
         return (rng.choice(tuple(EPISODES)),)
@@ -86,13 +86,15 @@ def _some_kinds(rng: Random, *, has_churn: bool) -> tuple[str, ...]:
 
 
 def _one_kind(rng: Random, kinds: tuple[str, ...]) -> str:
-    """Half of the time one that changes who leads, if there is any."""
+    """Choose one of `kinds`. Half of the time the choice is limited to those that change the leader, if there
+    are any.
+    """
     unseating = tuple(kind for kind in kinds if kind in LEADER_CHANGING)
     return rng.choice(unseating if unseating and rng.random() < 0.5 else kinds)
 
 
 def _times(rng: Random, context: FaultContext) -> Iterator[float]:
-    """When episodes begin."""
+    """Generate the start times of fault episodes."""
     at = rng.uniform(0, context.lifetime / 3)
     for _ in range(one_of(rng, {1: 1, 3: 2, 6: 4, 12: 4, 20: 3, 40: 1})):
         yield milliseconds(at)
@@ -102,7 +104,7 @@ def _times(rng: Random, context: FaultContext) -> Iterator[float]:
 
 
 def _restarts(rng: Random, context: FaultContext) -> Iterator[AnyEvent]:
-    """Several restarts, a few of them so close to one another that a majority may forget the same thing."""
+    """Generate several restarts, some so close together that a majority may forget the same state."""
     at = rng.uniform(0, context.lifetime / 2)
     for _ in range(rng.randint(2, 6)):
         after_s = milliseconds(log_uniform(rng, 0.02, 2))
@@ -111,7 +113,7 @@ def _restarts(rng: Random, context: FaultContext) -> Iterator[AnyEvent]:
 
 
 def _within_budget(events: list[AnyEvent], context: FaultContext) -> Iterator[AnyEvent]:
-    """The events, but for kills and floods beyond what the run can bear."""
+    """Drop the kills that would destroy the majority, and the floods beyond the limit."""
     kills, floods = context.kills, _FLOODS
     for event in events:
         if isinstance(event, KillLeader | KillNonLeader):

@@ -1,9 +1,8 @@
-"""The random scenario of a seed: how large the cluster is, what it is asked, and what goes wrong.
+"""Entry point of scenario generation: the cluster size, workload and faults of a seed.
 
-Trouble is drawn as in swarm testing (Groce et al., 2012): a scenario has only some of the kinds that there are, so
-that each is met in high dose too, and none is always masked by another. All that a scenario consists of is within what
-`simulator.scenarios.limits` and the replica's own settings allow; and when its lifetime is over, nothing is wrong any
-more.
+Faults are chosen as in swarm testing (Groce et al., 2012): each scenario has only a subset of the fault kinds, so that
+every kind also occurs in high doses and none is always masked by another. Every scenario stays within
+`simulator.scenarios.limits` and the replica's valid settings, and its faults are healed when its lifetime ends.
 """
 
 from __future__ import annotations
@@ -38,19 +37,19 @@ from simulator.scenarios.ids import replica_ids
 
 SCENARIO: Final = "random"
 SCENARIO_AMNESIA: Final = "random-amnesia"
-"""What the command calls these scenarios."""
+"""Names of the generated scenarios on the command line."""
 
 _START_WAIT_S: Final = 3.0
 _STARTS_WITHIN_S: Final = 0.4
-"""A process takes no longer to say hello."""
+"""Maximum seconds that a process needs to start and send its hello."""
 _END_WAIT_S: Final = 20.0
-"""At most: a run ends by itself once all is settled."""
+"""Maximum seconds to wait after the last request. A run ends earlier once the cluster has converged."""
 _PACKETS: Final = 1_000_000
 _LATE_S_MAX: Final = 1.4
 _DURABLE_SHARE: Final = 0.3
-"""In this share of the others, replicas keep all on disk, and are restarted."""
+"""Share of ordinary scenarios in which replicas persist their state and are restarted."""
 _REPEATING_SHARE: Final = 0.25
-"""In this share of scenarios, clients send some requests twice."""
+"""Share of scenarios in which clients send some requests twice."""
 _REQUESTS_MIN: Final = 10
 CORRECTNESS_ONLY: Final = Tests(
     maximum_get_fail_fraction=1.0,
@@ -58,19 +57,19 @@ CORRECTNESS_ONLY: Final = Tests(
     maximum_get_generation_fail_fraction=1.0,
     maximum_appends_batched_fraction=0.0,
 )
-"""Through such trouble, figures are nothing to be judged by."""
+"""Test thresholds that always pass: under this many faults only correctness is checked, not performance."""
 
 
 class SituationGenerator(Protocol):
-    """Draws a scenario that is made of one situation."""
+    """Generator of a scenario that consists of one rare situation."""
 
     def __call__(self, rng: Random, /, *, start_wait: float, end_wait: float, max_packets: int, tests: Tests) -> Config:
-        """With what all scenarios have in common."""
+        """Generate the scenario. The keyword arguments are the settings that all scenarios share."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Load:
-    """What clients ask for."""
+    """The client workload of a scenario."""
 
     requests: int
     mix: float
@@ -78,18 +77,19 @@ class _Load:
     shared_keys: int
     burst: int
     times: int
-    """How often each is sent, at most."""
+    """Maximum number of times that each request is sent."""
 
 
 def scenario_name(*, amnesia: bool) -> str:
-    """What the command calls the random scenario of a seed."""
+    """Return the command-line name of the generated scenarios, with or without amnesia."""
     return SCENARIO_AMNESIA if amnesia else SCENARIO
 
 
 def generate_scenario(seed: int, *, amnesia: bool = False) -> Config:
-    """The scenario of a seed: the same one wherever, and in whatever process, it is drawn.
+    """Generate the scenario of a seed. The result is the same on every machine and in every process.
 
-    With `amnesia`, replicas that keep nothing on disk are restarted under their old names, which breaks promises.
+    With `amnesia`, replicas without persistent state are restarted under their old names, which violates Raft's
+    assumptions.
     """
     if is_small_cluster(seed) and not amnesia:
         small = small_cluster(
@@ -107,7 +107,7 @@ def generate_scenario(seed: int, *, amnesia: bool = False) -> Config:
 
 
 def _replica_scenario(seed: str, *, amnesia: bool = False) -> Config:
-    """What happens to replicas, and what the contract's clients ask of them."""
+    """Generate a scenario for plain replicas, whose clients use the simulator protocol rather than Redis."""
     rng = Random(f"{seed}/scenario")
     rare = _rare(rng.random())
     repeats = _repeats(Random(f"{seed}/repeats"))
@@ -121,10 +121,10 @@ def _replica_scenario(seed: str, *, amnesia: bool = False) -> Config:
 
 
 def situation(seed: int) -> str | None:
-    """Which rare situation the scenario of a seed is made of, by the name of what draws it; mostly it is none.
+    """Return the name of the rare situation that a seed generates, or None for an ordinary scenario.
 
-    What is drawn for nodes that serve Redis clients is called `redis`, but for `members`, `late_messages` and
-    `wrong_clocks`.
+    Scenarios with Redis clients are named `redis`, unless they have a more specific name such as `members`,
+    `latecomers` or `wrong_clocks`.
     """
     if is_small_cluster(seed):
         return "small_clusters"
@@ -137,7 +137,7 @@ def situation(seed: int) -> str | None:
 
 
 def _rare(kind: float) -> SituationGenerator | None:
-    """What is drawn for what hardly ever happens otherwise."""
+    """Map a uniform random number in [0, 1) to a situation generator, or to None for an ordinary scenario."""
     for share, rare in _RARE.values():
         if kind < share:
             return rare
@@ -154,18 +154,18 @@ _RARE: Final[Mapping[str, tuple[float, SituationGenerator]]] = {
     "strangers": (0.06, lost_disks),
     "unheard": (0.02, unreplicated_writes),
 }
-"""In which share of scenarios what is rarest is all there is."""
+"""Rare situations by name: the share of scenarios that consist of each, and its generator."""
 
 SITUATIONS: Final = frozenset({*_RARE, "small_clusters", "latecomers", "wrong_clocks"})
 
 
 def _repeats(rng: Random) -> float:
-    """How much of what clients send they send twice, in percent."""
+    """Choose the percentage of requests that clients send twice."""
     return one_of(rng, {5.0: 1, 30.0: 2, 100.0: 1}) if rng.random() < _REPEATING_SHARE else 0.0
 
 
 def _common(rng: Random, repeats: float, snapshots: Mapping[str, str], *, amnesia: bool) -> tuple[Config, FaultContext]:
-    """What most scenarios are, and where it happens."""
+    """Generate an ordinary scenario, and return it with the context for adding further faults."""
     replicas = one_of(rng, {3: 32, 5: 43, 4: 8, 7: 9, 6: 6, 9: 2})
     lifetime = round(5 + 10 * rng.random() ** 3, 1)
     hardware = machines(rng)
@@ -203,9 +203,10 @@ def _common(rng: Random, repeats: float, snapshots: Mapping[str, str], *, amnesi
 
 
 def _load(rng: Random, hardware: Machines, times: int) -> _Load:
-    """A hundred requests or so, most of them for few keys; large values are rare, and refusals cost.
+    """Generate a workload of about a hundred requests, mostly on few keys.
 
-    A burst is all of them at once: a slower one might not be through by the end of the lifetime.
+    Large values are rare. They and overloaded replicas are expensive to simulate, so such workloads are smaller. A
+    burst sends all requests at once, because a narrower one might not finish within the lifetime.
     """
     value_size = one_of(rng, {32: 90, 2000: 6, 30_000: 4})
     few = value_size > 32 or hardware.refuses
@@ -226,7 +227,9 @@ def _load(rng: Random, hardware: Machines, times: int) -> _Load:
 
 
 def _late_start(rng: Random, context: FaultContext, hardware: Machines) -> LateStart | None:
-    """Sometimes one replica starts later, but before any other may talk to it, by the fastest clock."""
+    """Sometimes delay one replica's start, but not beyond the first message that a peer with the fastest clock may
+    send.
+    """
     if rng.random() >= 0.2:
         return None
     safe_s = hardware.silence_s(len(context.names)) - _STARTS_WITHIN_S

@@ -1,8 +1,8 @@
-"""Drawing unrest: one leader after another is taken away, and given back, while clients write.
+"""Leader churn: successive leaders are isolated or paused, then restored, while clients write.
 
-Most of what Raft is about happens when leaders change: votes are split, tails that nobody else has are truncated, and
-answers of one reign arrive in another. A scenario in which that happens once or twice shows little of it; here it
-happens as often as elections can follow one another.
+Most of Raft's hard cases arise at leader changes: split votes, truncation of unreplicated log suffixes, and replies
+that arrive in a later term. One or two changes show little of this, so here elections follow one another as fast as
+they can.
 """
 
 from __future__ import annotations
@@ -31,14 +31,14 @@ from simulator.scenarios.events import (
 )
 
 _WRITES_MIN_FLOOD: Final = 50
-"""Where a flood of so many requests can be borne, small ones are."""
+"""Small write floods are added only if the scenario can absorb a flood of this many requests."""
 _LATE_S_MAX: Final = 3.0
 _UNHEARD_FROM_S: Final = 3.5
 _UNHEARD_ELECTIONS: Final = 10
 
 
 def leader_churn(rng: Random, context: FaultContext) -> Iterator[AnyEvent]:
-    """Leaders are taken away from some time on, for a while: at times of the clock, as soon as they lead, or both."""
+    """Depose leaders for a period: at fixed times, right after each election, or both."""
     at = rng.uniform(0, context.lifetime / 2)
     yield from _message_faults(rng, milliseconds(at), min(4 * context.election_s[1], _LATE_S_MAX) * 1000)
     how = one_of(rng, {"by the clock": 3, "as they lead": 4, "both": 2})
@@ -49,7 +49,7 @@ def leader_churn(rng: Random, context: FaultContext) -> Iterator[AnyEvent]:
 
 
 def final_isolation(rng: Random, context: FaultContext) -> Iterator[AnyEvent]:
-    """Just before all is healed, a leader takes what nobody else will ever see, and nothing is written behind that."""
+    """Just before the final healing, let a leader accept writes that it cannot replicate, with no writes afterwards."""
     at = context.lifetime - log_uniform(rng, 0.1, min(3 * context.election_s[1], context.lifetime))
     yield PartOneway(time=milliseconds(at), direction="receive_only")
     if context.flood_max >= _WRITES_MIN_FLOOD:
@@ -57,9 +57,9 @@ def final_isolation(rng: Random, context: FaultContext) -> Iterator[AnyEvent]:
 
 
 def unreplicated_writes(rng: Random, *, start_wait: float, end_wait: float, max_packets: int, tests: Tests) -> Config:
-    """Leaders are elected one after another, and none is heard; one of them takes a few writes, and no other does.
+    """Generate situation `unheard`: all appends are lost, leaders keep changing, and one of them accepts a few writes.
 
-    Once all is healed, the last of them has less in its log than that one had, and nobody writes any more.
+    After healing, the last leader has a shorter log than that one, and no further writes arrive.
     """
     least_ms, latency_ms = rng.choice((150, 300)), rng.uniform(0.3, 5)
     over = round(_UNHEARD_FROM_S + _UNHEARD_ELECTIONS * least_ms / 1000, 3)
@@ -90,7 +90,9 @@ def unreplicated_writes(rng: Random, *, start_wait: float, end_wait: float, max_
 
 
 def _unseat(rng: Random, context: FaultContext, at: float) -> Unseat:
-    """Mostly within milliseconds of its election, before anybody else has heard of it; for any time."""
+    """Depose each leader for a random duration, mostly within milliseconds of its election, before peers learn
+    of it.
+    """
     least_ms, most_ms = (1000 * each for each in context.election_s)
     return Unseat(
         time=at,
@@ -103,7 +105,7 @@ def _unseat(rng: Random, context: FaultContext, at: float) -> Unseat:
 
 
 def _at_fixed_times(rng: Random, context: FaultContext, at: float) -> Iterator[AnyEvent]:
-    """Times that have nothing to do with what happens; all that was done is undone behind it."""
+    """Depose leaders at fixed times, regardless of the cluster's state, and undo all these faults afterwards."""
     least_s, most_s = context.election_s
     for _ in range(one_of(rng, {3: 2, 6: 3, 12: 2})):
         yield _leader_fault(rng, milliseconds(at))
@@ -119,7 +121,7 @@ def _at_fixed_times(rng: Random, context: FaultContext, at: float) -> Iterator[A
 
 
 def _message_faults(rng: Random, at: float, longest_ms: float) -> Iterator[AnyEvent]:
-    """What was said in one reign comes again, or only comes, in another; until everything is healed."""
+    """Duplicate, delay and drop messages until the final healing, so that some arrive in a later term."""
     if rng.random() < 0.6:
         yield _duplicate(rng, at, longest_ms)
     if rng.random() < 0.4:
@@ -132,14 +134,14 @@ def _message_faults(rng: Random, at: float, longest_ms: float) -> Iterator[AnyEv
 
 
 def _duplicate(rng: Random, at: float, longest_ms: float) -> Duplicate:
-    """Many of all messages, or most of one kind, mostly of acknowledgements: those are believed for longest."""
+    """Duplicate many messages of all types, or most of one type: often acknowledgements, whose effect lasts longest."""
     only = "append_accepted" if rng.random() < 0.4 else kind_of_message(rng)
     rate = round(rng.uniform(0.3, 1.0) if only else rng.uniform(0.05, 0.5), 2)
     return Duplicate(time=at, rate=rate, max_ms=round(log_uniform(rng, longest_ms / 10, longest_ms), 1), only=only)
 
 
 def _delay(rng: Random, at: float, longest_ms: float) -> Delay:
-    """Few of all messages, or many of one kind."""
+    """Delay a few messages of all types, or many of one type."""
     only = kind_of_message(rng)
     rate = round(rng.uniform(0.05, 0.8) if only else rng.uniform(0.02, 0.3), 2)
     max_ms = round(log_uniform(rng, longest_ms / 8, longest_ms), 1) if only else round(longest_ms, 1)

@@ -1,7 +1,7 @@
-"""Drawing the machines of a scenario: the network's latencies, the clocks, and the replicas' settings.
+"""Generation of a scenario's network latency, clocks and replica settings.
 
-They fit together: a campaign has time to be answered and a heartbeat to arrive, so that a cluster that nothing troubles
-elects a leader and serves its clients. What is at odds with that is the operator's mistake, not the replica's.
+The values are mutually consistent: votes and heartbeats arrive within the timeouts, so a cluster without faults elects
+a leader and serves clients. Inconsistent settings would be an operator error, not a bug in the replica.
 """
 
 from __future__ import annotations
@@ -36,41 +36,41 @@ _ELECTION_MS: Final = {
     **_ELECTION_MS_NARROW,
 }
 _ALIKE: Final = 0.06
-"""In this share of scenarios machines differ in nothing, so that only chance keeps replicas out of step."""
+"""Share of scenarios with identical machines, where only randomized timeouts keep replicas out of lockstep."""
 _CLOCKS: Final[Mapping[Clocks, int]] = {"random": 50, "extreme": 15, "drifting": 20, "exact": 15}
 _WRONG_CLOCKS: Final[Mapping[Clocks, int]] = {"random": 10, "extreme": 30, "drifting": 50, "exact": 10}
-"""Where clocks may be quite wrong, they mostly are."""
+"""Weights of the clock models when the allowed clock error is large: the clocks then mostly use it."""
 _LATENCY_REFUSING_MS_MIN: Final = 4.0
-"""Who is refused asks again at once: where that takes no time, a second without a leader is a great many times."""
+"""Minimum latency in ms if replicas reject requests. Clients retry at once, so low latency multiplies the retries."""
 
 _ALL_IN_THE_LOG: Final = 0.4
-"""In this share of scenarios, the whole log is kept, as by default."""
+"""Share of scenarios that keep the default snapshot settings, and therefore never compact the log."""
 
 _ENTRIES: Final = (1, 3, 10, 30, 60)
 _MARGINS: Final = (0, 5, 20, 40)
 _BYTES: Final = (1, 100, 1000)
 _PARTS: Final = ((1, 0), (1, 2), (100, 2), (100, 10), (1000, 30), (8000, 0))
-"""Bytes, and the pause behind each in ms: the smaller they are, the more there are of them."""
+"""Pairs of snapshot chunk size in bytes and pause after each chunk in ms. Small chunks get short pauses."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Machines:
-    """What the replicas run on, and how they are set."""
+    """The simulated machines of a scenario, and the replica settings that suit them."""
 
     virtual: Virtual
     environment: Mapping[str, str]
     election_s: tuple[float, float]
-    """The least and the greatest election timeout."""
+    """Minimum and maximum election timeout, in seconds."""
     clock_error: float
     refuses: bool
-    """Whether replicas keep so few requests that they refuse some."""
+    """True if the limit on pending requests is so low that replicas reject some."""
 
     def backlog_max(self, value_size: int) -> int:
-        """How many entries a replica that lacks them all has soon enough, once nothing is wrong any more.
+        """Return the maximum number of entries that an empty replica can catch up on in time once faults have ended.
 
-        Whatever is outstanding then is to be done within some elections' time, and one small message at a time, over
-        a slow network, is as fast as it is. Where latencies differ much, messages overtake one another, and of a whole
-        window only the first few arrive in order; the others are rejected, and sent again.
+        Catch-up must finish within a few election timeouts, which limits the backlog when batches are small and the
+        network is slow. If latency varies widely, messages are reordered: only the first few of a window arrive in
+        order, and the rest are rejected and resent.
         """
         settings = settings_from(self.environment)
         at_once = min(settings.batch_entries, max(1, settings.batch_bytes // (value_size + _ENTRY_FRAME_BYTES)))
@@ -81,13 +81,13 @@ class Machines:
         return int(window * at_once * patience_s / round_trip_s)
 
     def silence_s(self, replicas: int) -> float:
-        """For how long after the start no replica says anything to another, by the fastest of clocks."""
+        """Return the seconds after start-up before any replica can send to a peer, assuming the fastest clock."""
         least = _START_WAIT_S + _START_WAIT_PER_PEER_S * (replicas - 1) + self.election_s[0]
         return least / (1 + self.clock_error)
 
 
 def machines(rng: Random) -> Machines:
-    """Machines, and settings that suit them; what is not drawn is left to its default."""
+    """Generate machines and matching settings. Settings that are not chosen keep their defaults."""
     refuses = rng.random() < 0.06
     are_alike = rng.random() < _ALIKE
     latency_ms = _latency_ms(rng, _LATENCY_REFUSING_MS_MIN if refuses else 0.0, are_alike=are_alike)
@@ -121,7 +121,7 @@ def machines(rng: Random) -> Machines:
 
 
 def _latency_ms(rng: Random, least: float, *, are_alike: bool) -> tuple[float, float]:
-    """One machine's loopback, or a network: narrow, wide, or with a far end."""
+    """Choose a latency range in ms: loopback, or a network with a narrow or wide spread."""
     if are_alike:
         alike = round(log_uniform(rng, max(least, 1.0), 20), 2)
         return (alike, round(alike * rng.uniform(1.0, 1.05), 2))
@@ -133,10 +133,10 @@ def _latency_ms(rng: Random, least: float, *, are_alike: bool) -> tuple[float, f
 
 
 def _election_ms(rng: Random, base: Settings, latency_ms: float, *, are_narrow: bool) -> tuple[int, int]:
-    """Election timeouts: those of the profile, narrow ones that split votes, wide ones, quick and slow ones.
+    """Choose the election timeout range in ms: the profile's, or a narrow, wide, short or long one.
 
-    A round trip of the slowest datagrams is well within both the least timeout and the spread. Where they are narrow,
-    and clocks quite wrong, the same few replicas are elected again and again.
+    The slowest round trip fits well within both the minimum timeout and the spread. Narrow ranges cause split votes
+    and, with inaccurate clocks, make the same few replicas win repeatedly.
     """
     least, most = one_of(rng, _ELECTION_MS_NARROW if are_narrow else _ELECTION_MS)
     if (least, most) == _OF_THE_PROFILE:
@@ -148,7 +148,7 @@ def _election_ms(rng: Random, base: Settings, latency_ms: float, *, are_narrow: 
 def _election_settings(
     rng: Random, base: Settings, least: int, most: int, latency_ms: float
 ) -> Iterator[tuple[str, str]]:
-    """The election's own settings; three heartbeats fit into the least timeout, however wrong the clocks are."""
+    """Generate election settings. Three heartbeats fit into the minimum timeout even at the maximum clock error."""
     if (least, most) != (base.election_timeout_min_ms, base.election_timeout_max_ms):
         yield "RAFT_ELECTION_TIMEOUT_MIN_MS", str(least)
         yield "RAFT_ELECTION_TIMEOUT_MAX_MS", str(most)
@@ -162,7 +162,7 @@ def _election_settings(
 
 
 def _replication_settings(rng: Random) -> Iterator[tuple[str, str]]:
-    """Small batches and windows split what would travel together; impatience sends twice, patience late."""
+    """Generate replication settings: small batches and windows, and early or late retransmission."""
     choices: dict[str, tuple[float, tuple[int, ...]]] = {
         "RAFT_THRIFTY": (0.5, (0, 1)),
         "RAFT_BATCH_ENTRIES": (0.5, (1, 2, 128)),
@@ -177,7 +177,7 @@ def _replication_settings(rng: Random) -> Iterator[tuple[str, str]]:
 
 
 def snapshot_settings(rng: Random) -> Iterator[tuple[str, str]]:
-    """Short intervals, and margins that whoever is away for a moment has lost touch with."""
+    """Generate short snapshot intervals, and log margins so small that a briefly absent follower needs a snapshot."""
     if rng.random() < _ALL_IN_THE_LOG:
         return
     yield "RAFT_SNAPSHOT_ENTRIES", str(rng.choice(_ENTRIES))

@@ -1,4 +1,4 @@
-"""Drawing clusters whose members come and go, while as much goes wrong as for others, and more in the middle of it."""
+"""Scenarios with membership changes: the usual faults, plus faults timed to hit a change in progress."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ from simulator.scenarios.events import (
 _SHARE: Final = 0.07
 _FOUNDERS: Final = {1: 2, 2: 2, 3: 5, 4: 2, 5: 2}
 _OTHERS: Final = {2: 2, 3: 3, 5: 2}
-"""So many more may join."""
+"""Number of additional nodes that may join, with the weight of each choice."""
 _CHANGES: Final[Mapping[MemberChange, int]] = {
     "join": 7,
     "remove": 5,
@@ -50,28 +50,32 @@ _CHANGES: Final[Mapping[MemberChange, int]] = {
 }
 _TARGETS: Final = {"leader": 3, "follower": 4, "random": 2}
 _FAULT_PROBABILITY: Final = 0.5
-"""How likely something happens in the middle of a change."""
+"""Probability that a fault hits a membership change in progress."""
 _UPGRADED: Final = 0.3
-"""In this share, the cluster goes to a new release."""
+"""Share of scenarios in which the cluster is upgraded to a new release."""
 _STALE_NOTES: Final = 0.1
-"""In this share, only log and snapshot tell a founder that starts again who belongs by now."""
+"""Share of scenarios in which a restarted initial member learns the current membership only from its log and
+snapshot.
+"""
 _ALL_AT_ONCE: Final = 0.3
 _NEWCOMERS: Final = 0.5
-"""How likely somebody joins when the cluster has been asked to use what is new."""
+"""Probability that a node joins just after the cluster was asked to enable the new release's features."""
 _SOONEST_S: Final = 0.0003
 _LATEST_S: Final = 0.2
 _LAST_BEFORE_END_S: Final = 0.05
 _FATAL: Final = KillLeader | KillNonLeader | DiskError | DiskFlip | DiskMisdirect | Wipe
-"""Who goes for good has to be replaced, and somebody has to know it."""
+"""Faults that remove a node permanently. They are not used here: an operator would have to notice and replace it."""
 
 
 def changes_members(seed: int) -> bool:
-    """Whether the scenario of a seed is one of those; it has random numbers of its own, so others stay as they were."""
+    """Return whether a seed has membership changes. A separate random generator decides, so other seeds are
+    unaffected.
+    """
     return Random(f"{seed}/members").random() < _SHARE
 
 
 def members_scenario(seed: int, generate: Callable[[str], Config]) -> Config:
-    """The scenario of such a seed: that of nodes for Redis clients, of which some found the cluster."""
+    """Generate a Redis scenario in which some nodes bootstrap the cluster and the membership then changes."""
     config = redis_scenario(seed, generate)
     rng = Random(f"{seed}/members come and go")
     founders = one_of(rng, _FOUNDERS)
@@ -94,14 +98,14 @@ def members_scenario(seed: int, generate: Callable[[str], Config]) -> Config:
 
 
 def _recoverable(event: AnyEvent) -> AnyEvent:
-    """Whoever would be gone for good comes back."""
+    """Replace a fault that would remove a node permanently with a restart."""
     if isinstance(event, _FATAL):
         return Restart(time=event.time, replica="follower" if isinstance(event, KillNonLeader) else "leader")
     return event
 
 
 def _changes(rng: Random, config: Config, founders: int) -> Iterator[AnyEvent]:
-    """Close to one another, or with time enough in between; one member at most dies, where others are left."""
+    """Generate membership changes, close together or far apart. At most one member dies, and only if others remain."""
     least_s = settings_from(config.environment).election_timeout_min_ms / 1000
     at, may_die = rng.uniform(0, config.lifetime / 3), founders > 2
     for _ in range(one_of(rng, {3: 2, 6: 4, 12: 3})):
@@ -120,7 +124,7 @@ def _changes(rng: Random, config: Config, founders: int) -> Iterator[AnyEvent]:
 
 
 def _upgrades(rng: Random, config: Config) -> Iterator[AnyEvent]:
-    """Replicas get a new release one after another, or all of them; what it brings is asked for early and late."""
+    """Restart nodes into a new release, singly or all at once, and request the upgrade both too early and in time."""
     if rng.random() >= _UPGRADED:
         return
     at = 0.0
@@ -138,7 +142,7 @@ def _upgrades(rng: Random, config: Config) -> Iterator[AnyEvent]:
 
 
 def _fault(rng: Random, at: float, least_s: float) -> AnyEvent:
-    """What befalls who decides, or all, while it is not known yet what was decided."""
+    """Choose a fault that hits the leader, or all nodes, while the outcome of a change is still unknown."""
     after_s = round(log_uniform(rng, 0.01, 2 * least_s), 3)
     ways: dict[AnyEvent, int] = {
         Restart(time=at, after_s=after_s): 4,
@@ -155,5 +159,5 @@ def _fault(rng: Random, at: float, least_s: float) -> AnyEvent:
 
 
 def _exact(seconds: float) -> float:
-    """A tenth of a millisecond matters here."""
+    """Round seconds to 0.1 ms, because these faults must land within a round trip."""
     return round(seconds, 4)

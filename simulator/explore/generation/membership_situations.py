@@ -1,4 +1,4 @@
-"""What befalls clusters whose members change just when much is asked, and leaders that have seen theirs grow."""
+"""Rare situations for scenarios with membership changes, such as a change under load or a partition after growth."""
 
 from __future__ import annotations
 
@@ -26,36 +26,38 @@ from simulator.scenarios.events import (
 
 _BEFORE_S: Final = 0.02
 _AFTER_S: Final = 0.3
-"""Whoever asks for a change that cannot be made at once asks again within this."""
+"""Maximum seconds until a membership change that could not start at once is retried."""
 _PIPELINE: Final = 12
-"""So many commands a client may send together."""
+"""Maximum number of commands in a client's pipeline."""
 _REQUESTS_PER_KEY: Final = 30
-"""Where much is asked, it is asked of more keys: else nobody could tell whether the answers can be."""
+"""Flood requests per additional key. Too many concurrent requests on one key overwhelm the linearizability checker."""
 _GROWN: Final = (2.5, 4.0)
-"""So many of the longest election timeouts it takes until two newcomers vote, from - to."""
+"""Range of the time until two new nodes are voters, in multiples of the maximum election timeout."""
 
 _LATE: Final = (0.05, 0.2)
-"""Entries are under way for such a part of the longest election timeout, where a change of members is to get lost."""
+"""Range of the delay of appends in `lost_change`, as a fraction of the maximum election timeout."""
 _SOONEST_S: Final = 0.0003
 _RESTARTED: Final = 0.4
 _LOST: Final[Mapping[MemberChange, int]] = {"join": 2, "learn": 1, "remove": 2}
-"""Those that a leader puts into its log at once."""
+"""Weights of the membership changes that a leader appends to its log immediately."""
 
 
 def changes_under_load(rng: Random, config: Config) -> Config:
-    """Clients ask much at once around each change, so that it takes the place in the log that a batch was for."""
+    """Add a flood around each membership change, so that the change takes the log index that a batch was
+    prepared for.
+    """
     events = (*config.extra_events, *_floods(rng, config.extra_events))
     return _with_events(config, events)
 
 
 def changes_without_faults(rng: Random, config: Config) -> Config:
-    """The same, and nothing goes wrong: then nobody is to notice any of it."""
+    """Add a flood around each membership change and remove all faults: clients must then not notice the changes."""
     changes = [event for event in config.extra_events if isinstance(event, ChangeMembers)]
     return _with_events(_without_background_faults(config), (*_final_events(config), *changes, *_floods(rng, changes)))
 
 
 def partition_after_growth(rng: Random, config: Config) -> Config:
-    """Two join three. Then the leader is cut off with one of those that it led before, and clients go on asking it."""
+    """Grow three nodes to five, then partition off the leader with one old member while clients keep using it."""
     longest_ms = settings_from(config.environment).election_timeout_max_ms
     first = log_uniform(rng, 0.001, 0.5)
     cut = Unseat(
@@ -72,7 +74,7 @@ def partition_after_growth(rng: Random, config: Config) -> Config:
 
 
 def lost_change(rng: Random, config: Config) -> Config:
-    """A leader commits what was written before a change of members, and is not heard any more when it comes to that."""
+    """Let a leader commit the writes that precede a membership change, but fail to replicate the change itself."""
     longest_s = settings_from(config.environment).election_timeout_max_ms / 1000
     late_s = longest_s * rng.uniform(*_LATE)
     late = Delay(time=0.0, min_ms=round(late_s * 500, 1), max_ms=round(late_s * 1000, 1), only="append")
@@ -83,7 +85,7 @@ def lost_change(rng: Random, config: Config) -> Config:
 
 
 def _lost_change_events(rng: Random, config: Config, longest_s: float, late_s: float) -> Iterator[AnyEvent]:
-    """Again and again: somebody writes, nobody hears the leader any more, and members are to change."""
+    """Repeat: clients write, the leader's outgoing messages are blocked, and a membership change is requested."""
     at = longest_s
     while at < config.lifetime - 8 * longest_s:
         yield Flood(time=round(at - rng.uniform(0, late_s / 2), 4), requests=rng.randint(2, 8))
@@ -94,7 +96,7 @@ def _lost_change_events(rng: Random, config: Config, longest_s: float, late_s: f
 
 
 def isolated_self_removal(rng: Random, config: Config) -> Config:
-    """One of two is to remove itself, and cut off just then: the other cannot be elected, for it lacks that entry."""
+    """Isolate the leader of two nodes just as it removes itself. The other lacks that entry and cannot be elected."""
     longest_s = settings_from(config.environment).election_timeout_max_ms / 1000
     at = rng.uniform(longest_s, config.lifetime / 2)
     healed = at + rng.uniform(0.1, 4) * longest_s
@@ -116,16 +118,16 @@ SITUATIONS: Final[Mapping[Callable[[Random, Config], Config] | None, int]] = {
     changes_without_faults: 1,
     partition_after_growth: 1,
 }
-"""How likely each is; mostly it is none."""
+"""Weights of the situations. None, the most likely, leaves the scenario unchanged."""
 
 
 def _final_events(config: Config) -> Iterator[AnyEvent]:
-    """What ends all that went wrong."""
+    """Return the events at the end of the lifetime, which heal all faults."""
     return (event for event in config.extra_events if event.time == config.lifetime)
 
 
 def _without_background_faults(config: Config) -> Config:
-    """Without what disturbs all the time."""
+    """Remove the background message loss and scheduling noise from a scenario."""
     return replace(config, drops=0.0, virtual=replace(config.virtual, haste=0.0))
 
 
@@ -137,7 +139,7 @@ def _floods(rng: Random, events: Iterable[AnyEvent]) -> Iterator[AnyEvent]:
 
 
 def _with_events(config: Config, events: Iterable[AnyEvent]) -> Config:
-    """With these events, and as many keys as it takes."""
+    """Replace the scenario's events, and add enough keys for the floods among them."""
     assert config.redis is not None
     ordered = tuple(sorted((each for each in events if each.time <= config.lifetime), key=lambda event: event.time))
     more = sum(event.requests for event in ordered if isinstance(event, Flood)) // _REQUESTS_PER_KEY
@@ -151,11 +153,11 @@ def _with_events(config: Config, events: Iterable[AnyEvent]) -> Config:
 
 _LOST_CHANGE_SHARE: Final = 0.2
 _SELF_REMOVAL_SHARE: Final = 0.1
-"""In such a part of all others, each has random numbers of its own."""
+"""Shares among the scenarios that have none of `SITUATIONS`. Each has its own random generator."""
 
 
 def with_membership_situation(seed: int, config: Config) -> Config:
-    """The scenario of such a seed, in one of these situations or in none."""
+    """Apply the membership situation that the seed selects, if any, to `config`."""
     rng = Random(f"{seed}/members and clients")
     situation = one_of(rng, SITUATIONS)
     if situation is None:

@@ -1,7 +1,6 @@
-"""Drawing what stays wrong when everything else is healed: a minority that is cut off, stands still, or dies.
+"""Faults that remain after the final healing: a minority stays partitioned, paused or dead.
 
-A majority can still talk to one another, so all that liveness asks for must come about among them, and whoever is cut
-off must not disturb them.
+A majority can still communicate, so it must satisfy all liveness checks, and the minority must not disrupt it.
 """
 
 from __future__ import annotations
@@ -29,7 +28,9 @@ _KILLS: Final[Mapping[type[KillLeader | KillNonLeader], int]] = {KillLeader: 3, 
 
 
 def permanent_faults(rng: Random, at: float, spare: int) -> Iterator[AnyEvent]:
-    """What happens at `at`, behind the healing, and stays; `spare` replicas more than a majority live."""
+    """Generate the faults that start at `at` and never end. `spare` is the number of live replicas beyond a
+    majority.
+    """
     kind = one_of(rng, _KINDS)
     if spare < 1 or kind == "nothing":
         return

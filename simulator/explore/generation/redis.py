@@ -1,4 +1,4 @@
-"""Drawing clusters that serve Redis clients: what goes wrong is drawn as for all others, and who asks beside it."""
+"""Scenarios with Redis clients: the faults of an ordinary scenario, a Redis workload, and request forwarding faults."""
 
 from __future__ import annotations
 
@@ -29,35 +29,35 @@ from simulator.scenarios.events import (
 
 _SHARE: Final = 0.15
 _FAULT_PROBABILITY: Final = 0.7
-"""How likely it is that something more befalls what nodes say for clients."""
+"""Probability of adding one more fault to forwarded requests or their replies."""
 _LOST_REPLIES_SHARE: Final = 0.4
-"""In this share of them, leaders lose their leadership while they cannot answer."""
+"""Share of scenarios in which leaders are deposed while their replies are being lost."""
 _SNAPSHOT_SHARE: Final = 0.25
-"""... and in this share of the others, snapshots hide what was done."""
+"""Share of the remaining scenarios in which a snapshot hides from a node that its requests were executed."""
 _LONG: Final = 5000
-"""An answer of so many characters is not kept in the log."""
+"""Value size, in characters, at which a reply is too long to be stored in the log."""
 _STALE_LEADER_SHARE: Final = 0.5
-"""... and in this share of the rest, leaders that were away are asked as if nothing had been."""
+"""Share of the then remaining scenarios in which deposed leaders return and still receive requests."""
 _FAULT_FREE_SHARE: Final = 0.2
-"""In this share of them, nothing else goes wrong: one node leads, and knows what time it is."""
+"""Share of scenarios with no other faults, so that one node stays leader and cluster time is known."""
 _LAST_BEFORE_END_S: Final = 0.05
 _TRIES: Final = 5
-"""So often a scenario is drawn anew whose nodes are many, or have no disks: real ones always have."""
+"""Maximum attempts to generate a small, durable base scenario. Real nodes always have disks."""
 _REPLICAS: Final = 5
 _KEYS: Final = 3
 _REQUESTS_PER_KEY: Final = 30
-"""Where much is asked, it is asked of more keys: else nobody could tell whether the answers can be."""
+"""Flood requests per additional key. Too many concurrent requests on one key overwhelm the linearizability checker."""
 _WAITING_REQUESTS: Final = 100
-"""Where many wait, so many are asked at least, so that some are given something just when their time is over."""
+"""Minimum requests in scenarios with blocking commands, so that some clients are served just as they time out."""
 
 
 def serves_redis(seed: int) -> bool:
-    """Whether the scenario of a seed is one of those; it has random numbers of its own, so others stay as they were."""
+    """Return whether a seed has Redis clients. A separate random generator decides, so other seeds are unaffected."""
     return Random(f"{seed}/serves redis").random() < _SHARE
 
 
 def redis_scenario(seed: int, generate: Callable[[str], Config]) -> Config:
-    """The scenario of such a seed, in which happens what `generate` gives, and more that only such nodes can be hurt by."""
+    """Generate a base scenario with `generate`, then add Redis clients and the faults specific to their nodes."""
     generated = (generate(f"{seed}/redis {number}") for number in range(_TRIES))
     config = next((each for each in generated if each.durable and each.replicas <= _REPLICAS), None)
     config = config or generate(f"{seed}/redis")
@@ -102,12 +102,12 @@ def redis_scenario(seed: int, generate: Callable[[str], Config]) -> Config:
 
 
 def _is_applicable(event: AnyEvent) -> bool:
-    """Datagrams of strangers do not come to nodes that speak over connections."""
+    """Exclude hostile datagrams: nodes that serve Redis clients talk to each other over connections."""
     return not isinstance(event, Hostile)
 
 
 def _forwarding_faults(rng: Random, lifetime: float) -> Iterator[AnyEvent]:
-    """What nodes say to one another for clients gets lost, comes twice, or late, and maybe in another reign."""
+    """Drop, duplicate or delay forwarded requests and their replies, possibly into a later term."""
     while rng.random() < _FAULT_PROBABILITY:
         at, only = milliseconds(rng.uniform(0, lifetime / 2)), one_of(rng, {"forward": 1, "answers": 1})
         max_ms = round(log_uniform(rng, 10, 3000), 1)
@@ -121,14 +121,14 @@ def _forwarding_faults(rng: Random, lifetime: float) -> Iterator[AnyEvent]:
 
 
 def _late_replies(rng: Random) -> AnyEvent:
-    """Whoever waits is given something, and his time is over before he hears of it."""
+    """Delay replies, so that a blocked client times out after it was served but before the reply arrives."""
     return Delay(time=0.0, rate=0.5, min_ms=0.0, max_ms=round(log_uniform(rng, 100, 1500), 1), only="answers")
 
 
 def _lost_replies(rng: Random, config: Config) -> Iterator[AnyEvent]:
-    """Again and again, a leader does what it is asked, and nobody hears of it before another one leads.
+    """Repeatedly let a leader execute requests whose replies are lost until a new leader is elected.
 
-    What becomes of each request then depends on what its node can learn from the log.
+    The outcome of each request then depends on what its gateway can learn from the log.
     """
     longest_s = settings_from(config.environment).election_timeout_max_ms / 1000
     at = rng.uniform(0, config.lifetime / 2)
@@ -146,9 +146,9 @@ def _lost_replies(rng: Random, config: Config) -> Iterator[AnyEvent]:
 
 
 def _hidden_by_snapshot(rng: Random, config: Config) -> Iterator[AnyEvent]:
-    """Again and again, a node is heard, hears nothing, and gets a snapshot of another leader for all that it missed.
+    """Repeatedly let a node send but not receive, then catch up through a snapshot from a new leader.
 
-    What its clients have asked for was done, and it never sees the entries that say so.
+    Its clients' requests were executed, but the node never sees the log entries that record this.
     """
     longest_s = settings_from(config.environment).election_timeout_max_ms / 1000
     at = rng.uniform(0, config.lifetime / 2)
@@ -167,7 +167,7 @@ def _hidden_by_snapshot(rng: Random, config: Config) -> Iterator[AnyEvent]:
 
 
 def _stale_leaders(rng: Random, config: Config) -> AnyEvent:
-    """Leaders stand still, or are cut off, until others have led for a while, and clients ask all of them."""
+    """Pause or isolate leaders until they have been replaced for a while; clients send requests to old and new ones."""
     longest_ms = settings_from(config.environment).election_timeout_max_ms
     return Unseat(
         time=milliseconds(rng.uniform(0, config.lifetime / 2)),
@@ -190,7 +190,7 @@ def _leader_change(rng: Random, at: float) -> AnyEvent:
 
 
 def _redis(rng: Random) -> Redis:
-    """In each scenario some of what clients do, and not all of it."""
+    """Generate a Redis workload that uses a random subset of the client behaviours."""
     return Redis(
         clients=one_of(rng, {2: 2, 4: 4, 6: 3, 10: 1}),
         pipeline=one_of(rng, {1: 4, 4: 5, 12: 1}),

@@ -1,4 +1,4 @@
-"""Dice for drawing: what is drawn is rounded, so that a scenario reads well as a configuration file."""
+"""Random sampling helpers. Values are rounded so that a scenario is readable as a configuration file."""
 
 from __future__ import annotations
 
@@ -11,18 +11,18 @@ T = TypeVar("T")
 
 
 def one_of(rng: Random, weights: Mapping[T, int]) -> T:
-    """One of the keys, each as likely as its weight says."""
+    """Choose a key of `weights`, with probability proportional to its weight."""
     return rng.choices(tuple(weights), tuple(weights.values()))[0]
 
 
 def log_uniform(rng: Random, low: float, high: float) -> float:
-    """Between two positive bounds, each order of magnitude as likely as another.
+    """Sample between two positive bounds, with each order of magnitude equally likely.
 
-    Rounded to so few digits that no two machines' logarithms give different ones.
+    The result is rounded to nine digits, so that it does not depend on the platform's logarithm.
     """
     return float(f"{math.exp(rng.uniform(math.log(low), math.log(high))):.9g}")
 
 
 def milliseconds(seconds: float) -> float:
-    """Seconds, to the millisecond."""
+    """Round seconds to whole milliseconds."""
     return round(seconds, 3)

@@ -1,8 +1,8 @@
-"""Drawing transfers of leadership: one leader after another is to hand over, and something goes wrong just then.
+"""Leadership transfers, with faults timed to hit a transfer in progress.
 
-A transfer by itself is over within two round trips, and hardly anything can happen meanwhile. What matters is who
-believes what while it is under way: a leader that was told to let go, and does not hear that somebody else was elected;
-one whose successor never learns that it is one; and clients that read and write at either of them.
+An undisturbed transfer takes two round trips, so random faults rarely hit one. The interesting cases are a leader that
+does not learn that its successor was elected, a successor that never receives `TimeoutNow`, and clients that read and
+write at either.
 """
 
 from __future__ import annotations
@@ -30,18 +30,18 @@ from simulator.scenarios.events import (
 )
 
 _SHARE: Final = 0.2
-"""In so many of the scenarios that are not made of one rare situation."""
+"""Share of ordinary scenarios that get leadership transfers."""
 _KINDS_MIN: Final = 3
 _LAST_BEFORE_END_S: Final = 0.05
 _SOONEST_S: Final = 0.0003
 _LATEST_S: Final = 0.05
-"""Within about two round trips after a leader was told to hand over, something happens to it."""
+"""Maximum seconds from the start of a transfer to the fault that hits it: about two round trips."""
 
 
 def with_transfers(rng: Random, context: FaultContext, events: tuple[AnyEvent, ...]) -> tuple[AnyEvent, ...]:
-    """`events`, mostly as they are; in some scenarios, with transfers among them.
+    """Add leadership transfers to `events` in some scenarios; otherwise return them unchanged.
 
-    Where there are few kinds of trouble, each is to be met in high dose, and no other one is added.
+    Scenarios with few kinds of fault get none, so that each of those kinds occurs in high doses.
     """
     kinds = {type(event) for event in events if event.time < context.lifetime} - {Heal, Resume, PartEnd}
     if rng.random() >= _SHARE or len(kinds) < _KINDS_MIN:
@@ -52,7 +52,7 @@ def with_transfers(rng: Random, context: FaultContext, events: tuple[AnyEvent, .
 
 
 def _transfers(rng: Random, context: FaultContext) -> Iterator[AnyEvent]:
-    """Close to one another, or with time enough to agree in between."""
+    """Generate transfers, either close together or far enough apart for the cluster to converge."""
     least_s, most_s = context.election_s
     at = rng.uniform(0, context.lifetime / 3)
     for _ in range(one_of(rng, {2: 1, 6: 3, 15: 3})):
@@ -69,7 +69,7 @@ def _transfers(rng: Random, context: FaultContext) -> Iterator[AnyEvent]:
 
 
 def _fault(rng: Random, at: float) -> AnyEvent:
-    """What befalls the leader that is to hand over; mostly it hears nothing any more."""
+    """Choose a fault for the transferring leader. Most often it stops receiving messages."""
     match one_of(rng, {"deaf": 5, "split": 2, "link": 2, "pause": 1}):
         case "deaf":
             return PartOneway(time=at, direction="send_only")
@@ -82,9 +82,9 @@ def _fault(rng: Random, at: float) -> AnyEvent:
 
 
 def _messages(rng: Random, context: FaultContext) -> Iterator[AnyEvent]:
-    """Some of those that tell a successor are lost, come late or twice, until everything is healed.
+    """Drop, delay or duplicate `TimeoutNow` messages until the final healing.
 
-    Some come only when the leader has waited in vain, and leads on; the successor may lack what was committed since.
+    Some arrive only after the leader has given up the transfer, when the successor may lack newly committed entries.
     """
     most_ms = 1000 * context.election_s[1]
     longest_ms = 2 * most_ms
@@ -107,5 +107,5 @@ def _messages(rng: Random, context: FaultContext) -> Iterator[AnyEvent]:
 
 
 def _exact(seconds: float) -> float:
-    """A tenth of a millisecond matters here."""
+    """Round seconds to 0.1 ms, because these faults must land within a round trip."""
     return round(seconds, 4)

@@ -1,1 +1,1 @@
-"""What breaks a rule, made small."""
+"""Shrinking: reducing a failing scenario to a small one that violates the same rule."""

@@ -1,4 +1,4 @@
-"""The command line of `typed-raft shrink`: which scenario fails, with which seed, and what may be spent."""
+"""Argument parsing for `typed-raft shrink`: the failing scenario, its seed, and the search budget."""
 
 from __future__ import annotations
 
@@ -30,10 +30,10 @@ What is written has another seed than what was given: the same failure comes wit
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Options:
-    """What the user asked for."""
+    """The parsed options of `typed-raft shrink`."""
 
     name: str
-    """What the scenario is called."""
+    """Name of the reduced scenario, used for the default output file and trail directory."""
     config: Config
     seed: int
     out: Path
@@ -44,7 +44,7 @@ class Options:
 
 
 def parse_arguments(arguments: Sequence[str]) -> Options:
-    """Understand the command line, or end the program with exit code 2 and what is wrong; may raise `ConfigError`."""
+    """Parse the command line. Usage errors exit with code 2; an unusable scenario or path raises `ConfigError`."""
     asked = _parser().parse_args(arguments)
     name, config, seed = _resolve(asked.scenario, asked.seed, amnesia=asked.amnesia)
     out: Path = asked.out or Path(f"{name}.json")
@@ -62,7 +62,7 @@ def parse_arguments(arguments: Sequence[str]) -> Options:
 
 
 def _resolve(scenario: str, seed: int | None, *, amnesia: bool) -> tuple[str, Config, int]:
-    """What the result is called, the scenario, and the seed with which it fails."""
+    """Resolve a seed, file or built-in name into the result's name, the scenario, and its failing seed."""
     if scenario.isascii() and scenario.isdigit():
         return _generated(scenario, seed, amnesia=amnesia)
     if amnesia:
@@ -95,7 +95,7 @@ def _named(scenario: str) -> Config:
 
 
 def _checked(trails: Path) -> Path:
-    """The directory that the user named, if a trail can be written there, and it alone."""
+    """Check that the trail directory is empty or can be created, and return it."""
     if trails.exists() and not (trails.is_dir() and not any(trails.iterdir())):
         raise ConfigError(f"{trails}: the trail cannot be written there; name a directory that is empty or new.")
     if not trails.parent.is_dir():
@@ -104,7 +104,7 @@ def _checked(trails: Path) -> Path:
 
 
 def _new_directory(name: str) -> Path:
-    """A directory under `runs` that is not there yet."""
+    """Return a path under `runs` that does not exist yet."""
     names = (name if number == 1 else f"{name}-{number}" for number in itertools.count(1))
     return next(path for each in names if not (path := _RUNS / each).exists())
 

@@ -1,4 +1,4 @@
-"""`typed-raft shrink`: what fails, made small enough to be understood, and shown in the debugger."""
+"""The `typed-raft shrink` command: reduce a failing scenario, and write the result and its audit trail."""
 
 from __future__ import annotations
 
@@ -26,16 +26,16 @@ from util.exit_codes import exit_code_of
 
 
 class Play(Protocol):
-    """Plays a run in virtual time, as `simulator.virtual.simulate` does."""
+    """Interface of the function that runs a scenario in virtual time. Tests substitute their own."""
 
     def __call__(
         self, config: Config, seed: int, *, scenario: str = "", trails: Path | None = None, steps_max: int | None = None
     ) -> RunResult:
-        """What comes of it."""
+        """Run `config` with `seed`, and return the result."""
 
 
 def main(arguments: list[str], player: Play = simulate) -> int:
-    """Do what the command line asks, and return the exit code."""
+    """Run the command and return its exit code."""
     try:
         return exit_code_of(lambda: _run(parse_arguments(arguments), player), ConfigError)
     except InterruptedRunError as error:
@@ -59,7 +59,7 @@ def _shrink(options: Options, player: Play, interruption: Interruption) -> Shrin
     begun_at = time.monotonic()
 
     def left() -> float:
-        """Asked to end, there is no time left: what was reached by then is written."""
+        """Return the remaining share of the time budget: 0 after an interrupt, so that the best result is written."""
         if interruption.is_requested:
             return 0.0
         return 1 - (time.monotonic() - begun_at) / options.seconds
@@ -79,7 +79,7 @@ def _write(out: Path, found: ShrinkResult) -> None:
 
 
 def _trails(options: Options, found: ShrinkResult, player: Play) -> Path | None:
-    """Play it once more, with its trail; where that is, if there is one."""
+    """Rerun the reduced scenario to write its audit trail, and return the trail directory."""
     try:
         options.trails.mkdir(parents=True, exist_ok=True)
     except OSError as error:

@@ -1,4 +1,4 @@
-"""Moves that make what happens in a scenario less: fewer events, sooner, and plainer ones."""
+"""Shrinking moves on a scenario's events: fewer, earlier and simpler ones."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _GAPS: Final = (0.0, 0.2, 0.5, 0.8)
 
 
 def drop_fault_kinds(search: Search) -> None:
-    """Nothing at all goes wrong, or nothing of one kind."""
+    """Try removing all faults, then all faults of each kind."""
     search.attempt_events(())
     search.attempt_permanent(())
     for kind in dict.fromkeys(type_of(event) for event in search.events):
@@ -25,7 +25,7 @@ def drop_fault_kinds(search: Search) -> None:
 
 
 def fewer_events(search: Search) -> None:
-    """Leave events out, in ever smaller runs (Zeller's ddmin)."""
+    """Try removing ever smaller runs of consecutive events (Zeller's ddmin)."""
     size = len(search.events)
     while size:
         start = 0
@@ -37,13 +37,13 @@ def fewer_events(search: Search) -> None:
 
 
 def fewer_permanent_faults(search: Search) -> None:
-    """Let less stay wrong."""
+    """Try removing each fault that remains after the final healing."""
     for number in reversed(range(len(search.permanent))):
         search.attempt_permanent(search.permanent[:number] + search.permanent[number + 1 :])
 
 
 def fewer_pairs(search: Search) -> None:
-    """Leave out two events that need one another: one that begins what the other ends."""
+    """Try removing pairs of events, since a fault's start and end may only be removable together."""
     for distance in range(2, len(search.events)):
         start = 0
         while start + distance < len(search.events):
@@ -54,7 +54,7 @@ def fewer_pairs(search: Search) -> None:
 
 
 def single_fault(search: Search) -> None:
-    """Let one event do for all: the leader dies, or is cut off, at once or when the first or the last happened."""
+    """Try replacing all events with one leader kill or isolation, at time 0 or at the first or last event's time."""
     times = sorted({0.0, *(event.time for event in (*search.events[:1], *search.events[-1:]))})
     for kind in (KillLeader, PartLeader):
         for time in times if search.events else ():
@@ -62,7 +62,7 @@ def single_fault(search: Search) -> None:
 
 
 def earlier_events(search: Search) -> None:
-    """Bring all events nearer to the beginning, and to one another."""
+    """Try moving all events closer to the start and to each other."""
     _scale(search)
     if search.events:
         first_s = search.events[0].time
@@ -72,7 +72,7 @@ def earlier_events(search: Search) -> None:
 
 
 def closer_events(search: Search) -> None:
-    """Bring single events nearer to the one before or behind, whatever the others do; so their order may change."""
+    """Try moving single events towards a neighbouring event, which may change their order."""
     for number in range(len(search.events)):
         for other in (number - 1, number + 1):
             events = search.events
@@ -84,7 +84,7 @@ def closer_events(search: Search) -> None:
 
 
 def simpler_events(search: Search) -> None:
-    """Give each event its default parameters, or rounder and smaller ones; and rounder times."""
+    """Try default, rounder or smaller parameters, and rounder times, for each event."""
     for number in range(len(search.events)):
         for _ in range(len(msgspec.structs.fields(search.events[number])) * 2):
             event = search.events[number]
@@ -103,7 +103,7 @@ def _scale(search: Search) -> None:
 
 
 def _close_gap(search: Search, number: int) -> None:
-    """Let the event `number`, and all after it, follow sooner upon the one before."""
+    """Try shortening the gap before event `number`, moving all later events with it."""
     for share in _GAPS:
         events = search.events
         if number >= len(events):
@@ -132,7 +132,7 @@ def _plainer(event: AnyEvent) -> Iterator[AnyEvent]:
 
 
 def _rounder(name: str, value: float) -> Iterator[float]:
-    """Numbers that read more easily than `value`, and do not make more of it; a share had better be all."""
+    """Yield rounder and smaller alternatives to a parameter value. For a rate, 1.0 is tried first."""
     if name == "rate" and value != 1:
         yield 1.0
     for other in (value / 4, value / 2, value):

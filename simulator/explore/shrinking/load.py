@@ -1,4 +1,4 @@
-"""Moves that make a scenario shorter and smaller: what lies behind the failure, replicas, requests."""
+"""Shrinking moves that shorten a scenario and reduce its replicas and requests."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _FEW: Final = (1, 2, 3, 4, 6, 8)
 
 
 def cut_after_failure(search: Search) -> None:
-    """Leave out all that comes behind the failure."""
+    """Try removing all events and time after the failure."""
     at = search.best.finding.at
     search.attempt_events(tuple(event for event in search.events if event.time <= at))
     _shorter(search, max(_LIFETIME_LEAST, math.ceil((at + _SOON_S) * 10) / 10))
@@ -30,7 +30,7 @@ def cut_after_failure(search: Search) -> None:
 
 
 def fewer_replicas(search: Search) -> None:
-    """A smaller cluster; events that name a replica that is left out name another."""
+    """Try a smaller cluster. Events that name a removed replica are redirected to a remaining one."""
     for count in range(_REPLICAS_LEAST, search.config.replicas):
         for spread in (True, False):
             if search.attempt(with_replicas(search, search.config, count, spread=spread), 2 * search.seeds):
@@ -38,7 +38,7 @@ def fewer_replicas(search: Search) -> None:
 
 
 def fewer_requests(search: Search) -> None:
-    """Fewer requests, spread or all at once."""
+    """Try fewer requests, either spread over the lifetime or in one burst."""
     for count in _counts(search.config.requests):
         config = search.config
         if count < config.requests and any(
@@ -48,13 +48,13 @@ def fewer_requests(search: Search) -> None:
 
 
 def other_pace(search: Search) -> None:
-    """All requests at once, or spread over a lifetime."""
+    """Try switching between one burst of requests and requests spread over the lifetime."""
     for burst in (0, min(search.config.requests, 1024)):
         search.attempt(replace(search.config, burst=burst))
 
 
 def _shorter(search: Search, lifetime: float) -> None:
-    """A shorter lifetime, with as many requests a second, or as many in all."""
+    """Try a shorter lifetime, with the same request rate or the same number of requests."""
     config = search.config
     if lifetime >= config.lifetime:
         return
@@ -68,7 +68,7 @@ def _shorter(search: Search, lifetime: float) -> None:
 
 
 def _counts(requests: int) -> Iterator[int]:
-    """Numbers of requests to try, the boldest first."""
+    """Yield request counts to try, the smallest first."""
     yield from _FEW
     for divisor in (16, 8, 4, 2):
         if requests // divisor > _FEW[-1]:
@@ -84,7 +84,9 @@ def _bursts(config: Config, count: int) -> tuple[int, ...]:
 
 
 def with_replicas(search: Search, config: Config, count: int, *, spread: bool) -> Config:
-    """A scenario with `count` replicas: those that are named become the first ones, or only those that are left out."""
+    """Return `config` with `count` replicas. With `spread`, all named replicas are renumbered, else only
+    removed ones.
+    """
     named = dict.fromkeys(_named(config))
     names = replica_ids(count)
     new = {old: str(names[number % count]) for number, old in enumerate(named)}
@@ -101,7 +103,7 @@ def with_replicas(search: Search, config: Config, count: int, *, spread: bool) -
 
 
 def _named(config: Config) -> Iterator[str]:
-    """The replicas that are called by their names."""
+    """Yield the replica names that the scenario's events and late start refer to."""
     known = replica_ids(config.replicas)
     for event in config.all_events:
         yield from (name for field in _REPLICA_FIELDS if (name := getattr(event, field, "")) in known)

@@ -1,7 +1,7 @@
-"""Random changes, several at once: they find what no single step in an orderly search leads to.
+"""Random search: several random changes at once, which reach scenarios that no single systematic move does.
 
-Hardly any of them is a gain. But a run that has taken as many steps as the best is not played on, so that thousands can
-be tried; and of the few that fail sooner, each is one that the orderly moves can go on from.
+Few changes help. But a run is aborted once it has taken as many steps as the best one, so thousands can be tried, and
+each success gives the systematic moves a new starting point.
 """
 
 from __future__ import annotations
@@ -50,10 +50,10 @@ _START_WAIT_S: Final = (1.8, 3.5)
 
 
 def random_search(search: Search, rng: Random, fruitless_max: int) -> None:
-    """Change the best at random, until that was in vain so many times in a row; raises SpentError.
+    """Mutate the best scenario at random until `fruitless_max` consecutive attempts bring no gain.
 
-    What takes hardly more steps than the best is good enough to go on from, for a while: the way to what is smaller may
-    lead through what is a little larger.
+    A failure with slightly more steps than the best is accepted as a temporary base, to escape local minima. Raises
+    `BudgetExhaustedError`.
     """
     fruitless, here = 0, search.best
     while fruitless < fruitless_max:
@@ -70,7 +70,7 @@ def random_search(search: Search, rng: Random, fruitless_max: int) -> None:
 
 
 def _one_moved(search: Search, config: Config, rng: Random) -> Config:
-    """An event at any other time, or close to where it is, or to another one."""
+    """Move one event to a random time, or near its current time, or near another event."""
     events = search.body_of(config)
     if not events:
         return config
@@ -97,7 +97,7 @@ def _half_left_out(search: Search, config: Config, rng: Random) -> Config:
 
 
 def _one_more(search: Search, config: Config, rng: Random) -> Config:
-    """Trouble of a kind that there was in the beginning, or that is trouble for everybody."""
+    """Add a fault: either a copy of one from the original scenario, or a generic leader kill or partition event."""
     pool = search.body_of(search.first.config) or _GENERIC_FAULTS
     event = rng.choice(pool if rng.random() < 0.5 else _GENERIC_FAULTS)
     event = replace(event, time=_within(search, _any_time(search, rng)))
@@ -121,7 +121,7 @@ def _within(search: Search, time: float) -> float:
 
 
 def _machines_of_another(_: Search, config: Config, rng: Random) -> Config:
-    """What the explorer drew for another scenario fits together, too."""
+    """Take the machines and settings of another generated scenario, since those are mutually consistent."""
     other = generate_scenario(rng.randrange(_SEEDS))
     kept = {name: value for name, value in config.environment.items() if name.startswith("RAFT_SNAPSHOT")}
     generated = {name: value for name, value in other.environment.items() if not name.startswith("RAFT_SNAPSHOT")}
@@ -141,7 +141,7 @@ def _another_setting(_: Search, config: Config, rng: Random) -> Config:
 
 
 def _other_elections(_: Search, config: Config, rng: Random) -> Config:
-    """Few heartbeats to an election timeout, and few campaigns."""
+    """Choose election settings with few heartbeats per timeout and few campaign retries."""
     least = rng.choice(_TIMEOUTS_MS)
     settings = {
         "RAFT_ELECTION_TIMEOUT_MIN_MS": least,
@@ -199,7 +199,7 @@ def _fewer_replicas(search: Search, config: Config, rng: Random) -> Config:
 
 
 def _nothing(_: Search, config: Config, _rng: Random) -> Config:
-    """Only another seed."""
+    """Leave the scenario unchanged, so that only the seed varies."""
     return config
 
 

@@ -1,4 +1,4 @@
-"""The search for a smaller scenario: it holds the smallest that is known, and is offered others."""
+"""The state of a shrinking search: the smallest failure so far, and the evaluation of candidates against it."""
 
 from __future__ import annotations
 
@@ -18,14 +18,14 @@ from simulator.scenarios.events import AnyEvent, Heal, Resume
 Reporter: TypeAlias = Callable[[str], None]
 
 _UNLIMITED_STEPS: Final = 10**12
-"""Of steps: where nobody has counted how many the best takes."""
+"""Step limit for candidates when the best failure has no step count, because the simulator crashed."""
 
 
 class Search:
-    """Offered a scenario, it plays it with some seeds, and keeps it if it fails by the same rule and is smaller.
+    """Holder of the smallest known failure. A candidate replaces it if it violates the same rule and is smaller.
 
-    Any change shifts the schedule, so that what fails does so with luck only: `seeds` is with how many seeds a scenario
-    is tried. `bound`, where there is one, lets a plainer scenario take more steps than the best, up to so many.
+    Any change shifts the schedule, so a candidate fails only with some seeds: `seeds` is the number tried. If `bound`
+    is set, a simpler scenario is accepted with up to that many steps, even more than the best has.
     """
 
     def __init__(self, first: Failure, trials: Trials, tell: Reporter) -> None:
@@ -34,45 +34,45 @@ class Search:
         self._report: Final = tell
         self._is_allowed: Final = allowed_from(first)
         self.keeps_end: Final = not is_safety(first)
-        """Whether what ends all faults, when the lifetime is over, must stay."""
+        """True if the final healing events must be kept, as they must for a liveness failure."""
         self.best = first
         self.seeds = 1
         self.bound: int | None = None
         self.move = ""
-        """What is being tried, in words."""
+        """Name of the current move, for progress messages."""
 
     @property
     def config(self) -> Config:
-        """The smallest scenario that is known."""
+        """The smallest failing scenario found so far."""
         return self.best.config
 
     @property
     def events(self) -> tuple[AnyEvent, ...]:
-        """Its events, in order, but for those at its end."""
+        """The best scenario's events in order, without the final healing and the events after it."""
         return self.body_of(self.config)
 
     @property
     def permanent(self) -> tuple[AnyEvent, ...]:
-        """What stays wrong: the events behind the healing at its end."""
+        """The best scenario's permanent faults: the events after its final healing."""
         return tuple(event for event in self._end_of(self.config) if not isinstance(event, Heal | Resume))
 
     def attempt_permanent(self, permanent: tuple[AnyEvent, ...]) -> bool:
-        """Offer the best with other events behind the healing."""
+        """Try the best scenario with other permanent faults, and return whether it became the new best."""
         heals = tuple(event for event in self._end_of(self.config) if isinstance(event, Heal | Resume))
         return self.attempt(replace(self.config, events=(), extra_events=(*self.events, *heals, *permanent)))
 
     def attempt(self, config: Config, seeds: int | None = None) -> bool:
-        """Whether `config` fails too, and is smaller: then it is the best from now on; raises SpentError."""
+        """Run a candidate, and return whether it became the new best. Raises `BudgetExhaustedError`."""
         if config == self.config or not self._is_allowed(config):
             return False
         return self._take(config, itertools.islice(self._seeds_to_try(), seeds or self.seeds))
 
     def found(self, config: Config, seed: int, steps_max: int) -> Failure | None:
-        """How `config` fails with a seed, within so many steps, if it does; raises SpentError."""
+        """Return the failure of a valid candidate within `steps_max` steps, or None. Raises `BudgetExhaustedError`."""
         return self._trials.failure(config, seed, steps_max) if self._is_allowed(config) else None
 
     def keep(self, found: Failure) -> bool:
-        """Whether a failure is smaller than the best: then it is the best from now on."""
+        """Make `found` the new best if it is smaller, and return whether it was."""
         if not self._is_smaller(found):
             return False
         before, self.best = self.best, found
@@ -80,38 +80,42 @@ class Search:
         return True
 
     def attempt_events(self, events: tuple[AnyEvent, ...]) -> bool:
-        """The same for a scenario that has other events."""
+        """Try the best scenario with other events, and return whether it became the new best."""
         return self.attempt(self.with_events(events))
 
     def with_events(self, events: tuple[AnyEvent, ...], lifetime: float | None = None) -> Config:
-        """The best with other events, and with another lifetime; what must stay comes when that is over."""
+        """Return the best scenario with other events and, optionally, another lifetime."""
         return self.with_body(self.config, events, lifetime)
 
     def body_of(self, config: Config) -> tuple[AnyEvent, ...]:
-        """The events of a scenario, in order, but for those at its end."""
+        """Return a scenario's events in order, without the final healing and the events after it."""
         events = config.all_events
         return events[: len(events) - len(self._end_of(config))]
 
     def with_body(self, config: Config, events: tuple[AnyEvent, ...], lifetime: float | None = None) -> Config:
-        """A scenario with other events, likewise."""
+        """Return `config` with other events and, optionally, another lifetime. The final healing moves to the
+        new end.
+        """
         lifetime = config.lifetime if lifetime is None else lifetime
         end = tuple(replace(event, time=lifetime) for event in self._end_of(config))
         body = sorted(events, key=lambda event: event.time)
         return replace(config, events=(), extra_events=(*body, *end), lifetime=lifetime)
 
     def search_seeds(self, seeds: int) -> None:
-        """Look for the seed, of so many, with which the best fails soonest; raises SpentError."""
+        """Run the best scenario with seeds 1 to `seeds`, and keep the earliest failure. Raises
+        `BudgetExhaustedError`.
+        """
         self._take(self.config, iter(range(1, seeds + 1)))
 
     def _end_of(self, config: Config) -> tuple[AnyEvent, ...]:
-        """What ends all faults when the lifetime is over, if that must stay, and what comes behind it."""
+        """Return the final healing and the events after it, or nothing if they need not be kept."""
         if not self.keeps_end:
             return ()
         is_before = partial(_is_before_the_end, config)
         return tuple(itertools.dropwhile(is_before, config.all_events))
 
     def _seeds_to_try(self) -> Iterator[int]:
-        """Seeds to try, the most promising first."""
+        """Yield seeds to try, starting with those that have already failed."""
         promising = dict.fromkeys((self.best.seed, self.first.seed))
         yield from promising
         yield from (seed for seed in itertools.count(1) if seed not in promising)
@@ -132,5 +136,5 @@ class Search:
 
 
 def _is_before_the_end(config: Config, event: AnyEvent) -> bool:
-    """Whether an event comes before the healing at the end of the lifetime."""
+    """Return whether an event precedes the final healing at the end of the lifetime."""
     return event.time < config.lifetime or not isinstance(event, Heal | Resume)

@@ -1,4 +1,4 @@
-"""Moves that make the machines, the replicas' settings and the requests of a scenario as plain as they can be."""
+"""Shrinking moves that reset a scenario's machines, replica settings and workload to their simplest values."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from simulator.explore.shrinking.size import PLAIN_REDIS
 from simulator.scenarios.config import Config, Virtual
 
 _START_WAITS_S: Final = (2.2, 2.5, 3.0, 3.5)
-"""Nobody is elected much sooner than the least of these."""
+"""Candidate times of the first request, in seconds. A leader is rarely elected before the earliest."""
 
 _ELECTION: Final = "RAFT_ELECTION"
 _SNAPSHOT: Final = "RAFT_SNAPSHOT"
@@ -32,13 +32,13 @@ _SETTLED_SOONER: Final[tuple[Mapping[str, str], ...]] = (
         "RAFT_PROBE_MAX_MS": "400",
     },
 )
-"""Settings of which the bound of liveness is short, counted in heartbeats."""
+"""Settings under which the liveness bound spans few heartbeats, and therefore few steps."""
 
 Change: TypeAlias = Callable[[Config], Config]
 
 
 def reset_all_settings(search: Search) -> None:
-    """All of it as by default, at once."""
+    """Try resetting all settings and machines to their defaults at once."""
     config = search.config
     plain = replace(config, environment={}, virtual=Virtual(clocks="exact"), drops=0.0, late_start=None, repeats=0.0)
     search.attempt(plain)
@@ -47,27 +47,27 @@ def reset_all_settings(search: Search) -> None:
 
 
 def reset_each_setting(search: Search) -> None:
-    """Each by itself."""
+    """Try resetting each setting separately."""
     for change in _changes(search.config):
         search.attempt(change(search.config))
 
 
 def earlier_requests(search: Search) -> None:
-    """Begin with the first request as soon as there may be a leader."""
+    """Try sending the first request as soon as there can be a leader."""
     for start_wait in _START_WAITS_S:
         if start_wait < search.config.start_wait and search.attempt(replace(search.config, start_wait=start_wait)):
             return
 
 
 def shorter_liveness_bound(search: Search) -> None:
-    """Let the time in which all has to settle be over after few heartbeats, where that is what fails."""
+    """For a liveness failure, try settings under which the liveness bound expires after few heartbeats."""
     for settings in _SETTLED_SOONER if search.keeps_end else ():
         kept = {name: value for name, value in search.config.environment.items() if not name.startswith(_ELECTION)}
         search.attempt(replace(search.config, environment={**kept, **settings}), 2 * search.seeds)
 
 
 def _changes(config: Config) -> Iterator[Change]:
-    """What can be made plainer, one thing at a time, in whatever the scenario is by then."""
+    """Yield functions that each simplify one aspect of whichever scenario they are applied to."""
     yield from (partial(_without, prefix=prefix) for prefix in (_ELECTION, _SNAPSHOT, *config.environment))
     yield partial(_with_virtual, clocks="exact")
     yield partial(_with_virtual, storage="memory")
@@ -86,7 +86,7 @@ def _changes(config: Config) -> Iterator[Change]:
 
 
 def _without(config: Config, *, prefix: str) -> Config:
-    """The settings without those that begin so; heartbeats belong to elections."""
+    """Remove the settings whose names start with `prefix`. The heartbeat setting goes with the election settings."""
     gone = (prefix, "RAFT_HEARTBEAT") if prefix == _ELECTION else (prefix,)
     kept = {name: value for name, value in config.environment.items() if not name.startswith(gone)}
     return replace(config, environment=kept)

@@ -1,8 +1,7 @@
-"""A failing scenario is reduced to a small one that fails in the same way: by the same rule, in few steps.
+"""The shrinking algorithm: reduce a failing scenario to one that violates the same rule in few steps.
 
-Bold moves are tried first, again and again as long as anything is gained, with ever more seeds for each attempt, and by
-turns with changes at random; then all moves, likewise. What is gained is taken at once, so all this is greedy: the
-result is small, not the smallest.
+Coarse moves are repeated while they help, with more seeds per attempt in each round, alternating with random search.
+Then all moves are applied likewise. The search is greedy, so the result is small but not minimal.
 """
 
 from __future__ import annotations
@@ -38,20 +37,20 @@ from simulator.scenarios.config import Config
 
 TRIES: Final = 20_000
 SECONDS: Final = 180.0
-"""Unless the user has it otherwise, so many runs, and so long."""
+"""Default budget of a shrinking search: maximum runs, and maximum seconds."""
 FINAL_SEEDS: Final = 100
 _SEEDS_PER_ROUND: Final = (1, 3, 10)
-"""With so many seeds a scenario is tried, round after round."""
+"""Number of seeds tried per candidate in each successive round."""
 _FRUITLESS_SHARE: Final = 0.075
-"""Changes at random that gain nothing, so large a share of all tries in a row, are enough of them."""
+"""Random search stops after this share of the run budget has been used in a row without gain."""
 _EARLY_DIVISOR: Final = 8
-"""In the beginning, so many times fewer."""
+"""Divisor of the random search's limit on fruitless attempts during the first rounds."""
 _SEED_SEARCH_SHARE: Final = 0.15
-"""Of tries and time, so much is kept for the hunt at the end."""
+"""Share of the run and time budget reserved for the final search for a better seed."""
 _SIMPLIFY_SHARE: Final = 0.2
-"""... and of what is left, so much for making it plainer."""
+"""Share of the remaining budget reserved for simplifying the scenario."""
 _SIMPLIFY_STEPS_FACTOR: Final = 1.1
-"""A scenario that is plainer may take so many times the steps, before the hunt."""
+"""Factor by which simplification may increase the number of steps, before the final seed search."""
 
 Move: TypeAlias = Callable[[Search], None]
 
@@ -69,7 +68,7 @@ COARSE_MOVES: Final[Mapping[str, Move]] = {
     "requests sooner": earlier_requests,
     "another pace": other_pace,
 }
-"""By what is told of them: those that are tried first, and gain most."""
+"""The moves that gain most and are tried first, by their names in progress messages."""
 MOVES: Final[Mapping[str, Move]] = {
     **COARSE_MOVES,
     "fewer pairs of events": fewer_pairs,
@@ -77,23 +76,23 @@ MOVES: Final[Mapping[str, Move]] = {
     "plainer events": simpler_events,
     "events closer together": closer_events,
 }
-"""All."""
+"""All shrinking moves, coarse and fine, by their names in progress messages."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ShrinkResult:
-    """What came of it."""
+    """The outcome of shrinking: the original failure and the reduced one."""
 
     before: Failure
     after: Failure
     tries: int
-    """So many runs were played, the first one apart."""
+    """Number of runs, not counting the initial run of the original scenario."""
     is_done: bool
-    """Whether nothing was left to be tried when it ended, rather than that tries or time were used up."""
+    """True if the search ran out of moves, False if it ran out of runs or time."""
 
     @property
     def factor(self) -> float:
-        """How many times fewer steps there are."""
+        """Steps of the original failure divided by steps of the reduced one."""
         return self.before.steps / max(self.after.steps, 1)
 
 
@@ -107,10 +106,11 @@ def shrink(
     left: Callable[[], float] = lambda: 1.0,
     tell: Reporter = lambda _: None,
 ) -> ShrinkResult | None:
-    """Reduce `config`, which fails with `seed`; None when it does not fail.
+    """Reduce `config`, which fails with `seed`. Return None if it does not fail.
 
-    At most `tries` runs are played, of them at least `final_seeds` seeds at the end for a sooner failure. `left` is asked
-    which share of the time is left, and ends it at 0; apart from that, the result is the same whenever it is made.
+    At most `tries` runs are made, of which up to `final_seeds` are reserved for finding a seed that fails sooner.
+    `left` returns the remaining share of the time budget, and 0 ends the search. Apart from that, the result is
+    deterministic.
     """
     before = failure_of(play, replace(config, seed=None), seed)
     if before is None:
@@ -131,7 +131,7 @@ def shrink(
 
 
 def _within_budget(work: Callable[[], None]) -> bool:
-    """Whether it was done within what could be spent."""
+    """Run `work`, and return whether it finished before the budget was exhausted."""
     try:
         work()
     except BudgetExhaustedError:
@@ -140,7 +140,7 @@ def _within_budget(work: Callable[[], None]) -> bool:
 
 
 def _reduce(search: Search, rng: Random, fruitless_max: int) -> None:
-    """In good order, and at random, by turns, until neither gains anything."""
+    """Alternate systematic moves and random search until neither makes progress."""
     for search.seeds in _SEEDS_PER_ROUND:
         _rounds(search, COARSE_MOVES)
         _random_round(search, rng, fruitless_max // _EARLY_DIVISOR)
@@ -151,14 +151,14 @@ def _reduce(search: Search, rng: Random, fruitless_max: int) -> None:
 
 
 def _random_round(search: Search, rng: Random, fruitless_max: int) -> bool:
-    """Whether any change at random gained anything."""
+    """Run one random search, and return whether it improved the best failure."""
     before, search.move = search.best, "anything"
     random_search(search, rng, fruitless_max)
     return search.best is not before
 
 
 def _rounds(search: Search, moves: Mapping[str, Move]) -> None:
-    """All these moves, again and again, as long as any of them gains anything."""
+    """Apply all `moves` repeatedly until none of them makes progress."""
     before = None
     while search.best is not before:
         before = search.best
@@ -167,14 +167,14 @@ def _rounds(search: Search, moves: Mapping[str, Move]) -> None:
 
 
 def _simplify(search: Search) -> None:
-    """As plain as it can be, at hardly more steps."""
+    """Simplify the scenario as far as possible, allowing slightly more steps."""
     search.seeds = _SEEDS_PER_ROUND[-1]
     search.bound = round(search.best.steps * _SIMPLIFY_STEPS_FACTOR)
     _rounds(search, MOVES)
 
 
 def _find_best_seed(search: Search, seeds: int) -> None:
-    """The seed with which it fails soonest, and nothing behind that."""
+    """Find the seed with which the scenario fails soonest, then remove everything after the failure."""
     search.bound = None
     search.move = "another seed"
     search.search_seeds(seeds)

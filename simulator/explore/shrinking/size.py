@@ -1,4 +1,4 @@
-"""What makes one failing scenario smaller than another: above all, how few steps there are to be understood."""
+"""The size measure that shrinking minimizes: steps until the failure first, then the scenario's complexity."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from simulator.scenarios.config import Config, Redis, Virtual
 from simulator.scenarios.events import AnyEvent
 
 Size: TypeAlias = tuple[int, int, int, int, int]
-"""Replicas, events, requests, settings that are not plain, and the length of the text."""
+"""A scenario's complexity: numbers of replicas, events, requests and non-default settings, and length as JSON."""
 
 SETTINGS: Final = (
     "lifetime",
@@ -26,21 +26,21 @@ SETTINGS: Final = (
     "burst",
     "repeats",
 )
-"""What in a configuration had better be as by default, or as little as there may be, beside events and machines."""
+"""Configuration fields, besides events and machines, that count towards the size when they differ from the default."""
 
 _DEFAULTS: Final = Config(lifetime=5, replicas=3, requests=1)
 _PLAIN: Final = Virtual(clocks="exact")
 PLAIN_REDIS: Final = Redis(clients=1, pipeline=1, transactions=0.0)
-"""Redis clients that do as little as they can."""
+"""The simplest Redis workload: one client, without pipelining or transactions."""
 
 
 def cost(failure: Failure) -> tuple[int, Size]:
-    """The less, the better: steps first; of two that take as many, the plainer scenario."""
+    """Return the sort key of a failure, where less is better: its steps, then the scenario's size."""
     return failure.steps, size_of(failure.config)
 
 
 def size_of(config: Config) -> Size:
-    """How much there is to read in a scenario."""
+    """Measure a scenario's complexity, for comparison with others."""
     return (
         config.replicas,
         len(config.all_events),
@@ -51,13 +51,13 @@ def size_of(config: Config) -> Size:
 
 
 def without_defaults(config: Config) -> Config:
-    """The same, so that a file does not name what is as by default: of numbers, that goes by identity."""
+    """Return an equal configuration that omits default values when encoded. msgspec compares them by identity."""
     defaults = {name: getattr(_DEFAULTS, name) for name in SETTINGS}
     return replace(config, **{name: value for name, value in defaults.items() if getattr(config, name) == value})
 
 
 def parameters_given(event: AnyEvent) -> Iterator[str]:
-    """The parameters of an event that differ from their defaults; those that have none are not counted."""
+    """Yield the names of an event's optional parameters that differ from their defaults."""
     for field in msgspec.structs.fields(event):
         if not field.required and getattr(event, field.name) != field.default:
             yield field.name

@@ -1,4 +1,4 @@
-"""What was reached, for people: how much smaller it is, what still happens, what breaks, and how to go on."""
+"""The text report of shrinking: the size reduction, the remaining events, the violation, and commands to inspect it."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ from util.program_name import command
 
 
 def text_of(shrunk: ShrinkResult, out: Path, trails: Path | None) -> str:
-    """The closing report; `out` is the scenario's file, `trails` the directory of its trails, if there is one."""
+    """Format the report. `out` is the reduced scenario's file, and `trails` its trail directory, if any."""
     return "\n".join([*_lines(shrunk), "", *_commands(out, trails)]) + "\n"
 
 
 def describe_event(event: AnyEvent) -> str:
-    """An event in words: when, what, and its parameters."""
+    """Format an event as one line with its time, type and parameters."""
     parameters = [f"{name} {_shown(getattr(event, name))}" for name in event.__struct_fields__ if name != "time"]
     return f"{event.time:8.3f} s  {type_of(event)}" + (f": {', '.join(parameters)}" if parameters else "")
 
@@ -61,7 +61,7 @@ def _table(rows: Sequence[Sequence[str]]) -> Iterator[str]:
 
 
 def _circumstances(failure: Failure) -> Iterator[str]:
-    """What is not plain about machines and settings."""
+    """Describe the machines and settings that differ from the defaults."""
     config = failure.config
     if config.late_start is not None:
         yield f"{config.late_start.replica} starts {config.late_start.delay:g} s late"

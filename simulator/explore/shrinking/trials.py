@@ -1,4 +1,4 @@
-"""What trying costs, and what it gives: a scenario fails with a seed by the rule that is looked for, or it does not."""
+"""Budgeted, cached runs of shrinking candidates, each checked for a violation of the target rule."""
 
 from __future__ import annotations
 
@@ -14,33 +14,33 @@ from simulator.virtual.world.result import Finding, RunResult
 
 
 class Runner(Protocol):
-    """Plays a run in virtual time, as `simulator.virtual.simulate` does."""
+    """Interface of the function that runs a scenario in virtual time."""
 
     def __call__(self, config: Config, seed: int, /, *, steps_max: int | None = None) -> RunResult:
-        """What comes of it; after `steps_max` steps, nothing more does."""
+        """Run `config` with `seed` for at most `steps_max` steps, and return the result."""
 
 
 class BudgetExhaustedError(Exception):
-    """There may be no more tries: what was reached by now must do."""
+    """The run or time budget is used up, so the search must end with its best result so far."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Failure:
-    """A scenario that fails with this seed, how it does, and how long that takes."""
+    """A scenario and seed that fail, with the finding and the length of the run."""
 
     config: Config
     seed: int
     finding: Finding
-    """The first."""
+    """The first finding of the run."""
     steps: int
-    """Messages that actors took until then; 0 when the simulator fails, for then nobody has counted."""
+    """Messages that actors processed until the failure, or 0 if the simulator crashed."""
     virtual_s: float
 
 
 class Trials:
-    """Plays scenarios, none of them twice, and counts: after `limit` plays, or once no time is left, it raises.
+    """Runner of candidates that caches results and raises `BudgetExhaustedError` after `limit` runs or when time is up.
 
-    `left` says which share of the time is left; more than `reserve` of it must be.
+    `left` returns the remaining share of the time budget, which must exceed `reserve`.
     """
 
     def __init__(self, play: Runner, rule: str, *, limit: int, left: Callable[[], float]) -> None:
@@ -48,13 +48,13 @@ class Trials:
         self._rule: Final = rule
         self._left: Final = left
         self._known: Final[dict[tuple[bytes, int], tuple[Failure | None, int]]] = {}
-        """What came of it, and in how many steps it had to."""
+        """Cached results by scenario and seed, each with the step limit of its run."""
         self.limit = limit
         self.reserve = 0.0
         self.count = 0
 
     def failure(self, config: Config, seed: int, steps_max: int) -> Failure | None:
-        """How `config` fails with `seed` by the rule, if it does within so many steps, or None; raises SpentError."""
+        """Return the violation of the target rule within `steps_max` steps, or None. Raises `BudgetExhaustedError`."""
         key = (msgspec.json.encode(config), seed)
         found, played = self._known.get(key, (None, 0))
         if found is None and played < steps_max:
@@ -69,7 +69,7 @@ class Trials:
 
 
 def failure_of(play: Runner, config: Config, seed: int, steps_max: int | None = None) -> Failure | None:
-    """Play once, so many steps at most: what is found first, or None; an exception is a finding too."""
+    """Run a scenario once, and return its first finding or None. An exception in the simulator counts as a finding."""
     try:
         played = play(config, seed, steps_max=steps_max)
     except Exception as error:  # noqa: BLE001 (whatever it is, it may be what is to be shrunk)

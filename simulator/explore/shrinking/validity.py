@@ -1,8 +1,7 @@
-"""Which scenarios a failing one may be reduced to: those in which what it shows is still the replica's fault.
+"""Validity of shrinking candidates: a reduced scenario must still fail through a bug in the replica.
 
-Safety must hold whatever goes wrong. But that somebody is elected and all is answered is only promised where the faults
-end, a majority lives, and the settings suit the network; a reduced scenario in which that is not so would fail as well
-and show nothing.
+Safety must hold under any faults. Liveness is promised only if the faults end, a majority survives and the settings
+suit the network. A candidate that breaks these conditions would fail even with correct code.
 """
 
 from __future__ import annotations
@@ -49,17 +48,17 @@ from simulator.scenarios.limits import problems
 _SAFETY: Final = frozenset({"assertions", "Raft's rules", "linearizability"})
 _CUTS: Final = "cuts"
 _LOST: Final = (KillLeader, KillNonLeader, DiskError, DiskFlip, DiskMisdirect, Wipe)
-"""What takes a replica away for good, or its vote."""
+"""Faults that permanently remove a replica or its vote."""
 _STARTS_WITHIN_S: Final = 0.4
 _START_WAIT_MS: Final = Settings().start_wait_ms
 _REFUSING_MS_MIN: Final = 4.0
-"""Who is refused asks again at once: where that takes no time, it happens a great many times."""
+"""Minimum latency in ms if replicas reject requests. Clients retry at once, so low latency multiplies the retries."""
 
 
 def is_safety(failure: Failure) -> bool:
-    """Whether what failed must hold under all circumstances, unlike a promise for when all is well again.
+    """Return whether a failure violates safety, which must always hold, rather than liveness.
 
-    Of what clients are owed, only that all is answered is such a promise; that is judged when the run is over.
+    Among the checks of client replies, only "every request is answered" is liveness, and it runs after the lifetime.
     """
     finding = failure.finding
     was_early = finding.checker == "answers" and finding.at < failure.config.lifetime
@@ -67,9 +66,10 @@ def is_safety(failure: Failure) -> bool:
 
 
 def allowed_from(first: Failure) -> Callable[[Config], bool]:
-    """Says of a scenario whether it is valid and, unless safety is at stake, lacks nothing that `first` has.
+    """Return a predicate that accepts the valid candidates for shrinking `first`.
 
-    No safety can be asked of replicas that come back without what they had promised, unless that is what `first` shows.
+    For a liveness failure, a candidate must add no liveness obstacle. Amnesia voids safety too, so it is accepted only
+    if `first` already has it.
     """
     before = None if is_safety(first) else frozenset(liveness_obstacles(first.config))
 
@@ -84,14 +84,14 @@ def allowed_from(first: Failure) -> Callable[[Config], bool]:
 
 
 def _breaks_leases(config: Config) -> bool:
-    """Whether a clock stops while reads use leases: correct code may then return stale data."""
+    """Return whether a clock stops while reads use leases: correct code may then return stale data."""
     settings = _settings(config)
     stops_clock = any(isinstance(event, Pause | Unseat) and event.stops_clock for event in config.all_events)
     return stops_clock and settings is not None and bool(settings.lease_reads)
 
 
 def liveness_obstacles(config: Config) -> Iterator[str]:
-    """What the scenario denies to replicas that are to become well again, in words."""
+    """Describe each property of the scenario that can keep a correct cluster from recovering."""
     if not _ends_healed(config):
         yield "something stays wrong"
     if not any(isinstance(event, Heal) and event.time == config.lifetime for event in config.all_events):
@@ -106,7 +106,7 @@ def liveness_obstacles(config: Config) -> Iterator[str]:
 
 
 def _settings(config: Config) -> Settings | None:
-    """The replicas' settings, or None when they cannot be."""
+    """Return the scenario's replica settings, or None if they are invalid."""
     try:
         return settings_from({name: value for name, value in config.environment.items() if name.startswith("RAFT_")})
     except SettingsError:
@@ -114,7 +114,7 @@ def _settings(config: Config) -> Settings | None:
 
 
 def _unsuitable_settings(config: Config, settings: Settings) -> Iterator[str]:
-    """Settings that keep a cluster from ever being well on machines of this kind."""
+    """Describe each setting that keeps a cluster from working on the scenario's machines."""
     low_ms, high_ms = config.virtual.latency_ms
     least, most = settings.election_timeout_min_ms, settings.election_timeout_max_ms
     if least < round(16 * high_ms):
@@ -132,13 +132,13 @@ def _unsuitable_settings(config: Config, settings: Settings) -> Iterator[str]:
 
 
 def _silence_s(config: Config, settings: Settings) -> float:
-    """For how long after the start no replica says anything to another, by the fastest of clocks."""
+    """Return the seconds after start-up before any replica can send to a peer, assuming the fastest clock."""
     waited_ms = settings.start_wait_ms + settings.start_wait_per_peer_ms * (config.replicas - 1)
     return (waited_ms + settings.election_timeout_min_ms) / 1000 / (1 + settings.clock_error_percent / 100)
 
 
 def _ends_healed(config: Config) -> bool:
-    """Whether all that goes wrong is over once all events have happened."""
+    """Return whether no fault is active after the scenario's last event."""
     wrong = {"drops"} if config.drops else set[str]()
     for event in config.all_events:
         _follow(wrong, event)
@@ -146,7 +146,7 @@ def _ends_healed(config: Config) -> bool:
 
 
 def _follow(wrong: set[str], event: AnyEvent) -> None:
-    """What is wrong after an event."""
+    """Update `wrong`, the set of active faults, for one event."""
     paused = {each for each in wrong if each.startswith("pause")}
     match event:
         case Heal():
@@ -166,7 +166,7 @@ def _follow(wrong: set[str], event: AnyEvent) -> None:
 
 
 def _follow_fault(wrong: set[str], event: AnyEvent) -> None:
-    """The same, of those that are on until they are set to nothing."""
+    """Update the set of active faults for an event whose fault lasts until its amount is set to zero."""
     match event:
         case Drops() | Duplicate() | Delay() | Reorder() | Corrupt() | Slow():
             amount: float = event.rate

@@ -1,1 +1,1 @@
-"""Scenarios that are made of one rare situation each."""
+"""Generators of scenarios that each provoke one rare situation."""

@@ -1,9 +1,9 @@
-"""Drawing usurpers: a leader is cut off while another replica has wanted to be elected for long, and clients read on.
+"""Situation `usurpers`: a leader is isolated while another replica is already campaigning, and clients keep reading.
 
-A lease is safe because whoever hears a leader refuses votes for the least election timeout. Elections after a cut
-mostly come later than that, for whoever begins one was patient itself; so a lease that is too long by little, or a
-voter that forgot to be patient, shows nothing. Here somebody has no patience left: its link to the leader was cut
-before, and it asks again and again. So it is elected as soon as the others let it (Raft §6, thesis §6.4.1).
+A lease is safe because followers refuse to vote for the minimum election timeout after hearing from the leader.
+Elections usually start later than that, which hides a slightly too long lease, or a voter that forgets to wait. Here
+one replica lost its link to the leader earlier and campaigns continuously, so it is elected as soon as the voters allow
+(Raft §6, thesis §6.4.1).
 """
 
 from __future__ import annotations
@@ -18,14 +18,14 @@ from simulator.scenarios.events import AnyEvent, CutLink, Flood, Heal, PartEnd, 
 
 _LEAST_MS: Final = (700, 1100)
 _SPREAD_MS: Final = 60
-"""Whoever asks in vain asks again soon, so that it asks when it is time."""
+"""Width of the election timeout range in ms. It is narrow, so that a rejected candidate retries soon."""
 _LIFETIME_S: Final = 14.0
 _WRONG_CLOCKS_PERCENT: Final = 30
 _FLOODS: Final = 5
 
 
 def early_elections(rng: Random, *, start_wait: float, end_wait: float, max_packets: int, tests: Tests) -> Config:
-    """A scenario of several such cuts: just behind a follower's restart, or with clocks that are as wrong as may be."""
+    """Generate a scenario with several such partitions, combined with follower restarts or with maximum clock error."""
     least = rng.randint(*_LEAST_MS)
     restarts = rng.random() < 0.5
     environment = {
@@ -58,7 +58,7 @@ def early_elections(rng: Random, *, start_wait: float, end_wait: float, max_pack
 
 
 def _rounds(rng: Random, least_s: float, *, restarts: bool) -> Iterator[AnyEvent]:
-    """Each: one follower loses the leader, then all do, and then all are together again."""
+    """Repeat: cut one follower off from the leader, then isolate the leader, then heal the network."""
     at = 1.0
     while at < _LIFETIME_S - 4 * least_s:
         yield CutLink(time=milliseconds(at), a="leader", b="follower")

@@ -1,8 +1,8 @@
-"""Drawing a feud: a few replicas, of which one after another leads, with a minority, what nobody else will have.
+"""Situation `feud`: a few replicas take turns as leader, and each replicates entries only to a minority.
 
-Of all that may go wrong with a Raft, one kind needs most to coincide: what belongs to one reign of a leader counts in
-a later one. A tail is replicated in a minority, replaced by a shorter one, and its leader is elected again while a
-message about it is still under way. Scenarios that are drawn freely hardly come to that; these are made of it.
+The target is state from one term of a leader that wrongly counts in a later one: a log suffix reaches a minority, is
+replaced by a shorter one, and its leader is re-elected while a message about it is still in flight. Ordinary scenarios
+almost never produce this coincidence.
 """
 
 from __future__ import annotations
@@ -19,13 +19,13 @@ _ELECTION_MS: Final = (100, 200)
 _HEARTBEAT_MS: Final = 20
 _LIFETIME_S: Final = 8.0
 _DURABLE: Final = 0.3
-"""In this share of them, replicas are restarted in the midst of it."""
+"""Share of these scenarios in which replicas are also restarted."""
 _SMALL: Final = 3
-"""Among three, a leader's minority is itself: what may be counted too soon is its own log, on a slow disk."""
+"""Cluster size at which a minority is the leader alone. A slow disk then tests if it counts its own log too early."""
 
 
 def flapping_leaders(rng: Random, *, start_wait: float, end_wait: float, max_packets: int, tests: Tests) -> Config:
-    """A scenario in which leaders that return are deposed again within milliseconds, with what they had just begun."""
+    """Generate a scenario in which re-elected leaders are deposed within milliseconds, with entries still in flight."""
     least, most = _ELECTION_MS
     environment = {
         "RAFT_ELECTION_TIMEOUT_MIN_MS": str(least),
@@ -59,7 +59,7 @@ def flapping_leaders(rng: Random, *, start_wait: float, end_wait: float, max_pac
 
 
 def _restarts(rng: Random) -> Iterator[AnyEvent]:
-    """Whoever has just voted, or been elected, comes back within the same term."""
+    """Restart replicas so quickly that a voter or a new leader returns within the same term."""
     for _ in range(rng.randint(4, 16)):
         replica = one_of(rng, {"random": 3, "follower": 2, "leader": 1})
         at, after_s = milliseconds(rng.uniform(1.0, _LIFETIME_S)), milliseconds(log_uniform(rng, 0.005, 0.2))
@@ -67,7 +67,7 @@ def _restarts(rng: Random) -> Iterator[AnyEvent]:
 
 
 def _faults(rng: Random, *, is_small: bool) -> Iterator[AnyEvent]:
-    """All of it goes on from a second behind the first request until everything is healed."""
+    """Generate the faults, which last from one second after the first request until the final healing."""
     at = 1.0
     yield Unseat(
         time=at,

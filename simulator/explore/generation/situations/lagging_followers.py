@@ -1,8 +1,7 @@
-"""Drawing laggards: followers that are away until what they lack is dropped, and what happens while they catch up.
+"""Situation `laggards`: followers fall behind the compacted log, and faults hit the snapshot transfer (Raft §7).
 
-A transfer takes its time where parts are small and the network is slow, so that something can happen in its midst: the
-leader dies, or is cut off; the follower is; the one is restarted, or the other; parts get lost, or come twice, or late;
-and clients write all the while, so that there is another snapshot by then (Raft §7).
+Small chunks and a slow network make a transfer long enough to be hit: the leader or the follower dies, is isolated or
+restarts, and chunks are lost, duplicated or delayed. Clients keep writing, so a newer snapshot may exist by then.
 """
 
 from __future__ import annotations
@@ -51,20 +50,20 @@ _SLOW: Final[dict[SlowActor, int]] = {"state_machine": 4, "log_store": 1, "any":
 
 @dataclass(slots=True, kw_only=True)
 class _Cluster:
-    """Who takes part, and how many of them may still be lost for good."""
+    """The replicas of the scenario, and the number of them that may still be lost permanently."""
 
     names: tuple[NodeId, ...]
     durable: bool
     spare: int
 
     def take_spare(self) -> bool:
-        """Whether one more may be lost."""
+        """Use up one spare replica, and return whether there was one."""
         self.spare -= 1
         return self.spare >= 0
 
 
 def lagging_followers(rng: Random, *, start_wait: float, end_wait: float, max_packets: int, tests: Tests) -> Config:
-    """A scenario in which one follower after another is away for long, comes back, and is sent the snapshot."""
+    """Generate a scenario in which successive followers are absent for long, return, and receive a snapshot."""
     replicas = one_of(rng, {3: 4, 5: 4, 4: 1})
     cluster = _Cluster(names=replica_ids(replicas), durable=rng.random() < _DURABLE, spare=(replicas - 1) // 2)
     events = (*_snapshot_faults(rng), *_rounds(rng, cluster))
@@ -91,7 +90,7 @@ def lagging_followers(rng: Random, *, start_wait: float, end_wait: float, max_pa
 
 
 def _settings(rng: Random) -> dict[str, str]:
-    """Small parts follow one another soon: all of a snapshot is to be there before all must have settled."""
+    """Generate the settings. Small chunks get short pauses, so that a transfer finishes within the liveness bound."""
     least, most = _ELECTION_MS
     thrifty, batch_bytes = rng.choice((0, 1)), rng.choice((150, 300, 1000, 48_000))
     entries, margin = rng.choice((1, 1, 3, 3, 10, 20)), rng.choice((0, 0, 3, 10))
@@ -110,7 +109,7 @@ def _settings(rng: Random) -> dict[str, str]:
 
 
 def _snapshot_faults(rng: Random) -> Iterator[AnyEvent]:
-    """What parts of snapshots, and answers to them, suffer all the while."""
+    """Generate faults that affect snapshot chunks and their replies throughout the scenario."""
     only = rng.choice(_MESSAGES)
     late_ms = round(log_uniform(rng, 5, 500), 1)
     if rng.random() < 0.3:
@@ -146,7 +145,7 @@ def _rounds(rng: Random, cluster: _Cluster) -> Iterator[AnyEvent]:
 
 
 def _outage(rng: Random, cluster: _Cluster, replica: str, at: float, back: float) -> Iterator[AnyEvent]:
-    """One replica, mostly a follower, hears nothing from `at` to `back`, or comes back with nothing."""
+    """Keep one replica, usually a follower, from receiving between `at` and `back`, or wipe its disk."""
     at, back = milliseconds(at), milliseconds(back)
     after_s = milliseconds(back - at)
     kind = one_of(rng, _AWAY_DURABLE if cluster.durable else _AWAY)
@@ -163,7 +162,7 @@ def _outage(rng: Random, cluster: _Cluster, replica: str, at: float, back: float
 
 
 def _fault_during_transfer(rng: Random, cluster: _Cluster, replica: str, at: float) -> Iterator[AnyEvent]:
-    """Whoever sends, or takes, is not there any more; the next round's end gives back who can be."""
+    """Take away the sender or the receiver of a snapshot. Recoverable faults end with the round."""
     at = milliseconds(at)
     after_s = milliseconds(log_uniform(rng, 0.01, 0.5))
     match one_of(rng, _MIDST_DURABLE if cluster.durable else _MIDST):

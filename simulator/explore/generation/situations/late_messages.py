@@ -1,6 +1,6 @@
-"""Drawing what comes late to nodes for Redis clients: answers, confirmations of a leader, and the end of a key.
+"""Situation `latecomers`: replies, leadership confirmations and key expiry arrive late at nodes with Redis clients.
 
-Each matters only while one node stays the leader, or believes so, and clients ask much of the same few keys.
+Each matters only while one node stays leader, or believes that it does, and clients contend for a few keys.
 """
 
 from __future__ import annotations
@@ -23,13 +23,15 @@ _ENVIRONMENT: Final = {
     "RAFT_HEARTBEAT_MS": "30",
     "RAFT_THRIFTY": "0",
 }
-"""A lease ends long before a leader that hears nobody gives up."""
+"""Timeouts with which a lease expires long before an isolated leader steps down."""
 
 _Events: TypeAlias = Callable[[Random], Iterator[AnyEvent]]
 
 
 def _answers(rng: Random) -> Iterator[AnyEvent]:
-    """Followers begin anew, and count their requests anew, while answers to their former processes are under way."""
+    """Restart followers, which resets their request numbers, while replies to their previous processes are in
+    flight.
+    """
     yield Duplicate(time=0.0, rate=1.0, max_ms=rng.randint(800, 2000), only="answers")
     yield Delay(time=0.0, min_ms=50.0, max_ms=200.0, only="forward")
     at = 0.0
@@ -38,7 +40,7 @@ def _answers(rng: Random) -> Iterator[AnyEvent]:
 
 
 def _confirmations(rng: Random) -> Iterator[AnyEvent]:
-    """A leader without a lease asks whether it still leads, and hears so when another one does (Raft §8)."""
+    """Delay the read confirmations of a leader without a lease until another leader has been elected (Raft §8)."""
     at = rng.uniform(0.3, 0.8)
     while at < _LIFETIME_S - 2:
         yield Delay(time=milliseconds(at), min_ms=1000.0, max_ms=1100.0, only="append_accepted")
@@ -52,7 +54,7 @@ def _confirmations(rng: Random) -> Iterator[AnyEvent]:
 
 
 def _deadlines(rng: Random) -> Iterator[AnyEvent]:
-    """Entries take long, so that keys are written anew in the batch that is to remove them."""
+    """Delay appends, so that keys are rewritten in the same batch that would expire them."""
     yield Delay(time=0.0, min_ms=30.0, max_ms=rng.randint(60, 140), only="append")
 
 
@@ -61,16 +63,16 @@ _KINDS: Final[tuple[tuple[_Events, float, float], ...]] = (
     (_confirmations, 0.85, 0.0),
     (_deadlines, 0.5, 100.0),
 )
-"""Each with the share of reads, and the percentage of commands on keys that expire."""
+"""The variants: event generator, share of reads, and percentage of commands on keys with a TTL."""
 
 
 def has_late_messages(seed: int) -> bool:
-    """Whether the scenario of a seed is one of those, if it is for Redis clients and its members stay."""
+    """Return whether a seed has this situation, provided that it has Redis clients and no membership changes."""
     return Random(f"{seed}/has latecomers").random() < _SHARE
 
 
 def late_messages(seed: int, common: Config) -> Config:
-    """The scenario of such a seed; of `common`, it has what all scenarios have."""
+    """Generate the scenario of such a seed; `common` supplies the settings that all scenarios share."""
     rng = Random(f"{seed}/latecomers")
     events, mix, expiry = rng.choice(_KINDS)
     return replace(

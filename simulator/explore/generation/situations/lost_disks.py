@@ -1,8 +1,8 @@
-"""Drawing strangers: replicas that lose their disks before all others have met them, and are introduced again.
+"""Situation `strangers`: replicas lose their disks before all peers have registered their disk ids.
 
-Whoever lost its disk must not vote under its old name, and what it had acknowledged is gone. Others know that if they
-have taken note of its first disk; so it matters whom it met before, whom it meets behind that, and who of those has
-been restarted meanwhile, or lost its own disk (`actors/consensus/disk_identity.py`).
+A replica that lost its disk must not vote under its old name, and the entries that it acknowledged are gone. Peers
+detect this only if they registered its first disk. So it matters which peers it reached before and after the loss, and
+which of those have since restarted or lost their own disks.
 """
 
 from __future__ import annotations
@@ -19,16 +19,16 @@ from simulator.scenarios.ids import NodeId, replica_ids
 _ELECTION_MS: Final = (150, 300)
 _LIFETIME_S: Final = 8.0
 _START_WAIT_S: Final = 0.6
-"""Nobody has been introduced by then."""
+"""Seconds from start-up to the first request, so short that no disk id has been registered yet."""
 _UNMET: Final = 0.6
-"""In this share of them, one replica has hardly met anybody when it loses its disk."""
+"""Share of these scenarios in which a replica loses its disk when almost no peer has registered it."""
 _SURELY_ALL: Final = 12
-"""Of three followers, so many choices leave hardly any out."""
+"""Number of random picks among three followers that almost certainly covers all of them."""
 _AGAIN_S: Final = (0.01, 0.5)
 
 
 def lost_disks(rng: Random, *, start_wait: float, end_wait: float, max_packets: int, tests: Tests) -> Config:
-    """A scenario in which a minority of the replicas lose their disks, with links that carry less than all."""
+    """Generate a scenario in which a minority of the replicas lose their disks while some links are cut or lossy."""
     least, most = _ELECTION_MS
     unmet = rng.random() < _UNMET
     replicas = 5 if unmet else one_of(rng, {3: 4, 5: 5})
@@ -63,7 +63,7 @@ def lost_disks(rng: Random, *, start_wait: float, end_wait: float, max_packets: 
 
 
 def _met(rng: Random, names: tuple[NodeId, ...]) -> Iterator[AnyEvent]:
-    """Introductions get lost from the start; then, in every round, one replica is away, and another loses its disk."""
+    """Drop disk registrations from the start; then, in each round, isolate one replica and wipe another's disk."""
     yield Drops(time=0.0, rate=round(rng.uniform(0.3, 0.95), 2), only=one_of(rng, {"introduce": 1, "introduced": 2}))
     losers = rng.sample(names, (len(names) - 1) // 2)
     at = rng.uniform(0.0, 1.0)
@@ -92,10 +92,10 @@ def _met(rng: Random, names: tuple[NodeId, ...]) -> Iterator[AnyEvent]:
 
 
 def _unmet(rng: Random, names: tuple[NodeId, ...]) -> Iterator[AnyEvent]:
-    """One replica of five meets nobody, and then the leader alone: so its disk counts for nothing yet.
+    """Let one of five replicas reach only the leader, so that its disk is not yet registered and must not count.
 
-    What both and a third one store is no majority's then. Its disk is lost, and the next one is introduced to three
-    others; together with two that lack the entries, it may elect one of them.
+    Entries stored by those two and a third replica are then not on a majority. The disk is wiped and its replacement
+    registers with three peers, so together with the two that lack the entries it could elect one of them.
     """
     loser, *others = (str(name) for name in rng.sample(names, 5))
     has, lacks = others[:2], others[2:]

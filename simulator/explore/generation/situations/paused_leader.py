@@ -1,8 +1,8 @@
-"""Drawing naps: a leader that stands still twice, and is cut off the second time, while clients go on reading from it.
+"""Situation `naps`: a leader is paused twice, the second time behind a partition, while clients read from it.
 
-The first nap is longer than its lease, so that it asks its followers before it reads; the second begins before it has
-their answers, and is long enough for another leader. What it does when it wakes up, with the answers and newer requests
-in its socket, is the whole question of reads without a log entry (Raft §8, thesis §6.4).
+The first pause outlasts its lease, so it must confirm its leadership before it serves reads. The second begins before
+the confirmations arrive, and lasts until another leader exists. It then wakes up with old confirmations and newer
+requests in its socket, the critical case for reads that bypass the log (Raft §8, thesis §6.4).
 """
 
 from __future__ import annotations
@@ -21,7 +21,9 @@ _LIFETIME_S: Final = 8.0
 
 
 def paused_leader(rng: Random, *, start_wait: float, end_wait: float, max_packets: int, tests: Tests) -> Config:
-    """A scenario of several pairs of naps; election timeouts are wide, for a leader must survive the first one."""
+    """Generate several pairs of pauses. The election timeout range is wide, so that the leader survives the first
+    pause.
+    """
     end = (Heal(time=_LIFETIME_S), Resume(time=_LIFETIME_S))
     return Config(
         lifetime=_LIFETIME_S,
@@ -44,7 +46,9 @@ def paused_leader(rng: Random, *, start_wait: float, end_wait: float, max_packet
 
 
 def _pairs(rng: Random) -> Iterator[AnyEvent]:
-    """Each: a nap, a moment awake, another nap behind a partition, requests meanwhile, and all as before."""
+    """Repeat: a pause, a few milliseconds awake, a second pause behind a partition with requests queued, then
+    healing.
+    """
     at = 1.0
     while at < _LIFETIME_S - 2:
         first_s, second_s = rng.uniform(1, 3) * _LEAST_MS / 1000, rng.uniform(0.3, 1.0)

@@ -1,8 +1,7 @@
-"""Drawing ballots: replicas that all lose patience at once, whose questions are late, and whose voters are restarted.
+"""Situation `ballots`: replicas time out together, vote requests arrive late, and voters are restarted.
 
-A vote binds a voter for as long as its term lasts, whoever got it and however often the voter begins anew. That
-matters only where a term has two candidates, and where what one of them asked comes when the voter has been restarted,
-and is willing to vote again: an election timeout later (Raft §5.2, Figure 2).
+A vote is binding for its whole term, across restarts. That matters only if a term has two candidates, and one's request
+arrives when the restarted voter is willing to vote again, an election timeout later (Raft §5.2, Figure 2).
 """
 
 from __future__ import annotations
@@ -22,7 +21,7 @@ _BACK_S: Final = (0.001, 0.1)
 
 
 def split_votes(rng: Random, *, start_wait: float, end_wait: float, max_packets: int, tests: Tests) -> Config:
-    """A scenario in which most elections have several candidates, and most voters are restarted behind them."""
+    """Generate a scenario in which most elections have several candidates, and most voters restart after voting."""
     return Config(
         lifetime=_LIFETIME_S,
         replicas=one_of(rng, {5: 4, 7: 3, 4: 1, 3: 1}),
@@ -50,7 +49,7 @@ def split_votes(rng: Random, *, start_wait: float, end_wait: float, max_packets:
 
 
 def _late(rng: Random) -> Iterator[AnyEvent]:
-    """What candidates ask comes late, or again, when its term may still last."""
+    """Delay or duplicate vote requests, by so little that their term may still be current."""
     if rng.random() < 0.8:
         rate, max_ms = round(rng.uniform(0.2, 0.9), 2), round(log_uniform(rng, 200, 1500), 1)
         yield Duplicate(time=0.5, rate=rate, max_ms=max_ms, only="request_vote")
@@ -60,7 +59,7 @@ def _late(rng: Random) -> Iterator[AnyEvent]:
 
 
 def _elections(rng: Random) -> Iterator[AnyEvent]:
-    """One after another; most voters come back before or behind the next leader, and sometimes find it leading."""
+    """Force repeated elections, and restart voters just before or after the next leader is elected."""
     at = 1.0
     while at < _LIFETIME_S - 2:
         yield rng.choice((PartLeader, Pause))(time=milliseconds(at))
