@@ -183,7 +183,7 @@ def test_real_replicas_run_and_their_run_becomes_a_page(installed: Environment) 
 
 def test_what_is_printed_to_see_a_failure_again_works_as_printed(installed: Environment) -> None:
     explored = installed.run("typed-raft", "explore", "--amnesia", "--seed", "1", "--seeds", "1", "--jobs", "2")
-    (again,) = (line.partition("again: ")[2] for line in explored.stdout.splitlines() if "again: " in line)
+    (again,) = (line.partition("reproduce: ")[2] for line in explored.stdout.splitlines() if "reproduce: " in line)
     failed = installed.run(*shlex.split(again, comments=False)[:6])
     assert again.startswith("typed-raft simulate --virtual random-amnesia --seed 1 ")
     assert failed.returncode == 1

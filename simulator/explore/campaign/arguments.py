@@ -24,10 +24,9 @@ _RANDOM_FIRST_MAX: Final = 2**31
 _JOBS_MAX: Final = 256
 _DURATION_S_MAX: Final = 7 * 24 * 3600
 _EPILOG: Final = f"""\
-Exit code: 0 when everything held for every seed, 1 when something did not, 2 for bad input or workers that cannot be
-had, 129 after SIGHUP (the terminal was closed), 130 after Ctrl-C, 141 when whoever reads the output leaves, 143
-after SIGTERM.
-{document("exploring.md")} says what is drawn and injected, what is checked, and how to go on from a failure."""
+Exit code: 0 if all seeds passed, 1 if any failed, 2 for invalid input or unavailable workers, 129 after SIGHUP (the
+terminal was closed), 130 after Ctrl-C, 141 if the output pipe was closed, 143 after SIGTERM.
+{document("exploring.md")} describes the scenarios, the faults, the checks, and how to debug a failure."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -79,27 +78,27 @@ def _batch_seeds(count: int | None, jobs: int) -> int:
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog=f"{command()} explore",
-        description="Play random scenarios in virtual time, seed after seed, and name those in which a rule breaks.",
+        description="Run one random scenario per seed in virtual time, and report the seeds that violate an invariant.",
         epilog=_EPILOG,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     add = parser.add_argument
     until = parser.add_mutually_exclusive_group()
-    until.add_argument("--seeds", type=integer_in(1, _SEEDS_MAX), metavar="N", help="so many (default: 1000)")
+    until.add_argument("--seeds", type=integer_in(1, _SEEDS_MAX), metavar="N", help="number of seeds (default: 1000)")
     until.add_argument(
-        "--for", type=duration_s, dest="seconds", metavar="TIME", help="as many as fit: 90, 90s, 10m, 2h"
+        "--for", type=duration_s, dest="seconds", metavar="TIME", help="run for this long: 90, 90s, 10m, 2h"
     )
     where = parser.add_mutually_exclusive_group()
     where.add_argument(
-        "--jobs", type=integer_in(1, _JOBS_MAX), metavar="N", help="processes (default: one for each core)"
+        "--jobs", type=integer_in(1, _JOBS_MAX), metavar="N", help="worker processes (default: one per core)"
     )
-    where.add_argument("--dask", metavar="ADDRESS", help="let the workers of this Dask scheduler play, not processes")
-    add("--seed", type=integer_in(0, _FIRST_MAX), metavar="N", help="the first seed (default: random, and shown)")
-    add("--stop", action="store_true", help="end at the first failure (default: play on)")
-    add("--amnesia", action="store_true", help="restart replicas that keep nothing on disk: it should find what breaks")
-    add("--json", type=Path, metavar="OUT", help="write the whole report to this file")
+    where.add_argument("--dask", metavar="ADDRESS", help="run on this Dask scheduler's workers, not locally")
+    add("--seed", type=integer_in(0, _FIRST_MAX), metavar="N", help="first seed (default: random; it is printed)")
+    add("--stop", action="store_true", help="stop at the first failure")
+    add("--amnesia", action="store_true", help="restart replicas without persistent state (failures are expected)")
+    add("--json", type=Path, metavar="OUT", help="write the full report to this file")
     add("--plain", action="store_true", help="plain lines instead of the live display")
-    add("--trails", type=Path, metavar="DIR", help="play the first failure again, and keep its replicas' trails here")
+    add("--trails", type=Path, metavar="DIR", help="rerun the first failure and write its audit trails here")
     return parser
 
 

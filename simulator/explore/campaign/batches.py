@@ -83,7 +83,7 @@ def _result(seed: int, *, amnesia: bool) -> Result:
     begun_s = time.thread_time()
     try:
         played = run_seed(seed, amnesia=amnesia)
-    except Exception as error:  # noqa: BLE001 (it is a finding; the others are still to be played)
+    except Exception as error:  # noqa: BLE001 (a crash is a finding; the other seeds must still run)
         return _crashed(seed, error, time.thread_time() - begun_s)
     return Result(
         seed=seed,

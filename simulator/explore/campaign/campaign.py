@@ -115,5 +115,5 @@ class Campaign:
 def code_mismatch(theirs: str, ours: str) -> WorkersError:
     """Build the error for a worker with a different code digest, on which the same seed would be a different run."""
     return WorkersError(
-        f"A worker runs other code ({theirs}) than this command ({ours}): start the workers from the same checkout."
+        f"A worker runs different code ({theirs}) than this command ({ours}): start the workers from the same checkout."
     )

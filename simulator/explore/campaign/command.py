@@ -81,7 +81,7 @@ def explore(options: Options, workers: Workers, *, clock: Clock = time.monotonic
 
 
 def _run(options: Options) -> int:
-    print(f"Seeds from {options.plan.first} on, {_describe_workers(options)}.", flush=True)
+    print(f"Running seeds from {options.plan.first}, {_describe_workers(options)}.", flush=True)
     workers = Dask(options.dask) if options.dask is not None else Processes(options.jobs)
     ended = explore(options, workers)
     print(closing_text(ended.explored), end="")
@@ -97,7 +97,7 @@ def _run(options: Options) -> int:
 
 def _describe_workers(options: Options) -> str:
     if options.dask is not None:
-        return f"by the workers of {options.dask}"
+        return f"on the Dask workers of {options.dask}"
     return f"in {options.jobs} process{'' if options.jobs == 1 else 'es'}"
 
 
@@ -126,9 +126,9 @@ def _rerun(failure: Failure, trails: Path, *, amnesia: bool) -> str:
     """Rerun a failing seed with trails, and return a remark if it crashed or unexpectedly passed."""
     try:
         played = run_seed(failure.seed, amnesia=amnesia, trails=trails)
-    except Exception as error:  # noqa: BLE001 (what broke may be the simulator itself: its trails end there)
-        return f"; as far as it came before {type(error).__name__}: {error}"
-    return "" if played.findings else "; played again with trails, it held, so its seed does not decide it"
+    except Exception as error:  # noqa: BLE001 (the failure may be a simulator crash; the trails end there)
+        return f"; they end at the crash with {type(error).__name__}: {error}"
+    return "" if played.findings else "; the rerun with trails passed, so the failure is not deterministic"
 
 
 def _new_directory(parent: Path, name: str) -> Path:

@@ -9,20 +9,20 @@ from typing import Final
 
 from simulator.explore.campaign.coverage_source import ANYTHING, Branch
 
-_PROTOCOL: Final = "only a replica that breaks the protocol says such a thing, sealed"
+_PROTOCOL: Final = "needs a validly sealed message that violates the protocol"
 
 UNREACHABLE: Final[Mapping[str, str]] = {
-    "command.failed": "only a command with a bug says so, which is a finding",
-    "datagram.rejected: oversize": "no socket gives so large a datagram",
-    "datagram.unsent": "a port's own; the ports of virtual time are others",
+    "command.failed": "needs a bug in a command, which would be a finding",
+    "datagram.rejected: oversize": "no socket delivers such a large datagram",
+    "datagram.unsent": "logged only by real ports, which virtual time replaces",
     "message.impossible: another one leads": _PROTOCOL,
     "message.impossible: it needs version * of the data, and * is known": _PROTOCOL,
     "message.impossible: it replaces what is committed": _PROTOCOL,
     "message.impossible: its records say nothing that could be": _PROTOCOL,
     "message.impossible: term *": _PROTOCOL,
-    "request.answered: the entry does not fit into a datagram": "no client of the simulator writes so large a value",
-    "request.answered: whether it was applied before is forgotten": "no client of the simulator says `since`",
-    "snapshot.refused: checksum": "only a replica that mixes the parts of two snapshots sends what does not add up",
+    "request.answered: the entry does not fit into a datagram": "no simulated client writes such a large value",
+    "request.answered: whether it was applied before is forgotten": "no simulated client sends `since`",
+    "snapshot.refused: checksum": "needs a replica that mixes chunks of two snapshots",
 }
 """Branches that no scenario reaches with correct actors, each with the reason. Amnesia may reach some."""
 

@@ -31,9 +31,9 @@ def counted(count: int, noun: str) -> str:
 
 def _lines(report: CampaignReport) -> Iterator[str]:
     yield f"{_seeds(report)}: {_verdict(report)}"
-    yield from _section("Figures", _statistics(report))
+    yield from _section("Statistics", _statistics(report))
     yield from _section("Faults injected", _counts(report.faults))
-    yield from _section("Clusters of so many replicas", _counts(report.replicas))
+    yield from _section("Scenarios by cluster size", _counts(report.replicas))
     yield from _coverage(report.coverage)
     yield from _section("Failures", _failures(report))
     yield f"Verdict: {_verdict(report)}"
@@ -50,7 +50,7 @@ def _verdict(report: CampaignReport) -> str:
     if report.failures:
         return f"DID NOT HOLD in {report.failures:,} of {counted(report.seeds, 'seed')}"
     if not report.seeds:
-        return "no seed was played"
+        return "no seed was run"
     return f"all held in {counted(report.seeds, 'seed')}"
 
 
@@ -63,7 +63,7 @@ def _statistics(report: CampaignReport) -> Iterator[str]:
         f"{report.virtual_s / _HOUR_S:.2f} virtual hours in {report.cpu_s:.1f} s of processor time: "
         f"{report.virtual_per_cpu:.1f} times faster than real time per core"
     )
-    yield f"{report.steps:,} messages taken by actors"
+    yield f"{report.steps:,} messages processed by actors"
 
 
 def _counts(counts: dict[str, int]) -> Iterator[str]:
@@ -80,7 +80,7 @@ def _coverage(found: Coverage) -> Iterator[str]:
     never = (f"{each.event:<{width}}  {each.remark or each.place}" for each in found.never)
     yield from _section("Never exercised", never)
     unknown = _counts({each.event: each.count for each in found.unknown})
-    yield from _section("Said, and not found in the source", unknown)
+    yield from _section("Logged, but not found in the source", unknown)
 
 
 def _failures(report: CampaignReport) -> Iterator[str]:
@@ -96,8 +96,8 @@ def _failure(failure: Failure) -> Iterator[str]:
     yield f"{_INDENT}{failure.sentence}"
     more = f", and {counted(len(failure.others), 'finding')} more" if failure.others else ""
     yield f"{_INDENT}{failure.at:.3f} s after the first request, at step {failure.step:,}{more}"
-    yield f"{_INDENT}again: {failure.reproduce}    (--trails runs: to see it in the debugger)"
-    yield f"{_INDENT}small: {failure.shrink}"
+    yield f"{_INDENT}reproduce: {failure.reproduce}    (add --trails runs to inspect it in the debugger)"
+    yield f"{_INDENT}shrink:    {failure.shrink}"
 
 
 def _section(title: str, lines: Iterable[str]) -> Iterator[str]:

@@ -79,8 +79,8 @@ class Processes:
     def explain(self, error: Exception) -> WorkersError:
         """Translate the death of a process, or an exception in it, into an error for the user."""
         if isinstance(error, BrokenProcessPool):
-            return WorkersError("A process that played seeds ended by itself: perhaps the machine ran out of memory.")
-        return WorkersError(f"A process that played seeds failed: {type(error).__name__}: {error}.")
+            return WorkersError("A worker process exited unexpectedly: the machine may have run out of memory.")
+        return WorkersError(f"A worker process failed: {type(error).__name__}: {error}.")
 
     def close(self, *, at_once: bool) -> None:
         """Shut down the processes. With `at_once`, kill them in the middle of a batch."""

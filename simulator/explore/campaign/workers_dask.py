@@ -107,7 +107,7 @@ class Dask:
         what = (str(error) or type(error).__name__).partition("\n")[0].rstrip(". ")
         if "deserializ" in what:
             return WorkersError(f"The Dask scheduler at {self._address} cannot import this program: {_START_IT}.")
-        return WorkersError(f"The Dask workers at {self._address} did not play a lot of seeds to its end: {what}.")
+        return WorkersError(f"The Dask workers at {self._address} failed to finish a batch of seeds: {what}.")
 
     def close(self, *, at_once: bool) -> None:
         """Disconnect from the cluster. Its workers keep running, and results of in-flight batches are discarded."""
@@ -160,7 +160,7 @@ def _fetch(there: Pending, result: Future[BatchResult]) -> None:
     """Copy a finished task's result or exception from the cluster into `result`. This may block indefinitely."""
     try:
         played = there.result()
-    except Exception as error:  # noqa: BLE001 (whoever waits for the result is told)
+    except Exception as error:  # noqa: BLE001 (the future passes the exception on)
         _fail(result, error)
     else:
         with suppress(InvalidStateError):
@@ -185,7 +185,7 @@ def _distributed() -> Connect:
 
 
 def _connected(connect: Connect, address: str, timeout_s: float) -> Client:
-    for name in _LOGGERS:  # what matters of what they say is said in one sentence
+    for name in _LOGGERS:  # their errors are reported as a WorkersError instead
         logging.getLogger(name).setLevel(logging.CRITICAL)
     try:
         return connect(address, timeout=timeout_s, set_as_default=False)

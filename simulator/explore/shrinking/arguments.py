@@ -23,9 +23,9 @@ _SEED_MAX: Final = 2**63 - 1
 _TRIES_MAX: Final = 1_000_000
 _RUNS: Final = Path("runs")
 _EPILOG: Final = """\
-Exit code: 0 when it was reduced and written, 1 when nothing failed, 2 for bad input, 130 after Ctrl-C (what was
-reached by then is written), 141 when whoever reads the output leaves.
-What is written has another seed than what was given: the same failure comes with few steps by luck, too."""
+Exit code: 0 if a reduced scenario was written, 1 if the scenario does not fail, 2 for invalid input, 130 after Ctrl-C
+(the best result so far is written), 141 if the output pipe was closed.
+The result may have a different seed, because shrinking also searches for a seed that fails sooner."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -66,11 +66,11 @@ def _resolve(scenario: str, seed: int | None, *, amnesia: bool) -> tuple[str, Co
     if scenario.isascii() and scenario.isdigit():
         return _generated(scenario, seed, amnesia=amnesia)
     if amnesia:
-        raise ConfigError(f"{scenario}: --amnesia is for the random scenario of a seed, and this is a name.")
+        raise ConfigError(f"{scenario}: --amnesia requires a seed, not a file or scenario name.")
     config = _named(scenario)
     seed = config.seed if seed is None else seed
     if seed is None:
-        raise ConfigError(f"{scenario}: the scenario has no seed; say with --seed N with which one it fails.")
+        raise ConfigError(f"{scenario}: the scenario has no seed; specify the failing one with --seed N.")
     stem = scenario if scenario in SCENARIOS else Path(scenario).stem
     return f"shrunk-{stem.removeprefix('shrunk-')}-{seed}", config, seed
 
@@ -80,7 +80,7 @@ def _generated(text: str, seed: int | None, *, amnesia: bool) -> tuple[str, Conf
     if number > _SEED_MAX:
         raise ConfigError(f"{text}: a seed is a whole number from 0 to {_SEED_MAX}.")
     if seed is not None:
-        raise ConfigError(f"{text}: this is the seed of a random scenario already; --seed is for a file or a name.")
+        raise ConfigError(f"{text}: this is already a seed; --seed applies only to a file or scenario name.")
     return f"shrunk-{number}", generate_scenario(number, amnesia=amnesia), number
 
 
@@ -91,7 +91,7 @@ def _named(scenario: str) -> Config:
         config = load(Path(scenario)).config
         check_environment(config, scenario)
         return config
-    raise ConfigError(f"{scenario}: there is no such file and no built-in scenario of that name, and it is no seed.")
+    raise ConfigError(f"{scenario}: not a seed, an existing file or a built-in scenario.")
 
 
 def _checked(trails: Path) -> Path:
@@ -112,7 +112,7 @@ def _new_directory(name: str) -> Path:
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog=f"{command()} shrink",
-        description="Reduce a scenario that fails in virtual time to a small one that breaks the same rule.",
+        description="Reduce a scenario that fails in virtual time to a small one that violates the same rule.",
         epilog=_EPILOG,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
@@ -124,7 +124,7 @@ def _parser() -> argparse.ArgumentParser:
     add("--amnesia", action="store_true", help="the seed was found by 'explore --amnesia'")
     add("--out", type=Path, metavar="FILE", help="where to write the small scenario (default: shrunk-SEED.json)")
     add("--trails", type=Path, metavar="DIR", help="where to write its trail (default: runs/shrunk-SEED)")
-    add("--tries", type=integer_in(1, _TRIES_MAX), default=TRIES, metavar="N", help=f"so many runs (default: {TRIES})")
-    add("--for", type=duration_s, dest="seconds", default=SECONDS, metavar="TIME", help="so long (default: 3m)")
+    add("--tries", type=integer_in(1, _TRIES_MAX), default=TRIES, metavar="N", help=f"maximum runs (default: {TRIES})")
+    add("--for", type=duration_s, dest="seconds", default=SECONDS, metavar="TIME", help="time limit (default: 3m)")
     add("--plain", action="store_true", help="plain lines instead of the live display")
     return parser

@@ -39,7 +39,7 @@ def main(arguments: list[str], player: Play = simulate) -> int:
     try:
         return exit_code_of(lambda: _run(parse_arguments(arguments), player), ConfigError)
     except InterruptedRunError as error:
-        print(f"\nShrinking was {error}; the smallest that was reached is written.", file=sys.stderr)
+        print(f"\nShrinking was {error}; the best result so far was written.", file=sys.stderr)
         return error.exit_code
 
 
@@ -48,7 +48,7 @@ def _run(options: Options, player: Play) -> int:
     with Interruption() as interruption:
         found = _shrink(options, player, interruption)
         if found is None:
-            print(f"Nothing failed: the scenario holds with seed {options.seed}, so there is nothing to shrink.")
+            print(f"Nothing failed: the scenario passes with seed {options.seed}, so there is nothing to shrink.")
             return 1
         _write(options.out, found)
         print(text_of(found, options.out, _trails(options, found, player)), end="")
@@ -69,7 +69,7 @@ def _shrink(options: Options, player: Play, interruption: Interruption) -> Shrin
 
     if not sys.stdout.isatty() or options.plain:
         return work(lambda line: print(line, flush=True))
-    with Status("playing it as it is", console=Console()) as status:
+    with Status("running the original scenario", console=Console()) as status:
         return work(status.update)
 
 
@@ -86,6 +86,6 @@ def _trails(options: Options, found: ShrinkResult, player: Play) -> Path | None:
         raise ConfigError(f"{options.trails}: the trail cannot be written: {reason_of(error)}.") from None
     try:
         player(found.after.config, found.after.seed, scenario=options.name, trails=options.trails)
-    except Exception as error:  # noqa: BLE001 (it may be what was shrunk)
-        print(f"The trail ends where the simulator does: {type(error).__name__}: {error}", file=sys.stderr)
+    except Exception as error:  # noqa: BLE001 (a simulator crash may be the failure that was shrunk)
+        print(f"The trail ends at a simulator crash: {type(error).__name__}: {error}", file=sys.stderr)
     return options.trails

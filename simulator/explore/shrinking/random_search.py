@@ -165,7 +165,7 @@ def _other_machines(_: Search, config: Config, rng: Random) -> Config:
     return replace(config, virtual=replace(config.virtual, **rng.choice(changes)))
 
 
-# --- what is asked, and of whom --------------------------------------------------------------------------------
+# --- workload and cluster --------------------------------------------------------------------------------------
 
 
 def _other_load(_: Search, config: Config, rng: Random) -> Config:

@@ -55,25 +55,25 @@ _SIMPLIFY_STEPS_FACTOR: Final = 1.1
 Move: TypeAlias = Callable[[Search], None]
 
 COARSE_MOVES: Final[Mapping[str, Move]] = {
-    "nothing behind the failure": cut_after_failure,
-    "no trouble of a kind": drop_fault_kinds,
+    "cut after the failure": cut_after_failure,
+    "drop a kind of fault": drop_fault_kinds,
     "fewer replicas": fewer_replicas,
-    "plain machines and settings": reset_all_settings,
-    "settled sooner": shorter_liveness_bound,
-    "less that stays wrong": fewer_permanent_faults,
+    "default machines and settings": reset_all_settings,
+    "shorter liveness bound": shorter_liveness_bound,
+    "fewer permanent faults": fewer_permanent_faults,
     "fewer events": fewer_events,
-    "one event for all": single_fault,
+    "single fault": single_fault,
     "fewer requests": fewer_requests,
-    "events sooner": earlier_events,
-    "requests sooner": earlier_requests,
-    "another pace": other_pace,
+    "earlier events": earlier_events,
+    "earlier requests": earlier_requests,
+    "different request pacing": other_pace,
 }
 """The moves that gain most and are tried first, by their names in progress messages."""
 MOVES: Final[Mapping[str, Move]] = {
     **COARSE_MOVES,
     "fewer pairs of events": fewer_pairs,
-    "plainer settings": reset_each_setting,
-    "plainer events": simpler_events,
+    "simpler settings": reset_each_setting,
+    "simpler events": simpler_events,
     "events closer together": closer_events,
 }
 """All shrinking moves, coarse and fine, by their names in progress messages."""
@@ -152,7 +152,7 @@ def _reduce(search: Search, rng: Random, fruitless_max: int) -> None:
 
 def _random_round(search: Search, rng: Random, fruitless_max: int) -> bool:
     """Run one random search, and return whether it improved the best failure."""
-    before, search.move = search.best, "anything"
+    before, search.move = search.best, "random change"
     random_search(search, rng, fruitless_max)
     return search.best is not before
 
@@ -178,5 +178,5 @@ def _find_best_seed(search: Search, seeds: int) -> None:
     search.bound = None
     search.move = "another seed"
     search.search_seeds(seeds)
-    search.move = "nothing behind the failure"
+    search.move = "cut after the failure"
     cut_after_failure(search)

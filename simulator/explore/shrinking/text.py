@@ -26,7 +26,7 @@ def describe_event(event: AnyEvent) -> str:
 
 def _lines(shrunk: ShrinkResult) -> Iterator[str]:
     before, after = shrunk.before, shrunk.after
-    why = "nothing was left to try" if shrunk.is_done else "what may be spent was spent"
+    why = "no move was left to try" if shrunk.is_done else "the budget was used up"
     yield f"{shrunk.tries:,} tries, until {why}: {shrunk.factor:.1f} times fewer steps."
     yield ""
     yield from _table([("", "before", "after"), *_figures(before, after)])
@@ -34,11 +34,11 @@ def _lines(shrunk: ShrinkResult) -> Iterator[str]:
     yield f"{after.finding.rule}: {after.finding.sentence}"
     yield f"at {after.finding.at:.3f} s, step {after.steps:,}, with seed {after.seed}"
     yield ""
-    yield "What happens (seconds from the first request):"
+    yield "Events (seconds after the first request):"
     events = after.config.all_events
     yield from (describe_event(event) for event in events)
     if not events:
-        yield "  nothing but requests"
+        yield "  none, only client requests"
     yield from (f"  {each}" for each in _circumstances(after))
 
 
@@ -75,12 +75,12 @@ def _circumstances(failure: Failure) -> Iterator[str]:
 
 
 def _commands(out: Path, trails: Path | None) -> Iterator[str]:
-    yield f"{command()} simulate --virtual {out}    # plays it again"
+    yield f"{command()} simulate --virtual {out}    # reproduce the failure"
     if trails is not None:
         page = out.with_suffix(".html")
-        yield f"{command()} audit verify {trails}    # which rule is broken, at which lines of the trails"
-        yield f"{command()} audit summary {trails}    # sums it up"
-        yield f"{command()} audit page {trails} -o {page}    # shows every message of it"
+        yield f"{command()} audit verify {trails}    # show the violated rule and its trail lines"
+        yield f"{command()} audit summary {trails}    # summarize the run"
+        yield f"{command()} audit page {trails} -o {page}    # show every message in a browser"
 
 
 def _shown(value: object) -> str:

@@ -72,7 +72,7 @@ def failure_of(play: Runner, config: Config, seed: int, steps_max: int | None = 
     """Run a scenario once, and return its first finding or None. An exception in the simulator counts as a finding."""
     try:
         played = play(config, seed, steps_max=steps_max)
-    except Exception as error:  # noqa: BLE001 (whatever it is, it may be what is to be shrunk)
+    except Exception as error:  # noqa: BLE001 (any simulator crash may be the failure to shrink)
         finding = Finding(rule=CRASHED, sentence=f"{type(error).__name__}: {error}", at=0.0, step=0)
         return Failure(config=config, seed=seed, finding=finding, steps=0, virtual_s=0.0)
     if not played.findings:

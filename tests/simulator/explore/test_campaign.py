@@ -100,7 +100,7 @@ def test_workers_are_ended_at_once_when_the_campaign_is_broken_off() -> None:
 def test_results_of_other_code_are_refused() -> None:
     workers = Handmade(play_other_code)
     with pytest.raises(
-        WorkersError, match=r"^A worker runs other code \(other\) than this command \(.*\): start .*\.$"
+        WorkersError, match=r"^A worker runs different code \(other\) than this command \(.*\): start .*\.$"
     ):
         results_of(WHOLE, workers)
     assert workers.closed == [True]

@@ -213,7 +213,7 @@ def test_seeds_are_really_played_and_the_report_is_written(tmp_path: Path, capsy
     assert (report["first_seed"], report["seeds"], report["scenario"]) == (1, 2, "random")
     assert report["virtual_s"] > 10
     assert report["coverage"]["unknown"] == []
-    assert "Seeds from 1 on, in 1 process.\n" in capsys.readouterr().out
+    assert "Running seeds from 1, in 1 process.\n" in capsys.readouterr().out
 
 
 def test_a_seed_comes_to_the_same_wherever_it_is_played() -> None:
@@ -235,7 +235,7 @@ def test_ctrl_c_ends_a_campaign_with_its_report_and_without_a_traceback() -> Non
     ) as process:
         assert process.stdout is not None
         first = process.stdout.readline()
-        assert first.startswith("Seeds from ")
+        assert first.startswith("Running seeds from ")
         process.stdout.readline()  # a line of progress: the campaign is under way
         os.killpg(process.pid, signal.SIGINT)
         rest, errors = process.communicate(timeout=60)

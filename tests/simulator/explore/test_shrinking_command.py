@@ -98,7 +98,7 @@ def test_it_says_what_was_gained_what_breaks_and_how_to_go_on(
 
 def test_when_nothing_fails_it_says_so_and_writes_nothing(directory: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["mine.json", "--seed", "5"], HOLDS) == 1
-    assert "Nothing failed: the scenario holds with seed 5" in capsys.readouterr().out
+    assert "Nothing failed: the scenario passes with seed 5" in capsys.readouterr().out
     assert sorted(path.name for path in directory.iterdir()) == ["mine.json"]
 
 
@@ -106,8 +106,8 @@ def test_when_nothing_fails_it_says_so_and_writes_nothing(directory: Path, capsy
     ("arguments", "sentence"),
     [
         (["nothing.json"], "nothing.json: there is no such file and no built-in scenario of that name"),
-        (["mine.json"], "mine.json: the scenario has no seed; say with --seed N with which one it fails."),
-        (["7", "--seed", "8"], "7: this is the seed of a random scenario already; --seed is for a file or a name."),
+        (["mine.json"], "mine.json: the scenario has no seed; specify the failing one with --seed N."),
+        (["7", "--seed", "8"], "7: this is already a seed; --seed applies only to a file or scenario name."),
         (["9" * 30], "a seed is a whole number from 0 to 9223372036854775807."),
         (["mine.json", "--amnesia"], "mine.json: --amnesia is for the random scenario of a seed"),
         (["7", "--out", "no/where.json"], "no/where.json: cannot write the scenario; name a file"),

@@ -74,8 +74,8 @@ def test_a_failure_is_told_with_what_reproduces_it() -> None:
     assert "DID NOT HOLD in 1 of 3 seeds" in text
     assert "  seed 7, 4 replicas, Raft's rules: seven is lucky\n    this one is not\n" in text
     assert "    1.500 s after the first request, at step 70\n" in text
-    assert "    again: typed-raft simulate --virtual random --seed 7    (--trails runs" in text
-    assert "    small: typed-raft shrink 7\n" in text
+    assert "    reproduce: typed-raft simulate --virtual random --seed 7    (add --trails runs" in text
+    assert "    shrink:    typed-raft shrink 7\n" in text
 
 
 def test_a_failure_of_amnesia_is_reproduced_with_amnesia() -> None:
@@ -97,7 +97,7 @@ def test_where_everything_fails_the_first_failures_are_kept_and_all_are_counted(
     assert whole.failures == FAILURES_KEPT + 50
     assert [failure.seed for failure in whole.failed] == list(range(FAILURES_KEPT))
     text = closing_text(whole)
-    assert text.count("again: typed-raft") == FAILURES_SHOWN
+    assert text.count("reproduce: typed-raft") == FAILURES_SHOWN
     assert f"and {FAILURES_KEPT + 50 - FAILURES_SHOWN} more; --json has the first {FAILURES_KEPT}" in text
 
 
@@ -111,13 +111,13 @@ def test_figures_say_how_much_faster_than_real_time_a_core_plays() -> None:
     text = closing_text(explored(result(5), result(6)))
     assert "2 seeds in 2.0 s, 1.0 a second; 0 failures" in text
     assert "0.00 virtual hours in 0.5 s of processor time: 6.0 times faster than real time per core" in text
-    assert "110 messages taken by actors" in text
+    assert "110 messages processed by actors" in text
 
 
 def test_a_campaign_without_a_single_seed_can_be_told() -> None:
     text = closing_text(Summary(Plan(first=5, count=9)).conclude("interrupted", code="", wall_s=0.0, branches=()))
-    assert text.startswith("random (interrupted): no seed was played\n")
-    assert text.endswith("\nVerdict: no seed was played\n")
+    assert text.startswith("random (interrupted): no seed was run\n")
+    assert text.endswith("\nVerdict: no seed was run\n")
 
 
 def test_the_json_report_says_the_same() -> None:

@@ -41,19 +41,17 @@ def test_processes_are_renewed_after_so_many_lots(monkeypatch: pytest.MonkeyPatc
 
 
 def test_a_process_that_ends_by_itself_is_an_error_in_one_sentence() -> None:
-    with pytest.raises(WorkersError, match=r"^A process that played seeds ended by itself: .*\.$"):
+    with pytest.raises(WorkersError, match=r"^A worker process exited unexpectedly: .*\.$"):
         results_of(end_the_process, Plan(first=0, count=8), jobs=1)
 
 
 def test_a_lot_that_raises_is_an_error_in_one_sentence() -> None:
-    with pytest.raises(
-        WorkersError, match=r"^A process that played seeds failed: ArithmeticError: seven is not lucky\.$"
-    ):
+    with pytest.raises(WorkersError, match=r"^A worker process failed: ArithmeticError: seven is not lucky\.$"):
         results_of(fail, Plan(first=0, count=8), jobs=1)
 
 
 def test_a_process_that_runs_other_code_is_an_error() -> None:
-    with pytest.raises(WorkersError, match="other code"):
+    with pytest.raises(WorkersError, match="different code"):
         results_of(play_other_code, Plan(first=0, count=8), jobs=1)
 
 
@@ -72,7 +70,8 @@ def test_a_process_that_plays_does_not_outlive_a_parent_that_is_killed(tmp_path:
     fifo = tmp_path / "fifo"
     os.mkfifo(fifo)
     script = (
-        "from simulator.explore.campaign.workers import Processes; from simulator.explore.campaign.batches import SeedBatch; "
+        "from simulator.explore.campaign.workers import Processes; "
+        "from simulator.explore.campaign.batches import SeedBatch; "
         "from tests.simulator.explore.players import say_so_and_wait; "
         "Processes(1, say_so_and_wait).submit(SeedBatch(seeds=range(1))).result()"
     )

@@ -73,7 +73,7 @@ def test_a_lot_that_fails_on_the_cluster_is_an_error_in_one_sentence(address: st
 
 
 def test_a_worker_that_joins_later_with_other_code_is_found_out_by_its_results(address: str) -> None:
-    with pytest.raises(WorkersError, match=r"^A worker runs other code"):
+    with pytest.raises(WorkersError, match=r"^A worker runs different code"):
         results_of(Dask(address, play_other_code))
 
 
@@ -130,7 +130,7 @@ class Pretended:
 
 def test_a_cluster_with_other_code_is_refused_before_anything_is_played() -> None:
     cluster = Pretended({"a": code_digest(), "b": "other"})
-    with pytest.raises(WorkersError, match=r"^A worker runs other code \(other\)"):
+    with pytest.raises(WorkersError, match=r"^A worker runs different code \(other\)"):
         Dask("tcp://there:1", connect=cluster.connect)
     assert cluster.closed
 
