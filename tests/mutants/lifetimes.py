@@ -38,7 +38,7 @@ LIFETIMES: Final = (
         name="keepttl-forgets-the-deadline",
         file=_SETTING,
         right='    if "keepttl" in options.words and old is not None:\n',
-        wrong='    if "keepttl" in options.words and old is None:\n',
+        wrong="    if False:\n",
         bug="SET KEEPTTL keeps no deadline.",
         shows="A key stays for good that was to end.",
     ),

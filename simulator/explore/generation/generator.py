@@ -24,6 +24,7 @@ from simulator.explore.generation.redis import redis_scenario, serves_redis
 from simulator.explore.generation.sampling import log_uniform, milliseconds, one_of
 from simulator.explore.generation.situations.early_elections import early_elections
 from simulator.explore.generation.situations.flapping_leaders import flapping_leaders
+from simulator.explore.generation.situations.focused import FOCUSED, focus, focused
 from simulator.explore.generation.situations.lagging_followers import lagging_followers
 from simulator.explore.generation.situations.late_messages import has_late_messages, late_messages
 from simulator.explore.generation.situations.lost_disks import lost_disks
@@ -102,7 +103,10 @@ def generate_scenario(seed: int, *, amnesia: bool = False) -> Config:
         common = redis_scenario(seed, _replica_scenario)
         if has_late_messages(seed):
             return late_messages(seed, common)
-        return wrong_clocks(seed, common) if has_wrong_clocks(seed) else with_read_mode(seed, common)
+        if has_wrong_clocks(seed):
+            return wrong_clocks(seed, common)
+        name = focus(seed)
+        return with_read_mode(seed, common) if name is None else focused(seed, name, common)
     return _replica_scenario(str(seed), amnesia=amnesia)
 
 
@@ -131,7 +135,9 @@ def situation(seed: int) -> str | None:
     if changes_members(seed):
         return "members"
     if serves_redis(seed):
-        return "latecomers" if has_late_messages(seed) else "wrong_clocks" if has_wrong_clocks(seed) else "redis"
+        if has_late_messages(seed):
+            return "latecomers"
+        return "wrong_clocks" if has_wrong_clocks(seed) else focus(seed) or "redis"
     rare = _rare(Random(f"{seed}/scenario").random())
     return next((name for name, (_, generate) in _RARE.items() if generate is rare), None)
 
@@ -156,7 +162,7 @@ _RARE: Final[Mapping[str, tuple[float, SituationGenerator]]] = {
 }
 """Rare situations by name: the share of scenarios that consist of each, and its generator."""
 
-SITUATIONS: Final = frozenset({*_RARE, "small_clusters", "latecomers", "wrong_clocks"})
+SITUATIONS: Final = frozenset({*_RARE, *FOCUSED, "small_clusters", "latecomers", "wrong_clocks"})
 
 
 def _repeats(rng: Random) -> float:

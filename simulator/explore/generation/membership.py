@@ -80,7 +80,7 @@ def members_scenario(seed: int, generate: Callable[[str], Config]) -> Config:
     rng = Random(f"{seed}/members come and go")
     founders = one_of(rng, _FOUNDERS)
     kept = [_recoverable(event) for event in config.extra_events]
-    if rng.random() < 0.4:  # changes meet only what they bring along
+    if rng.random() < 0.4:  # keep only the faults that are timed to hit a change
         kept = [event for event in kept if event.time == config.lifetime]
     latest = config.lifetime - _LAST_BEFORE_END_S
     changes = (*_changes(rng, config, founders), *_upgrades(Random(f"{seed}/releases"), config))

@@ -19,6 +19,7 @@ from actors.settings import known_variables, settings_from
 from simulator.explore.generation.episodes import EPISODES
 from simulator.explore.generation.generator import generate_scenario, situation
 from simulator.explore.generation.sampling import log_uniform, milliseconds, one_of
+from simulator.explore.generation.situations.focused import FOCUSED
 from simulator.scenarios.config import Config
 from simulator.scenarios.events import (
     AnyEvent,
@@ -140,6 +141,7 @@ def test_some_scenarios_are_made_of_one_rare_situation() -> None:
     assert found.pop("latecomers") > 0
     assert found.pop("small_clusters") > 0
     assert found.pop("wrong_clocks") > 0
+    assert all(found.pop(name) > 0 for name in FOCUSED)
     assert set(found) == {None, "feud", "naps", "laggards", "usurpers", "ballots", "strangers", "redis", "members"}
     assert all(count > SEEDS / 35 for count in found.values())
 
@@ -161,7 +163,7 @@ def test_some_leaders_are_heard_by_nobody_and_take_a_few_writes() -> None:
 
 def test_some_clusters_serve_redis_clients_and_mostly_have_disks() -> None:
     """All that can go wrong goes wrong there, too, but for datagrams of strangers."""
-    found = (*of("redis"), *of("wrong_clocks"))
+    found = [config for name in ("redis", "wrong_clocks", *FOCUSED) for config in of(name)]
     assert SEEDS / 8 < len(found) < SEEDS / 5
     assert all(config.redis is not None for config in found)
     assert len(found) * 0.8 < sum(config.durable for config in found) < len(found)
@@ -339,8 +341,8 @@ def test_a_typical_scenario_is_small() -> None:
 
 def test_a_seed_is_the_same_scenario_in_a_process_that_hashes_otherwise() -> None:
     script = (
-        "import hashlib, msgspec; from simulator.explore.generation.drawing import drawn; "
-        "texts = [msgspec.json.encode(drawn(seed, amnesia=seed % 2 == 1)) for seed in range(200)]; "
+        "import hashlib, msgspec; from simulator.explore.generation.generator import generate_scenario; "
+        "texts = [msgspec.json.encode(generate_scenario(n, amnesia=n % 2 == 1)) for n in range(200)]; "
         "print(hashlib.sha256(b''.join(texts)).hexdigest())"
     )
 
