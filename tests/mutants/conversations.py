@@ -32,6 +32,7 @@ CONVERSATIONS: Final = (
         wrong="        return answer\n",
         bug="When a leader is lost, what becomes of a pipeline is said of its first command only.",
         shows="The client waits for the other answers, and takes later ones for them.",
+        situation="hidden_writes",
     ),
     Mutant(
         name="half-a-request-is-forgotten",
@@ -58,6 +59,7 @@ CONVERSATIONS: Final = (
         "None)) is not None:\n",
         bug="Of several answers that have waited for one before them, only the first is sent with it.",
         shows="A client sends a pipeline, and never hears the end of it.",
+        situation="watched_strings",
     ),
     Mutant(
         name="gone-client-takes-its-requests-along",

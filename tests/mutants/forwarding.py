@@ -24,6 +24,7 @@ FORWARDING: Final = (
         wrong="            elif False:",
         bug="A gateway passes on again what may have been done, for a snapshot hid the entries that would tell.",
         shows="A follower takes a snapshot while clients wait, and what they asked is done twice.",
+        situation="hidden_writes",
     ),
     Mutant(
         name="gateway-hides-a-lost-answer",
@@ -68,6 +69,7 @@ FORWARDING: Final = (
         wrong="",
         bug="What the log says was done does not count as taken, so what is sent again has the numbers of others.",
         shows="Answers are lost, the entry comes, and the next request gets the answer of the one before.",
+        situation="lost_requests",
     ),
     Mutant(
         name="answers-of-an-older-term-count",
@@ -93,6 +95,7 @@ FORWARDING: Final = (
         wrong="        if not lost:\n",
         bug="What was lost on its way to the leader is not sent again.",
         shows="The leader waits for it, and takes nothing more from that node in its term.",
+        situation="lost_requests",
     ),
     Mutant(
         name="asked-twice-is-done-twice",
@@ -129,6 +132,7 @@ FORWARDING: Final = (
         wrong="        pass\n",
         bug="A leader keeps no answers, so it cannot say again what was lost.",
         shows="An answer to a read is lost, and the client waits for it until it is told that nobody knows.",
+        situation="lossy_replies",
     ),
     Mutant(
         name="asks-again-what-it-has-overtaken",
@@ -137,5 +141,6 @@ FORWARDING: Final = (
         wrong="            elif False:",
         bug="A read whose answer was lost is asked again behind a later request of the same client that was done.",
         shows="A client reads what it writes only then.",
+        situation="replies_lost_with_leader",
     ),
 )

@@ -41,6 +41,7 @@ LIFETIMES: Final = (
         wrong="    if False:\n",
         bug="SET KEEPTTL keeps no deadline.",
         shows="A key stays for good that was to end.",
+        situation="expiry",
     ),
     Mutant(
         name="append-forgets-the-deadline",
@@ -49,6 +50,7 @@ LIFETIMES: Final = (
         wrong="context.put(key, whole_text)",
         bug="Whoever adds to a text takes away its deadline.",
         shows="A key stays for good that was to end.",
+        situation="expiry",
     ),
     Mutant(
         name="persist-says-so-only",
@@ -57,6 +59,7 @@ LIFETIMES: Final = (
         wrong='    return ":1\\r\\n", UNCHANGED\n',
         bug="PERSIST answers that a key stays, and changes nothing.",
         shows="The key is gone when its time is over.",
+        situation="expiry",
     ),
     Mutant(
         name="expire-says-so-only",
@@ -65,6 +68,7 @@ LIFETIMES: Final = (
         wrong='    return ":1\\r\\n", UNCHANGED\n',
         bug="PEXPIRE answers that a key will end, and changes nothing.",
         shows="The key is still there when its time is over.",
+        situation="expiry",
     ),
     Mutant(
         name="milliseconds-taken-for-seconds",

@@ -29,6 +29,7 @@ MEMBERS: Final = (
         wrong="    if value is not None:\n",
         bug="The copy of a hash refers to the fields of the first one.",
         shows="Whoever changes one of the two changes the other.",
+        situation="hashes_and_sets",
     ),
     Mutant(
         name="renamed-key-loses-what-it-has",
@@ -71,6 +72,7 @@ MEMBERS: Final = (
         wrong="            *([context.put(key, collection_id, type_=self.type)] if value is None else []),\n",
         bug="Only the field's record changes with a field, and not that of its key.",
         shows="A client watches a set, another one changes it, and the transaction is done all the same.",
+        situation="watched_collections",
     ),
     Mutant(
         name="new-member-ends-the-deadline",
@@ -80,6 +82,7 @@ MEMBERS: Final = (
         wrong="            context.put(key, collection_id, type_=self.type),\n",
         bug="Whoever changes a part of what a key has takes away its deadline.",
         shows="A set stays for good that was to end.",
+        situation="hashes_and_sets",
     ),
     Mutant(
         name="any-type-will-do",
@@ -99,6 +102,7 @@ MEMBERS: Final = (
 """,
         bug="SPOP draws once for the client, and once for the log.",
         shows="A client takes a member, which is still there, and another one is gone.",
+        situation="hashes_and_sets",
     ),
     Mutant(
         name="moved-member-stays",
@@ -107,6 +111,7 @@ MEMBERS: Final = (
         wrong='    return ":1\\r\\n", added\n',
         bug="SMOVE adds the member to the other set, and leaves it in the first.",
         shows="Two clients move the same member to different sets, and both succeed.",
+        situation="hashes_and_sets",
     ),
     Mutant(
         name="stored-set-is-added",
@@ -115,6 +120,7 @@ MEMBERS: Final = (
         wrong="collections.for_update(context, destination, SET).change(members)",
         bug="What sets are combined to is added to what is under the key, and does not take its place.",
         shows="Members are in the result that were in none of the sets.",
+        situation="hashes_and_sets",
     ),
     Mutant(
         name="difference-is-of-the-smallest",
@@ -123,6 +129,7 @@ MEMBERS: Final = (
         wrong="    first, *others = sorted(sets, key=lambda each: each.count)\n",
         bug="SDIFF begins with the smallest set, as SINTER does, and not with the first.",
         shows="What is in the first set alone is missing.",
+        situation="hashes_and_sets",
     ),
     Mutant(
         name="hsetnx-writes-all-the-same",
@@ -131,6 +138,7 @@ MEMBERS: Final = (
         wrong="    if not field:\n",
         bug="HSETNX writes although there is such a field.",
         shows="Two clients take the same lock in a hash.",
+        situation="hashes_and_sets",
     ),
     Mutant(
         name="references-not-counted",

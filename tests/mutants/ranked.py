@@ -36,6 +36,7 @@ RANKED: Final = (
         wrong="order.count_before(encode_score(low.score)),",
         bug="A range takes in the score that it begins behind.",
         shows="ZRANGE from (1 on tells of a member with the score 1.",
+        situation="lists_and_sorted_sets",
     ),
     Mutant(
         name="score-of-before-the-batch",
@@ -56,6 +57,7 @@ RANKED: Final = (
         wrong="",
         bug="ZADD with NX changes the score of a member that is there.",
         shows="Two clients add the same member with NX, and the second score counts.",
+        situation="lists_and_sorted_sets",
     ),
     Mutant(
         name="popped-member-stays",
@@ -96,6 +98,7 @@ RANKED: Final = (
         wrong="collection.change({**new, name: None} if collection.members.count > 1 else {name: None})",
         bug="LMOVE from a list of one element to itself removes it.",
         shows="A client turns its list round, and the list is gone.",
+        situation="lists_and_sorted_sets",
     ),
     Mutant(
         name="inserted-on-the-other-side",
@@ -104,6 +107,7 @@ RANKED: Final = (
         wrong='is_before = collection.members, ascii_lower(where) != "before"\n',
         bug="LINSERT takes BEFORE for AFTER.",
         shows="LRANGE tells of an element on the wrong side of its neighbour.",
+        situation="lists_and_sorted_sets",
     ),
     Mutant(
         name="no-room-before-the-first",
@@ -120,5 +124,6 @@ RANKED: Final = (
         wrong="    removed = order.between(0, first) if",
         bug="LTRIM removes what is before the range, and not what is behind it.",
         shows="A list has more elements than it was cut to.",
+        situation="lists_and_sorted_sets",
     ),
 )

@@ -54,6 +54,7 @@ SCRIPTS: Final = (
         wrong="        if True:\n",
         bug="A script runs again though it had all the memory that it needs, on top of what it has done.",
         shows="A counter goes up by two.",
+        situation="lossy_replies",
     ),
     Mutant(
         name="scripts-are-not-known",
@@ -95,6 +96,7 @@ SCRIPTS: Final = (
         wrong='    return "write" in command.flags\n',
         bug="A script has no flag `write`, and so it is taken for a read.",
         shows="The leader is lost, its client hears that nothing was changed, and it was.",
+        situation="hidden_writes",
     ),
     Mutant(
         name="nothing-ends-a-list",

@@ -16,6 +16,7 @@ TRANSACTIONS: Final = (
         wrong="    return False\n",
         bug="EXEC does not look whether a watched key has changed.",
         shows="Two clients read a key and write what follows from it, and one of them never knew what the other wrote.",
+        situation="watched_strings",
     ),
     Mutant(
         name="watch-misses-a-removal",
@@ -24,6 +25,7 @@ TRANSACTIONS: Final = (
         wrong="    return _version(context, watched.key) not in {watched.number, _NO_VERSION}\n",
         bug="EXEC takes a key that is gone for one that has not changed.",
         shows="A client reads a key, another one removes it, and what follows from it is written all the same.",
+        situation="watched_strings",
     ),
     Mutant(
         name="every-transaction-is-refused",
@@ -40,6 +42,7 @@ TRANSACTIONS: Final = (
         wrong="    keys = ()\n",
         bug="What was watched is forgotten when EXEC is passed on.",
         shows="As if nobody had ever watched it, a key that has changed is written.",
+        situation="watched_strings",
     ),
     Mutant(
         name="watch-outlives-its-transaction",

@@ -34,6 +34,7 @@ WAITING: Final = (
         wrong="        self.last = LogIndex(last + 1)\n",
         bug="Changes have other indexes at a node that has got a snapshot.",
         shows="A client goes on at another node, and misses a change, or hears of it twice.",
+        situation="change_feed",
     ),
     Mutant(
         name="next-change-is-missed",
@@ -90,5 +91,6 @@ WAITING: Final = (
         wrong="",
         bug="What was moved to another list for somebody who waited is not given to those who wait there.",
         shows="A client waits for a list that has an element.",
+        situation="blocking",
     ),
 )

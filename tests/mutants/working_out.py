@@ -15,6 +15,7 @@ WORKING_OUT: Final = (
         wrong="        self._reply(done)\n        return\n        self._confirmations += 1\n",
         bug="A leader answers reads from what it has, and does not make sure that it still leads (Raft §8).",
         shows="It is cut off, another one leads and takes writes, and its clients read what was there before.",
+        situation="latecomers",
     ),
     Mutant(
         name="first-confirmation-is-for-all",
@@ -40,6 +41,7 @@ WORKING_OUT: Final = (
         wrong="if ",
         bug="Reads are served at once, also those of clients that have asked for a write before.",
         shows="In a pipeline, a client writes and reads, and gets what was there before.",
+        situation="pipelines",
     ),
     Mutant(
         name="each-command-on-the-old-state",
@@ -69,6 +71,7 @@ WORKING_OUT: Final = (
         wrong="",
         bug="A leader takes requests that were meant for an earlier term, in which they had other numbers.",
         shows="A message is late, and takes the number of another request, which is never done.",
+        situation="late_requests",
     ),
     Mutant(
         name="serves-before-it-has-caught-up",
@@ -85,6 +88,7 @@ WORKING_OUT: Final = (
         wrong="        if False:\n",
         bug="A leader takes any entry that is committed at the index of its own for its own.",
         shows="It was away, somebody else has led, and it answers with what it had worked out in vain.",
+        situation="overwritten_batches",
     ),
     Mutant(
         name="snapshot-hides-nothing",
@@ -93,6 +97,7 @@ WORKING_OUT: Final = (
         wrong="",
         bug="A node that has taken a snapshot believes that it has seen every entry that would tell of its requests.",
         shows="What was done in one of the entries that it never saw is passed on again.",
+        situation="hidden_writes",
     ),
     Mutant(
         name="follower-tells-of-no-entry",

@@ -195,7 +195,7 @@ def test_what_does_not_fail_is_not_shrunk() -> None:
 def test_gains_are_told_with_the_steps_before_and_after() -> None:
     told: list[str] = []
     shrink(lavish(), SEED, play=Replayed(killed_and_cut), tell=told.append)
-    assert told[0].startswith("nothing behind the failure: 1,628 -> ")
+    assert told[0].startswith("cut after the failure: 1,628 -> ")
 
 
 def test_an_exception_of_the_simulator_is_shrunk_too() -> None:

@@ -126,18 +126,6 @@ def _overwritten_batches(rng: Random) -> Iterator[AnyEvent]:
         yield PartEnd(time=milliseconds(at + rng.uniform(0.6, 0.95)))
 
 
-def _late_votes(rng: Random) -> Iterator[AnyEvent]:
-    """Delay votes by more than an election timeout, so that they reach a candidate in its next term.
-
-    Most vote requests are dropped, so the voter has often not voted again in that term.
-    """
-    at = rng.uniform(0.5, 1)
-    yield Delay(time=milliseconds(at), min_ms=400.0, max_ms=1200.0, only="vote_reply")
-    yield Drops(time=milliseconds(at), rate=0.7, only="request_vote")
-    yield PartLeader(time=milliseconds(at))
-    yield Heal(time=milliseconds(at + 6))
-
-
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Focus:
     """The workload, faults and settings of one of these situations."""
@@ -185,7 +173,6 @@ FOCUSED: Final[Mapping[str, _Focus]] = {
     "change_feed": _Focus(
         redis=replace(_PLAIN, ranked=100.0), requests=200, mix=0.7, events=_hidden_writes, environment=_COMPACTING
     ),
-    "late_votes": _Focus(redis=_PLAIN, requests=20, events=_late_votes),
 }
 """The situations by name. All are equally likely."""
 
