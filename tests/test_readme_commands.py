@@ -1,0 +1,65 @@
+"""The README's commands for the Raft replica do what it says."""
+
+import os
+import re
+import shlex
+import subprocess
+import sys
+from pathlib import Path
+from typing import Final
+
+import pytest
+
+ROOT: Final = Path(__file__).resolve().parent.parent
+SECTION: Final = (ROOT / "README.md").read_text(encoding="utf-8").partition("## Use the Raft replica")[2]
+SIMULATE, REPLAY, TYPE_CHECK, ACTOR_TEST, DRAW = re.findall(r"^[^#\n].*", SECTION.split("```")[1][3:], re.MULTILINE)
+OVERLOADED: Final = 3
+"""The simulator's exit code if it found no fault, but the machine was too busy to evaluate the run."""
+
+
+def run(command: str, directory: Path) -> subprocess.CompletedProcess[str]:
+    """Run a command as in an activated environment."""
+    program, *arguments = shlex.split(command)
+    path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
+    return subprocess.run(
+        [sys.executable, "-m", program.replace("-", "_"), *arguments],
+        cwd=directory,
+        env=os.environ | {"PATH": path, "PYTHONPATH": str(ROOT)},
+        capture_output=True,
+        text=True,
+        timeout=600,
+        check=False,
+    )
+
+
+def test_real_replicas_run_under_the_simulator_and_are_replayed(tmp_path: Path) -> None:
+    (tmp_path / "node.py").symlink_to(ROOT / "node.py")
+    simulated = run(SIMULATE, tmp_path)
+    assert simulated.returncode in {0, OVERLOADED}, simulated.stdout + simulated.stderr
+    replayed = run(REPLAY, tmp_path)
+    assert replayed.returncode == 0, replayed.stdout + replayed.stderr
+    assert "one leader per term" in replayed.stdout
+
+
+def test_mypy_rejects_the_wrong_message() -> None:
+    checked = run(TYPE_CHECK, ROOT)
+    assert 'Argument 1 to "tell" of "Address" has incompatible type "Truncate"' in checked.stdout
+    assert "Found 1 error" in checked.stdout
+
+
+def test_the_actor_test_passes() -> None:
+    tested = run(ACTOR_TEST, ROOT)
+    assert tested.returncode == 0, tested.stdout
+
+
+def test_the_virtual_run_matches_the_caption_of_the_picture(tmp_path: Path) -> None:
+    """If not, update the caption and run `python -m tools.readme_picture`."""
+    drawn = run(DRAW, tmp_path)
+    assert drawn.returncode == 0, drawn.stdout + drawn.stderr
+    assert (tmp_path / "run.html").exists()
+    killed = re.search(r"([\d.]+)  killed (\d+), the leader", drawn.stdout)
+    elected = re.search(r"([\d.]+)  (\d+) leads in term 2", drawn.stdout)
+    assert killed
+    assert elected
+    assert f"leader {killed[2]} is killed at {float(killed[1]):.1f} s" in SECTION
+    assert f"{elected[2]} is elected at {float(elected[1]):.1f} s" in SECTION
