@@ -1,4 +1,4 @@
-"""The list of what breaks Rafts (`docs/raft.md`) is whole, and names only tests and scenarios that exist."""
+"""The list of known Raft failures (`tests/README.md`) is complete, and names only tests and scenarios that exist."""
 
 import re
 from pathlib import Path
@@ -7,10 +7,10 @@ from typing import Final
 import pytest
 
 from simulator.scenarios.built_in import SCENARIOS
-from tests.documents import DOCS, NAMED_TEST, complaint_about, docstrings, scenarios_cited
+from tests.documents import NAMED_TEST, TESTS, complaint_about, docstrings, scenarios_cited
 
-PAGE: Final = (DOCS / "raft.md").read_text(encoding="utf-8")
-DOCUMENT: Final = PAGE[PAGE.index("## What breaks Rafts") :]
+PAGE: Final = (TESTS / "README.md").read_text(encoding="utf-8")
+DOCUMENT: Final = PAGE[PAGE.index("## Scenarios") :]
 ITEMS: Final = re.findall(r"^(\d+)\. .+\n((?: +.+\n)+)", DOCUMENT, re.MULTILINE)
 SHOWN_BY: Final = {
     int(number): [" ".join(part.split()) for part in re.split(r"^ +- ", below, flags=re.MULTILINE)[1:]]
@@ -50,7 +50,7 @@ def test_a_scenario_is_shown_by_tests_or_simulated_or_said_to_be_missing(number:
 @pytest.mark.parametrize(("file", "test"), TESTS_NAMED)
 def test_a_test_that_the_document_names_exists(file: str, test: str) -> None:
     complaint = complaint_about(file, test)
-    assert complaint is None, f"docs/raft.md names {complaint}"
+    assert complaint is None, f"tests/README.md names {complaint}"
 
 
 def test_whatever_looks_like_the_name_of_a_test_is_checked() -> None:
