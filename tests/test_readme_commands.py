@@ -8,6 +8,10 @@ import sys
 from pathlib import Path
 from typing import Final
 
+import pytest
+
+pytestmark = pytest.mark.processes
+
 ROOT: Final = Path(__file__).resolve().parent.parent
 SECTION: Final = (ROOT / "README.md").read_text(encoding="utf-8").partition("## Use the Raft replica")[2]
 SIMULATE, REPLAY, TYPE_CHECK, ACTOR_TEST, DRAW = re.findall(r"^[^#\n].*", SECTION.split("```")[1][3:], re.MULTILINE)
