@@ -51,6 +51,12 @@ class Settings:
     """1: the leader serves reads locally while its lease holds, which assumes that its clock runs during every pause
     (thesis §6.4.1). 0: a majority confirms every read, which holds even if the clock stops (ReadIndex, thesis §6.4)."""
 
+    lease_max_ms: int = 600_000
+    """Limit of the lease, before the allowance for clock drift: the shortest election timeout of any replica."""
+
+    wait_scale_percent: int = 100
+    """Scale of a Redis node's waits that must outlast an election, such as that for the reply to a request."""
+
     retransmit_min_ms: int = 65
     """Minimum retransmission timeout of AppendEntries; otherwise it follows the smoothed round-trip time.
 
@@ -111,6 +117,16 @@ class Settings:
         error = self.clock_error_percent / 100
         return self.election_timeout_min_ms * (1 - error) / (1 + error)
 
+    @property
+    def read_lease_ms(self) -> float:
+        """The part of `lease_ms` in which reads need no confirmation, even if followers have shorter timeouts."""
+        return self.lease_ms * min(self.lease_max_ms / self.election_timeout_min_ms, 1)
+
+    @property
+    def wait_scale(self) -> float:
+        """`wait_scale_percent` as a factor."""
+        return self.wait_scale_percent / 100
+
 
 SIMULATOR: Final = Settings()
 """The profile for simulators: as few messages as possible, and no unnecessary elections."""
@@ -139,6 +155,8 @@ _RANGES: Final[dict[str, tuple[int, int]]] = {
     "start_wait_per_peer_ms": (0, 60_000),
     "clock_error_percent": (0, 50),
     "lease_reads": (0, 1),
+    "lease_max_ms": (10, 600_000),
+    "wait_scale_percent": (100, 10_000),
     "retransmit_min_ms": (1, 60_000),
     "probe_max_ms": (1, 600_000),
     "thrifty": (0, 1),

@@ -85,6 +85,7 @@ class ServingActors:
                 timer=runtime.timer(timer),
                 node=self._node,
                 password=self._password,
+                wait_scale=replica.settings.wait_scale,
             )
             return self.gateway
 

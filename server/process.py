@@ -40,11 +40,12 @@ from server.monitoring.metrics import MetricSources
 from server.monitoring.monitor import Monitor, MonitoredRuntime
 from server.monitoring.probes import CommitProbe, RequestProbe, TimedStorage
 from server.net.address import Address as Place
-from server.net.hello import HelloReply, JoinRequest
+from server.net.hello import ELECTION_TIMEOUT_MS, HEARTBEAT_MS, HelloReply, JoinRequest
 from server.node_info import NodeInfo
 from server.peers.identity import Identity
 from server.peers.transport import TCP, Network
 from server.security.invite_service import InviteService, InviteServiceFactory, NoInviteService, invite_handler
+from server.timeouts import TimeoutComparison
 from storage import ClockBound
 from storage.schema import VERSION_OF_CLUSTERS
 from trail import Level, Opening, Rotation, Trail, audit_log
@@ -58,10 +59,11 @@ STOP_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
 
 SETTINGS: Final = replace(
     CLUSTER,
-    election_timeout_min_ms=500,
+    election_timeout_min_ms=ELECTION_TIMEOUT_MS,
     election_timeout_max_ms=900,
-    heartbeat_ms=100,
+    heartbeat_ms=HEARTBEAT_MS,
     lease_reads=0,
+    lease_max_ms=ELECTION_TIMEOUT_MS,
     start_wait_ms=0,
     start_wait_per_peer_ms=0,
     batch_bytes=500_000,
@@ -255,9 +257,10 @@ class NodeProcess:
         while not self._handed_over.empty():
             self._handed_over.get()  # discard the results of earlier transfers
         self._consensus.tell(HandOver(at=now()))
+        scale = self._options.settings.wait_scale
         with contextlib.suppress(queue.Empty):
-            self._handed_over.get(timeout=TRANSFER_TIMEOUT_S)
-        time.sleep(DRAIN_REPLIES_S)
+            self._handed_over.get(timeout=TRANSFER_TIMEOUT_S * scale)
+        time.sleep(DRAIN_REPLIES_S * scale)
 
     @property
     def audit(self) -> FilteringBoundLogger:
@@ -270,8 +273,11 @@ class NodeProcess:
 
     def _housekeeping(self, runtime: MonitoredRuntime) -> Never:
         full_at = now() + resources.FULL_COLLECTION_S
+        timeouts = TimeoutComparison(self._options.settings)
         while True:
             time.sleep(HOUSEKEEPING_S)
+            for warning in timeouts.warnings(self._network.met().values()):
+                self._log.say(warning)
             is_full = now() >= full_at
             runtime.on_core(resources.collect_all if is_full else resources.collect_recent)
             if is_full:

@@ -59,7 +59,10 @@ class Leading:
         self._propose_for(self._requests.take_held(), opening=(no_op(core.term),))
 
     def _new_lease(self) -> Lease:
-        lease = Lease((), lease_s=self._core.settings.lease_ms / 1000, since=self._core.now)
+        settings = self._core.settings
+        lease = Lease(
+            (), lease_s=settings.read_lease_ms / 1000, since=self._core.now, contact_s=settings.lease_ms / 1000
+        )
         lease.replace(self._core.members, self._core.now)
         if not self._core.settings.lease_reads:
             lease.give_up()

@@ -20,8 +20,10 @@ class Lease:
     Only the second claim depends on the rate of the clock: it fails if the clock stops while the leader is paused.
     """
 
-    def __init__(self, peers: Iterable[NodeId], *, lease_s: float, since: Instant) -> None:
+    def __init__(self, peers: Iterable[NodeId], *, lease_s: float, since: Instant, contact_s: float = 0.0) -> None:
+        """`contact_s` is the time for which a peer counts as in touch, if that is longer than the lease."""
         self._lease_s: Final = lease_s
+        self._contact_s: Final = max(contact_s, lease_s)
         self._since = since
         self._is_given_up = False
         self._leader_votes = True
@@ -67,8 +69,8 @@ class Lease:
         return now - self.confirmed_at(now) < self._lease_s
 
     def in_touch(self, now: Instant) -> tuple[NodeId, ...]:
-        """Return the voting peers that were in contact within the last lease duration."""
-        return tuple(peer for peer in self._confirmed if now - self.contact(peer) < self._lease_s)
+        """Return the voting peers that were in contact recently."""
+        return tuple(peer for peer in self._confirmed if now - self.contact(peer) < self._contact_s)
 
     def contact(self, peer: NodeId) -> Instant:
         """Return the time of the last contact with `peer`: its latest confirmation, the election, or when it joined."""

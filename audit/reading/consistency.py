@@ -100,9 +100,17 @@ def _by_names(spans: Sequence[_Span]) -> list[list[_Span]]:
     return groups
 
 
+_PER_NODE: Final = frozenset({"lease_reads", "lease_max_ms", "wait_scale_percent"})
+_TIMEOUTS: Final = frozenset(
+    {"election_timeout_min_ms", "election_timeout_max_ms", "heartbeat_ms", "campaign_retry_ms", "probe_max_ms"}
+)
+"""The settings that the options of `typed-raft start` change, one node at a time."""
+
+
 def _policy(opened: Opened) -> Hashable:
-    """Return the settings that all nodes of a run share. The read mode is per node, and older releases record none."""
-    return frozenset((name, value) for name, value in opened.settings.items() if name != "lease_reads")
+    """Return the settings that all nodes of a run share. Some are per node, and older releases do not record all."""
+    ignored = _PER_NODE | _TIMEOUTS if isinstance(opened.process, str) else _PER_NODE
+    return frozenset((name, value) for name, value in opened.settings.items() if name not in ignored)
 
 
 def _by_time(spans: Sequence[_Span]) -> list[list[_Span]]:

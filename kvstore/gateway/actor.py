@@ -90,11 +90,14 @@ class Gateway(Actor):
         node: NodePort,
         password: bytes | None = None,
         confirms_logins: bool = True,
+        wait_scale: float = 1.0,
     ) -> None:
         """Create the gateway; without `confirms_logins`, the users that the store reports always count as current."""
         super().__init__()
         self._me: Final = me
         self._process: Final = process
+        self.reply_timeout_s: Final = REPLY_TIMEOUT_S * wait_scale
+        """`REPLY_TIMEOUT_S`, scaled with the election timeout."""
         self._audit: Final = audit
         self._datagrams: Final = datagrams
         self._store: Final = store
@@ -117,12 +120,12 @@ class Gateway(Actor):
         self._pending: Final = PendingRequests()
         self._stale_reads: Final = StaleReads()
         self.stats: Final = ClientStats(self._sessions, self._pending, self._stale_reads)
-        self._subscribers: Final = Subscribers(store, self._sessions)
+        self._subscribers: Final = Subscribers(store, self._sessions, wait_scale)
         self._term = Term(0)
         self._leader: NodeId | None = None
         self._accepted = 0
         """The highest sequence number that the leader is known to have accepted, from its replies or from the log."""
-        self._now, self._due = Instant(0.0), Instant(REPLY_TIMEOUT_S)
+        self._now, self._due = Instant(0.0), Instant(self.reply_timeout_s)
         """The latest known time, and the reply deadline of a request that arrives at that time."""
         self._session_clock: Final = SessionClock()
         self._retry_timer = RetryTimer()
@@ -160,7 +163,7 @@ class Gateway(Actor):
 
     def _note_time(self, at: Instant) -> None:
         if at > self._now:
-            self._now, self._due = at, Instant(at + REPLY_TIMEOUT_S)
+            self._now, self._due = at, Instant(at + self.reply_timeout_s)
             self._session_clock.now = at
 
     # --- clients -----------------------------------------------------------------------------------------------
@@ -255,7 +258,7 @@ class Gateway(Actor):
         """Start a session's next requests: queue them for the leader, except stale reads and CHANGES, which are
         local.
         """
-        due = Instant(now + REPLY_TIMEOUT_S)
+        due = Instant(now + self.reply_timeout_s)
         requests = [
             PendingRequest(connection=connection, number=number, call=call, asked_at=now, due=due)
             for number, call in session.calls()
@@ -264,7 +267,7 @@ class Gateway(Actor):
             if ascii_lower(requests[-1].call.arguments[0]) == "changes":
                 self._alarm.ring_by(self._subscribers.begin(requests.pop(), now))
             else:
-                self._alarm.ring_by(requests[-1].wait(waits_ms, self._clock_lag_s, REPLY_TIMEOUT_S))
+                self._alarm.ring_by(requests[-1].wait(waits_ms, self._clock_lag_s, self.reply_timeout_s))
         if requests and requests[0].call.may_be_old and not session.has_unanswered_before(requests[0].number):
             self._read_locally(requests, due)
         else:

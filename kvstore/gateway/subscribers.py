@@ -46,8 +46,9 @@ class Subscribers:
     when it was sent.
     """
 
-    def __init__(self, store: Address[Follow], sessions: Mapping[int, Session]) -> None:
+    def __init__(self, store: Address[Follow], sessions: Mapping[int, Session], wait_scale: float = 1.0) -> None:
         self._store: Final = store
+        self._current_within_s: Final = CURRENT_WITHIN_S * wait_scale
         self._sessions: Final = sessions
         self.subscriptions: Final = Subscriptions()
         self._waiting: Final[dict[int, _Pending]] = {}
@@ -96,7 +97,7 @@ class Subscribers:
         """Start the deadline of a request that the store holds, and return the probe to send, if one is due."""
         pending = self._waiting.get(message.connection)
         if pending is not None and pending.follow.number == message.number:
-            pending.current_by = Instant(now + CURRENT_WITHIN_S)
+            pending.current_by = Instant(now + self._current_within_s)
             self._unprobed[message.connection] = pending
         return self.probes(now)
 
@@ -105,7 +106,7 @@ class Subscribers:
         if (self._probe is not None and self._probe.is_awaited) or not (self._probed or self._unprobed):
             return ()
         self._probed, self._unprobed = self._probed | self._unprobed, {}
-        due = Instant(now + CURRENT_WITHIN_S)
+        due = Instant(now + self._current_within_s)
         self._probe = PendingRequest(connection=GATEWAY_CONNECTION, number=0, call=NO_OP, asked_at=now, due=due)
         return (self._probe,)
 

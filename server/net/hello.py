@@ -46,6 +46,10 @@ MEMBERS: Final = "members"
 HELLO_BYTES_MAX: Final = 64 * 1024
 """Maximum size of a hello frame in bytes; it bounds the memory that an unauthenticated connection can use."""
 
+ELECTION_TIMEOUT_MS: Final = 500
+HEARTBEAT_MS: Final = 100
+"""The default timeouts of a node, which are also those of the releases that do not report theirs."""
+
 Lane: TypeAlias = Literal["urgent", "bulk"]
 """The two connections to each peer: `urgent` for small messages that must not wait, `bulk` for large ones."""
 
@@ -66,6 +70,13 @@ class PeerInfo(msgspec.Struct, frozen=True, kw_only=True):
     disk: str
     process: str
     address: str
+    election_timeout_ms: int = ELECTION_TIMEOUT_MS
+    heartbeat_ms: int = HEARTBEAT_MS
+
+    @property
+    def wait_scale(self) -> float:
+        """The factor by which the node's waits are longer than with the default election timeout."""
+        return self.election_timeout_ms / ELECTION_TIMEOUT_MS
 
 
 class LinkRequest(msgspec.Struct, frozen=True, kw_only=True, tag="link"):

@@ -46,6 +46,12 @@ def connect_to(address: Address) -> socket.socket:
     return stream
 
 
+def _ack_timeout_s(hello: Hello) -> float:
+    if not isinstance(hello, LinkRequest):
+        return IDLE_TIMEOUT_S
+    return (URGENT_TIMEOUT_S if hello.lane == "urgent" else IDLE_TIMEOUT_S) * hello.sender.wait_scale
+
+
 def _set_ack_timeout(seconds: float, stream: socket.socket) -> None:
     """Make the connection fail when sent data stays unacknowledged for `seconds` (Linux only)."""
     if sys.platform == "linux":
@@ -78,10 +84,7 @@ def dial(address: Address, hello: Hello, tls: TlsClient | None) -> tuple[socket.
         if tls is not None:
             stream = tls.dial(stream)
         reply = exchange_hello(stream, hello)
-        _set_ack_timeout(
-            URGENT_TIMEOUT_S if isinstance(hello, LinkRequest) and hello.lane == "urgent" else IDLE_TIMEOUT_S,
-            stream,
-        )
+        _set_ack_timeout(_ack_timeout_s(hello), stream)
     except (OSError, UnicodeError, ClusterError) as error:  # UnicodeError: an invalid host name
         if stream is not None:
             stream.close()

@@ -59,8 +59,9 @@ def unwrap_relayed(payload: bytes) -> tuple[NodeId, bytes]:
 class RelayRouter:
     """Chooses relays from the peers' reachability reports. One thread may call `receive`, and another `update`."""
 
-    def __init__(self, me: NodeId, others: Iterable[NodeId]) -> None:
+    def __init__(self, me: NodeId, others: Iterable[NodeId], wait_scale: float = 1.0) -> None:
         self._me: Final = me
+        self._timeout_s: Final = REPORT_TIMEOUT_S * wait_scale
         self._reports: dict[NodeId, tuple[Instant, ReachabilityReport] | None] = dict.fromkeys(others)
         self.via: Mapping[NodeId, NodeId] = {}
         """The relay to use for each peer that is not directly reachable."""
@@ -87,7 +88,7 @@ class RelayRouter:
         heard = {
             node: entry[1]
             for node, entry in self._reports.items()
-            if entry is not None and at - entry[0] <= REPORT_TIMEOUT_S
+            if entry is not None and at - entry[0] <= self._timeout_s
         }
         hears = {node: report.hears.get(node, ()) for node, report in heard.items()} | {self._me: tuple(heard)}
         known = {other: entry for report in heard.values() for other, entry in report.hears.items()} | hears

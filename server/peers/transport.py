@@ -25,6 +25,8 @@ from server.net.clients import ClientLimits
 from server.net.errors import ClusterError
 from server.net.hello import (
     ATTACHMENTS,
+    ELECTION_TIMEOUT_MS,
+    HEARTBEAT_MS,
     LANES,
     MEMBERS,
     BackupRequest,
@@ -91,6 +93,8 @@ class Network:
         limits: ClientLimits = ClientLimits(),  # noqa: B008 # immutable
         join: Callable[[JoinRequest], HelloReply] | None = None,
         removed: Callable[[], None] = lambda: None,
+        election_timeout_ms: int = ELECTION_TIMEOUT_MS,
+        heartbeat_ms: int = HEARTBEAT_MS,
     ) -> None:
         self.read: Callable[[Datagrams], object] | None = None
         self.clients: mailboxes.Address[Traffic] | None = None
@@ -100,9 +104,8 @@ class Network:
         self._frame_bytes_max: Final = framing.frame_bytes_max
         self.registry: Final = MemberRegistry(identity, save)
         verifier = MembershipVerifier(self.registry, self._query_cluster_info)
-        self.admission: Final = Admission(
-            self.registry, _own_peer_info(identity, address), join or refuse_join, self._linked, verifier.membership_of
-        )
+        me = _own_peer_info(identity, address, election_timeout_ms, heartbeat_ms)
+        self.admission: Final = Admission(self.registry, me, join or refuse_join, self._linked, verifier.membership_of)
         self._tls: Final = tls
         if tls is not None:
             tls.trusts = verifier.trusts
@@ -122,7 +125,7 @@ class Network:
         self._log: Final = log
         self._me: Final = identity.node
         self._links: Mapping[Lane, Mapping[NodeId, OutboundLink]] = {lane: {} for lane in LANES}
-        self._router: Final = RelayRouter(identity.node, ())
+        self._router: Final = RelayRouter(identity.node, (), me.wait_scale)
         self.clocks: Final = ClockSkewDetector(audit, log)
         self.timekeeper: Final = Timekeeper(identity.node, identity.last_configuration, audit, log)
         self._is_started = False
@@ -353,7 +356,7 @@ class Network:
             links[node].dial_now()
 
 
-def _own_peer_info(identity: Identity, address: Address) -> PeerInfo:
+def _own_peer_info(identity: Identity, address: Address, election_timeout_ms: int, heartbeat_ms: int) -> PeerInfo:
     """Build this process's description of itself for handshakes, with a new random process id."""
     return PeerInfo(
         features=(ATTACHMENTS, RELAY_FEATURE, MEMBERS),
@@ -364,4 +367,6 @@ def _own_peer_info(identity: Identity, address: Address) -> PeerInfo:
         disk=identity.disks[identity.node],
         process=secrets.token_hex(8),
         address=str(address),
+        election_timeout_ms=election_timeout_ms,
+        heartbeat_ms=heartbeat_ms,
     )

@@ -78,8 +78,8 @@ held = tuple(held.request for held in self._requests._held)
     Mutant(
         name="lease-as-long-as-the-longest-timeout",
         file=_LEADING,
-        right="lease_s=self._core.settings.lease_ms / 1000",
-        wrong="lease_s=self._core.settings.election_timeout_max_ms / 1000",
+        right="lease_s=settings.read_lease_ms / 1000",
+        wrong="lease_s=settings.election_timeout_max_ms / 1000",
         bug="A lease lasts for the longest election timeout, not for the least (thesis §6.4.1).",
         shows="A leader is cut off, another one is elected early, and the first still reads.",
         situation="usurpers",

@@ -15,6 +15,10 @@ from server.net.tls import describe_tls_error
 from server.net.tls_handshake import ONLY_TLS
 
 TIMEOUT_S: Final = 5.0
+PING_TIMEOUT_S: Final = 1.0
+TIMEOUTS_MAX: Final = 20
+"""Maximum number of times that `TIMEOUT_S` is waited for one reply: enough for the longest `--election-timeout`."""
+
 LOADING: Final = "LOADING "
 """Prefix of the error reply from a node that has not joined a cluster yet."""
 
@@ -43,14 +47,10 @@ class NodeClient:
         self._address: Final = address
         self._reader: Final = hiredis.Reader(encoding="utf-8", errors="replace")
         self._access: Final = access
-        context = None if access.authority is None else tls_context(access.authority)
+        self._context: Final = None if access.authority is None else tls_context(access.authority)
         try:
-            self._stream = socket.create_connection((address.host, address.port), timeout=TIMEOUT_S)
-            if context is not None:
-                self._stream = context.wrap_socket(self._stream, server_hostname=address.host)
+            self._stream: Final = self._connect(TIMEOUT_S)
         except OSError as error:
-            if hasattr(self, "_stream"):
-                self._stream.close()
             raise ClusterError(_reason(address, error)) from None
         try:
             if access.password is not None or access.user != DEFAULT:
@@ -58,6 +58,25 @@ class NodeClient:
         except ClusterError:
             self.close()
             raise
+
+    def _connect(self, timeout_s: float) -> socket.socket:
+        stream = socket.create_connection((self._address.host, self._address.port), timeout=timeout_s)
+        if self._context is None:
+            return stream
+        with stream:  # wrapping detaches it
+            return self._context.wrap_socket(stream, server_hostname=self._address.host)
+
+    def _receive(self) -> bytes:
+        """Receive some bytes. A node with a long election timeout may reply late, so wait while it answers PING."""
+        for _ in range(TIMEOUTS_MAX - 1):
+            try:
+                return self._stream.recv(65_536)
+            except TimeoutError:
+                with self._connect(PING_TIMEOUT_S) as other:
+                    other.sendall(b"PING\r\n")
+                    if not other.recv(1):
+                        raise
+        return self._stream.recv(65_536)
 
     def ask(self, *words: str) -> object:
         """Send a command and return its reply. Error replies are returned too, but login, TLS and startup
@@ -68,7 +87,7 @@ class NodeClient:
         try:
             self._stream.sendall(request)
             while (answer := self._reader.gets()) is False:
-                if not (data := self._stream.recv(65_536)):
+                if not (data := self._receive()):
                     raise ClusterError(f"{self._address} closed the connection.")
                 self._reader.feed(data)
         except OSError as error:

@@ -26,7 +26,7 @@ from server.net.errors import ClusterError
 from server.net.tls import CA_CERTIFICATE, CA_KEY, CREDENTIALS_DIR, KEY, PASSWORD_FILE
 from server.peers.identity import FILE, Identity, IdentityFile
 from server.peers.transport import Network
-from server.process import SETTINGS, STOP_SIGNALS, NodeOptions, NodeProcess
+from server.process import STOP_SIGNALS, NodeOptions, NodeProcess
 from server.resources import memory_limit
 from storage import StorageError, WrongDirectoryError
 from storage.lock import Lock
@@ -132,7 +132,7 @@ def _options(parsed: Namespace, plan: StartPlan, metrics: socket.socket | None) 
         password=protection.password,
         memory_max=parsed.memory or memory_limit(),
         metrics=None if metrics is None else metrics_server_factory(metrics, protection.tls, is_open=is_open),
-        settings=replace(SETTINGS, lease_reads=int(parsed.reads == "lease")),
+        settings=replace(plan.settings, lease_reads=int(parsed.reads == "lease")),
         hosts=protection.invite_service_factory(plan.address),
     )
 
@@ -160,6 +160,8 @@ def _serve(process: NodeProcess, who: Identity, plan: StartPlan, listener: socke
             tls=plan.protection.tls,
             join=process.join,
             removed=process.removed,
+            election_timeout_ms=plan.settings.election_timeout_min_ms,
+            heartbeat_ms=plan.settings.heartbeat_ms,
         )
 
     process.run(network)

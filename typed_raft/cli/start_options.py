@@ -1,6 +1,7 @@
 """Options of `typed-raft start`: the argument parser, and validation into a `StartPlan` before anything is created."""
 
 import argparse
+import re
 import sys
 from collections import Counter
 from dataclasses import dataclass
@@ -8,6 +9,7 @@ from datetime import timedelta
 from pathlib import Path
 from typing import Final
 
+from actors.settings import Settings
 from messages.ids import HEXADECIMAL, NOBODY, NodeId
 from server.backup.restore import restored_fingerprint
 from server.bootstrap.join import JoinByAddress, JoinMethod
@@ -16,8 +18,10 @@ from server.net.bind import local_address_towards
 from server.net.errors import ClusterError
 from server.net.tls import CREDENTIALS_DIR
 from server.peers.identity import FILE, Identity, IdentityFile
+from server.process import SETTINGS
 from server.security.invitation import Invitation
 from server.security.provider import CredentialProvider, FileProvider, read_password
+from server.timeouts import with_timeouts
 from storage.schema import DATABASE, data_files
 from util.durations import seconds_of
 from util.text_files import text_of
@@ -64,6 +68,7 @@ def parser() -> argparse.ArgumentParser:
     )
     _add_bootstrap_options(parser)
     _add_security_options(parser)
+    _add_timeout_options(parser)
     parser.add_argument(
         "--memory",
         metavar="MB",
@@ -133,6 +138,32 @@ def _add_security_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--password-file", metavar="FILE", type=Path, help="file that contains the client password")
 
 
+def _add_timeout_options(parser: argparse.ArgumentParser) -> None:
+    """Add the Raft timeouts, which should be the same on all nodes."""
+    parser.add_argument(
+        "--election-timeout",
+        metavar="TIME",
+        type=milliseconds,
+        default=SETTINGS.election_timeout_min_ms,
+        help="minimum time without a leader before an election, from 500ms (the default) to 10s; raise it on all "
+        "nodes for slow disks or links between regions",
+    )
+    parser.add_argument(
+        "--heartbeat",
+        metavar="TIME",
+        type=milliseconds,
+        help="interval of the leader's heartbeats, at most a third of --election-timeout (default: a fifth)",
+    )
+
+
+def milliseconds(text: str) -> int:
+    """Parse `750`, `750ms` or `1.5s` to milliseconds. Raises `argparse.ArgumentTypeError`."""
+    found = re.fullmatch(r"([0-9]{1,9})(?:ms)?|([0-9]{1,6}(?:\.[0-9]{1,3})?)s", text)
+    if found is None:
+        raise argparse.ArgumentTypeError(f"{text!r} is not a duration, such as 750ms or 2s")
+    return int(found[1]) if found[1] else round(float(found[2]) * 1000)
+
+
 def megabytes(text: str) -> int:
     """Parse a whole number of megabytes, and return bytes. Raises `argparse.ArgumentTypeError`."""
     if not (text.isascii() and text.isdigit() and len(text) < len(str(MEGABYTES_MAX)) and int(text) > 0):
@@ -174,6 +205,7 @@ class StartPlan:
     is_to_join: bool
     protection: CredentialProvider
     metrics: Address | None
+    settings: Settings = SETTINGS
 
 
 def plan_of(parsed: argparse.Namespace) -> StartPlan:
@@ -188,6 +220,7 @@ def plan_of(parsed: argparse.Namespace) -> StartPlan:
 
 def _plan_of(parsed: argparse.Namespace) -> StartPlan:
     directory: Path = parsed.directory
+    settings = with_timeouts(SETTINGS, parsed.election_timeout, parsed.heartbeat)
     _check_directory(directory)
     cluster = addresses(parsed.cluster)
     _check_bootstrap_options(parsed, cluster)
@@ -219,6 +252,7 @@ def _plan_of(parsed: argparse.Namespace) -> StartPlan:
         is_to_join=bool(parsed.join) or _is_invited(parsed),
         protection=protection,
         metrics=metrics,
+        settings=settings,
     )
 
 

@@ -31,7 +31,7 @@ class Door:
         pass
 
 
-def gateway_of(wire, timer, door, node=StubNode()) -> Gateway:  # noqa: B008  # it cannot be changed
+def gateway_of(wire, timer, door, node=StubNode(), wait_scale=1.0) -> Gateway:  # noqa: B008  # it cannot be changed
     return Gateway(
         me=ME,
         process="p",
@@ -42,6 +42,7 @@ def gateway_of(wire, timer, door, node=StubNode()) -> Gateway:  # noqa: B008  # 
         timer=timer,
         node=node,
         confirms_logins=False,
+        wait_scale=wait_scale,
     )
 
 
@@ -97,6 +98,17 @@ def test_what_nobody_waits_for_any_more_is_not_done_when_a_cut_is_over() -> None
     gateway.on_receive(Rang(epoch=timer.epoch, at=Instant(10.0)))
     (again, *_) = [forward for forward in wire.only(Forward) if forward.asked]
     assert (again.first, [asked.call.arguments for asked in again.asked]) == (1, [("TIME",)])
+
+
+def test_the_reply_timeout_grows_with_the_election_timeout() -> None:
+    timer, door = FakeTimer(), Door()
+    gateway = gateway_of(Wire(), timer, door, wait_scale=4.0)
+    events = (Connected(connection=1, address=""), Received(connection=1, data=b"GET one\r\n"))
+    gateway.on_receive(Traffic(events=events, at=Instant(0.0)))
+    gateway.on_receive(Rang(epoch=timer.epoch, at=Instant(3.9 * REPLY_TIMEOUT_S)))
+    assert door.sent == {}
+    gateway.on_receive(Rang(epoch=timer.epoch, at=Instant(4 * REPLY_TIMEOUT_S)))
+    assert door.sent == {1: replies.error(NOT_EXECUTED).encode()}
 
 
 def test_who_is_told_an_error_hears_which_nodes_are_missing() -> None:

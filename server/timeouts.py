@@ -1,0 +1,81 @@
+"""The effect of `--election-timeout` and `--heartbeat` on the Raft settings, and their comparison between nodes."""
+
+from collections.abc import Iterable
+from dataclasses import replace
+from typing import Final
+
+from actors.settings import Settings
+from server.net.errors import ClusterError
+from server.net.hello import ELECTION_TIMEOUT_MS, PeerInfo
+from util.log_message import LogMessage
+
+ELECTION_TIMEOUTS_MS: Final = (ELECTION_TIMEOUT_MS, 10_000)
+"""Minimum and maximum of `--election-timeout`.
+
+The default is also the minimum, and no lease is longer. So every node of any release refuses votes for as long as any
+leader's lease lasts, whatever options the two were started or restarted with (thesis §6.4.1).
+"""
+
+HEARTBEAT_MIN_MS: Final = 10
+
+
+def with_timeouts(defaults: Settings, election_timeout_ms: int, heartbeat_ms: int | None) -> Settings:
+    """Return `defaults` with this minimum election timeout, and with the waits that depend on it scaled in proportion.
+
+    The heartbeat interval is scaled too, unless it is given. Raises ClusterError.
+    """
+    least, most = ELECTION_TIMEOUTS_MS
+    if not least <= election_timeout_ms <= most:
+        raise ClusterError(
+            f"--election-timeout must be from {least}ms to {most // 1000}s, not {election_timeout_ms}ms."
+        )
+
+    def scaled(value: int) -> int:
+        return value * election_timeout_ms // defaults.election_timeout_min_ms
+
+    if heartbeat_ms is None:
+        heartbeat_ms = scaled(defaults.heartbeat_ms)
+    if not HEARTBEAT_MIN_MS <= heartbeat_ms <= election_timeout_ms // 3:
+        raise ClusterError(
+            f"--heartbeat must be from {HEARTBEAT_MIN_MS}ms to {election_timeout_ms // 3}ms, not {heartbeat_ms}ms: at "
+            "most a third of --election-timeout, so that two lost heartbeats cause no election."
+        )
+    return replace(
+        defaults,
+        election_timeout_min_ms=election_timeout_ms,
+        election_timeout_max_ms=scaled(defaults.election_timeout_max_ms),
+        heartbeat_ms=heartbeat_ms,
+        campaign_retry_ms=scaled(defaults.campaign_retry_ms),
+        probe_max_ms=scaled(defaults.probe_max_ms),
+        wait_scale_percent=scaled(100),
+    )
+
+
+class TimeoutComparison:
+    """Warns once about each peer process that was started with other timeouts than this node."""
+
+    def __init__(self, settings: Settings) -> None:
+        self._own: Final = (settings.election_timeout_min_ms, settings.heartbeat_ms)
+        self._compared: Final[dict[str, str]] = {}
+        """The process that was last compared, by node id."""
+
+    def warnings(self, peers: Iterable[PeerInfo]) -> list[LogMessage]:
+        """Return a warning for each of `peers` that is new and differs."""
+        found = []
+        for peer in peers:
+            if self._compared.get(peer.node) != peer.process and _timeouts_of(peer) != self._own:
+                text = (
+                    f"Node {peer.node} runs with {_as_options(*_timeouts_of(peer))}, this node with "
+                    f"{_as_options(*self._own)}. Use the same on all nodes, to avoid needless or slow elections."
+                )
+                found.append(LogMessage("warning", "peer.timeouts_differ", text, peer=peer.node))
+            self._compared[peer.node] = peer.process
+        return found
+
+
+def _timeouts_of(peer: PeerInfo) -> tuple[int, int]:
+    return peer.election_timeout_ms, peer.heartbeat_ms
+
+
+def _as_options(election_timeout_ms: int, heartbeat_ms: int) -> str:
+    return f"--election-timeout {election_timeout_ms}ms --heartbeat {heartbeat_ms}ms"
