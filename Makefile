@@ -2,11 +2,17 @@
 # PYTHON names the Python to make it with; otherwise the first on PATH that is new enough is taken.
 PYTHON ?=
 IN_ENVIRONMENT := .venv/bin/python
+PYTEST := $(IN_ENVIRONMENT) -m pytest --numprocesses auto --dist loadfile --no-loadscope-reorder
 LOCK_MAKER := uv==0.13.9
+
+# Sizes of `make soak`: the multiple of each test's full size, the random scenarios, and the seeds to try per mutant.
+SOAK_SCALE ?= 1
+SOAK_SEEDS ?= 10000
+SOAK_MUTANT_SEEDS ?= 2000
 
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
-.PHONY: help demo story test types lint unit pythons explore mutants bench \
+.PHONY: help demo story check test soak types lint unit pythons explore mutants bench \
 	environment lock clean remake
 
 help: ## list what can be made
@@ -17,7 +23,15 @@ demo: story ## the same as `make story`
 story: environment ## five replicas under the simulator: elections, load, a kill, a partition and loss, live
 	@$(IN_ENVIRONMENT) -m simulator story
 
-test: types lint unit ## all that must hold: types, lint, unit; stops at the first that fails
+check: types lint ## the quick loop: types, lint, and the tests without real processes or sweeps
+	$(PYTEST) -m 'not processes and not sweep'
+
+test: types lint unit ## types, lint and all tests, with a sample of each sweep; stops at the first that fails
+
+soak: environment ## all tests with sweeps at full size, 10,000 random scenarios, and all mutants (takes long)
+	SOAK=$(SOAK_SCALE) $(PYTEST)
+	$(IN_ENVIRONMENT) -m simulator explore --seed 0 --seeds $(SOAK_SEEDS)
+	$(IN_ENVIRONMENT) -m tests.mutants --tries 0 --seeds $(SOAK_MUTANT_SEEDS)
 
 types: environment ## mypy, strict, over all code and tests/typing; the stubs of pykka against pykka
 	$(IN_ENVIRONMENT) -m mypy --config-file mypy.ini
@@ -28,7 +42,7 @@ lint: environment ## ruff: rules, and format
 	$(IN_ENVIRONMENT) -m ruff format --check .
 
 unit: environment ## pytest, on every core
-	$(IN_ENVIRONMENT) -m pytest --numprocesses auto --dist loadfile --no-loadscope-reorder
+	$(PYTEST)
 
 pythons: environment ## what depends on the interpreter, with each other Python from 3.11 to 3.14 that is here
 	@tools/try-pythons

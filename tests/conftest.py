@@ -11,10 +11,11 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from kvstore.lua.engine import cpu_time_limit
+from tests.process_guard import ProcessGuard
+from tests.sizes import sized
 from tests.standstill import Pulse, Standstill
 
 LONGEST: Final = (
-    "tests/simulator/explore/test_seeds.py",
     "tests/server/test_machines.py",
     "tests/installed/test_upgrade.py",
 )
@@ -30,12 +31,17 @@ def pytest_configure(config: pytest.Config) -> None:
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
     gc.set_threshold(YOUNG_OBJECTS)
     settings.register_profile(
-        "any speed", settings.default, deadline=None, suppress_health_check=[HealthCheck.too_slow]
+        "any speed",
+        settings.default,
+        max_examples=sized(100),
+        deadline=None,
+        suppress_health_check=[HealthCheck.too_slow],
     )
     settings.load_profile("any speed")
     pulse = Pulse()
     pulse.start()
     config.pluginmanager.register(Standstill(lambda: pulse.stood_s))
+    config.pluginmanager.register(ProcessGuard())
 
 
 @pytest.fixture(scope="session", autouse=True)
@@ -52,7 +58,11 @@ def pytest_xdist_auto_num_workers() -> int:
     return int(os.environ.get("PYTEST_XDIST_AUTO_NUM_WORKERS", cores + 1))
 
 
+@pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """With `--dist loadfile --no-loadscope-reorder`, a worker that is free takes the next file."""
+    """Mark the sweeps over seeds before `-m` selects, and put the longest files first for `--dist loadfile`."""
+    for item in items:
+        if any(mark.args[:1] == ("seed",) for mark in item.iter_markers("parametrize")):
+            item.add_marker("sweep")
     items.sort(key=lambda item: not item.nodeid.startswith(LONGEST))
     gc.freeze()

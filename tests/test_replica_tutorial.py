@@ -8,6 +8,8 @@ import sys
 from pathlib import Path
 from typing import Final
 
+import pytest
+
 from tests.documents import DOCS
 
 PAGE: Final = (DOCS / "tutorial-replica.md").read_text(encoding="utf-8")
@@ -15,6 +17,7 @@ MYPY: Final = ["-m", "mypy", "--config-file", str(DOCS.parent / "mypy.ini")]
 MODULES: Final = {"typed-raft": ["-m", "typed_raft"], "mypy": MYPY, "python": []}
 
 
+@pytest.mark.processes
 def test_every_command_prints_the_lines_shown(tmp_path: Path) -> None:
     for name, source in re.findall(r"Save this as (\S+):\n\n```python\n(.*?)```", PAGE, re.DOTALL):
         (tmp_path / name).write_text(source, encoding="utf-8")

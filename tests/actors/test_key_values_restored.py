@@ -17,6 +17,7 @@ from messages.entry import Entry, Write
 from messages.ids import ClientId, LogIndex, RequestId, Term
 from tests.actors.key_values_model import Image, Model, changed, meaning, restored
 from tests.actors.samples import put, puts
+from tests.sizes import sized
 
 SHORT: Final = 5
 """So long writes are remembered here, in indexes, unless a test says otherwise."""
@@ -73,7 +74,7 @@ CUTS: Final = st.sets(st.integers(1, 40))
 
 
 @given(LOGS, CUTS, st.randoms(use_true_random=False))
-@settings(max_examples=150, deadline=None)
+@settings(max_examples=sized(150), deadline=None)
 def test_a_snapshot_made_of_changes_behaves_like_the_whole_log_ever_after(
     log: list[Entry], taken_at: set[int], random: Random
 ) -> None:
@@ -96,7 +97,7 @@ def test_a_snapshot_made_of_changes_behaves_like_the_whole_log_ever_after(
 
 
 @given(LOGS, CUTS, st.integers(1, 40))
-@settings(max_examples=100, deadline=None)
+@settings(max_examples=sized(100), deadline=None)
 def test_the_snapshot_after_an_entry_says_the_same_whenever_others_were_taken(
     log: list[Entry], taken_at: set[int], last: int
 ) -> None:
@@ -114,7 +115,7 @@ def test_the_snapshot_after_an_entry_says_the_same_whenever_others_were_taken(
 
 
 @given(LOGS, CUTS)
-@settings(max_examples=100, deadline=None)
+@settings(max_examples=sized(100), deadline=None)
 def test_a_snapshot_holds_little_more_writes_than_are_remembered(log: list[Entry], taken_at: set[int]) -> None:
     """Its size is bounded by the state, not by the history: a record goes when its last write is forgotten."""
     state, image = KeyValues(), dict[str, str]()

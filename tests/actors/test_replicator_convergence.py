@@ -3,6 +3,7 @@
 import pytest
 
 from tests.actors.replicator_world import World
+from tests.sizes import sized
 
 STORM_S = 3.0
 """For so long the network is bad, and the leader's log grows."""
@@ -11,7 +12,7 @@ CALM_S = 4.0
 """Within so long afterwards the follower has everything."""
 
 
-@pytest.mark.parametrize("seed", range(150))
+@pytest.mark.parametrize("seed", range(sized(150)))
 def test_whatever_the_network_does_the_follower_gets_the_leaders_log(seed: int) -> None:
     world = World(seed)
     world.grow()
@@ -22,7 +23,7 @@ def test_whatever_the_network_does_the_follower_gets_the_leaders_log(seed: int) 
     assert world.match == len(world.stage.log)
 
 
-@pytest.mark.parametrize("seed", range(10))
+@pytest.mark.parametrize("seed", range(sized(10)))
 def test_when_nothing_is_left_to_send_only_heartbeats_are_sent(seed: int) -> None:
     world = World(seed)
     world.calm_down()

@@ -10,6 +10,7 @@ import pytest
 
 from tests.actors.replicator_stage import SETTINGS
 from tests.actors.snapshot_world import SnapshotWorld
+from tests.sizes import sized
 
 STORM_S = 3.0
 """For so long the network is bad, the log grows, and the follower crashes."""
@@ -29,7 +30,7 @@ def after_a_storm(seed: int) -> SnapshotWorld:
     return world
 
 
-@pytest.mark.parametrize("seed", range(25))
+@pytest.mark.parametrize("seed", range(sized(25)))
 def test_whatever_happens_the_follower_comes_to_the_leaders_state(seed: int) -> None:
     """Raft §7; and at each step, what it has applied is what the leader had applied at that index."""
     world = after_a_storm(seed)
@@ -40,7 +41,7 @@ def test_whatever_happens_the_follower_comes_to_the_leaders_state(seed: int) -> 
     assert world.match == last
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", range(sized(4)))
 def test_a_follower_catches_up_though_more_is_written_during_a_transfer_than_the_margin_keeps(seed: int) -> None:
     """Else it would be sent one snapshot after another, each of them in vain, for as long as clients write."""
     settings = replace(SETTINGS, snapshot_entries=10, snapshot_margin=20, batch_bytes=400)
@@ -58,6 +59,7 @@ def test_a_follower_catches_up_though_more_is_written_during_a_transfer_than_the
     assert len(world.stage.log) - world.match < 20
 
 
+@pytest.mark.sweep
 def test_the_storms_are_eventful() -> None:
     """A test in which no snapshot is ever needed could not fail."""
     events = Counter[str]()

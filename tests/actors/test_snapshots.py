@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 from actors.storage import MemoryStorage
 from messages.snapshot import Change, Record
 from tests.actors.snapshots_model import PATIENCE, PEERS, AsTheyCame, Library
+from tests.sizes import sized
 
 Step = Callable[[Library], None]
 
@@ -67,7 +68,7 @@ STEPS: Final = st.lists(
 
 
 @given(steps=STEPS, margin=st.sampled_from([0, 1, 4, 1000]), kind=st.sampled_from([MemoryStorage, AsTheyCame]))
-@settings(max_examples=150, deadline=None)
+@settings(max_examples=sized(150), deadline=None)
 def test_readers_see_one_image_and_the_snapshot_moves_on_within_bounds(
     steps: list[Step], margin: int, kind: type[MemoryStorage]
 ) -> None:

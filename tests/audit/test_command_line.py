@@ -104,6 +104,7 @@ def test_a_command_line_that_makes_no_sense_gives_exit_code_2(
     assert "usage: typed-raft audit" in capsys.readouterr().err
 
 
+@pytest.mark.processes
 def test_a_reader_that_has_seen_enough_is_no_error(tmp_path: Path) -> None:
     """What is printed is more than a pipe holds, and nobody reads it."""
     small_run(tmp_path)
@@ -117,6 +118,7 @@ def test_a_reader_that_has_seen_enough_is_no_error(tmp_path: Path) -> None:
     assert "Traceback" not in ended.stderr
 
 
+@pytest.mark.processes
 def test_it_runs_as_a_program(tmp_path: Path) -> None:
     small_run(tmp_path)
     ended = audit("summary", str(tmp_path))

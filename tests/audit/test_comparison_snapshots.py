@@ -40,6 +40,7 @@ def _kind(record: Record) -> str:
             return ""
 
 
+@pytest.mark.sweep
 def test_every_record_is_what_the_actors_do_before_a_restart_and_behind_it(run: RestartedRun) -> None:
     results = [check_replay(trail) for trail in run.trails.nodes]
     assert [(each.divergence, each.failure, each.stopped) for each in results] == [(None, None, None)] * 6
@@ -73,6 +74,7 @@ def _run_again(trail: NodeTrail) -> StorageExtent:
     return replay.storage.kept()
 
 
+@pytest.mark.sweep
 def test_every_delivery_leaves_the_state_that_the_actor_really_had(tmp_path_factory: pytest.TempPathFactory) -> None:
     """Also while parts of a snapshot are read, sent, staged and installed."""
     noted = NotedRun(tmp_path_factory.mktemp("noted"), 5, changes=SMALL_SNAPSHOTS)
@@ -110,6 +112,7 @@ FORGED: Final = [
 ]
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(("kind", "path", "value"), FORGED)
 def test_what_is_forged_of_a_snapshot_is_found(run: RestartedRun, kind: str, path: str, value: object) -> None:
     trail = with_kind(run, kind)

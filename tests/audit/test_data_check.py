@@ -15,6 +15,7 @@ from storage import SqliteStorage
 from storage.schema import ACKNOWLEDGED, DATABASE, PAGE_BYTES, WAL
 from tests.actors.samples import ME, PEER, PEERS, index, put
 from tests.end_to_end.disks import unwritable
+from tests.sizes import sized
 from tests.storage.places import altered, copied, flipped, kept, opened
 
 
@@ -50,6 +51,7 @@ def test_every_damaged_record_is_named(tmp_path: Path, capsys: pytest.CaptureFix
     ]
 
 
+@pytest.mark.processes
 def test_a_copy_that_nobody_can_write_to_is_read_without_its_index(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -145,9 +147,10 @@ def test_a_copy_may_have_any_name(tmp_path: Path, capsys: pytest.CaptureFixture[
     assert lines(capsys) == [f"{copy}: no problems found."]
 
 
-LOOKS = 10
+LOOKS = sized(10, sample=4)
 
 
+@pytest.mark.sweep
 def test_while_a_replica_writes_all_is_well(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     """It is looked at again and again while pages are copied and the log is begun anew."""
     storage = opened(tmp_path)

@@ -22,6 +22,7 @@ from messages.state_machine import Apply
 from tests.audit.noted_run import NotedRun
 from tests.audit.trails import Replica, encoded, event, opened
 from tests.layout import ROOT
+from tests.sizes import sampled
 
 source_of = generate_test
 del generate_test  # it is no test of this module
@@ -56,6 +57,7 @@ def outcome(source: str) -> AssertionError | None:
 # --- it holds ---
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("actor", ACTORS)
 def test_the_test_of_a_whole_life_holds(trail: NodeTrail, actor: str) -> None:
     assert outcome(extracted(trail, actor)) is None
@@ -70,6 +72,7 @@ def test_the_test_of_a_stretch_that_begins_late_holds(trail: NodeTrail, run: Not
         assert source.count("\n    # delivery ") == last - first + 1
 
 
+@pytest.mark.processes
 def test_it_is_clean_code_that_pytest_runs(run: NotedRun, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     """As it would be with the tests, by the project's own rules."""
     for number, actor in enumerate(("consensus", "socket_reader")):
@@ -145,11 +148,12 @@ def test_it_expects_what_was_recorded_and_not_what_the_actor_does_now(
 # --- the end of a trail ---
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("actor", ACTORS)
 def test_wherever_a_trail_ends_the_test_of_what_is_there_holds(trail: NodeTrail, actor: str) -> None:
     """What was told and never taken, or was about to be done, is expected as it is told and done now."""
     held = 0
-    for count in range(40, 700, 7):
+    for count in sampled(range(40, 700, 7), every=3):
         ended = replace(trail, records=trail.records[:count])
         with contextlib.suppress(ReadError):  # that actor has taken nothing yet
             source = extracted(ended, actor)

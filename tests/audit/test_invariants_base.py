@@ -20,6 +20,7 @@ from audit.rules.model.processes import ObservedProcesses
 from tests.audit.facts import CLIENT, Facts, Json, chunk, entry
 from tests.audit.snapshot_facts import HERE, NAMES, changes, instead, records, without, written
 from tests.audit.snapshot_facts import LOG as SHORTER
+from tests.sizes import sized
 
 LOG: Final = (*SHORTER, written(3, "d", "z", "4"), written(3, "e", "y", "5"))
 BASES: Final = (3, 5, 4)
@@ -263,7 +264,7 @@ def test_a_log_may_be_begun_anew_where_it_is_known_already() -> None:
     ),
     cuts=st.lists(st.integers(1, 30), min_size=3, max_size=3),
 )
-@settings(max_examples=150, deadline=None)
+@settings(max_examples=sized(150), deadline=None)
 def test_right_replicas_break_nothing_wherever_their_snapshots_end(
     log: list[tuple[bool, str, str, str]], cuts: list[int]
 ) -> None:

@@ -20,8 +20,9 @@ from messages.ids import Instant, LogIndex, NodeId, Term
 from messages.wire import Put
 from tests.actors.consensus.test_cluster import Story
 from tests.audit.recorded import Watch
+from tests.sizes import sampled, sized
 
-SEEDS: Final = range(int(os.environ.get("CLUSTER_SEEDS", "8")))
+SEEDS: Final = range(int(os.environ.get("CLUSTER_SEEDS", sized(8))))
 FAULTY_SEEDS_MAX: Final = 30
 
 
@@ -173,7 +174,8 @@ def broken_in(patch: pytest.MonkeyPatch, seed: int) -> Mapping[Rule, int]:
     return watch.broken
 
 
-@pytest.mark.parametrize("fault", FAULTS, ids=lambda fault: fault.__name__)
+@pytest.mark.sweep
+@pytest.mark.parametrize("fault", sampled(FAULTS, every=3), ids=lambda fault: fault.__name__)
 def test_a_fault_in_the_actors_is_found(
     fault: Callable[[pytest.MonkeyPatch], None], monkeypatch: pytest.MonkeyPatch
 ) -> None:

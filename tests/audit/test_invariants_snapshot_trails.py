@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 from audit.reading.records import DISK
 from audit.rules.invariants import Rule
 from tests.audit.facts import CLIENT, Facts, Json, chunk, entry
+from tests.sizes import sized
 
 LOG: Final = (entry(1), entry(1, "a", "1"), entry(1, "b", "2"), entry(1, "c", "3"))
 TERMS: Final = ("t/0000000000000001", "1")
@@ -242,7 +243,7 @@ indexes = st.sampled_from([-1, 0, 1, 2, 3, 4, 5, 9, 10**9])
         max_size=4,
     )
 )
-@settings(max_examples=150, deadline=None)
+@settings(max_examples=sized(150), deadline=None)
 def test_whatever_storages_are_told_the_rules_have_something_to_say(
     told: list[tuple[str, int, int, list[tuple[str, str]]]],
 ) -> None:

@@ -24,6 +24,7 @@ from tests.audit.snapshot_facts import (
     without,
     written,
 )
+from tests.sizes import sized
 
 WRITES: Final = "w/0000000000000002"
 SECOND_TERM: Final = "t/0000000000000004"
@@ -256,7 +257,7 @@ def test_another_content_of_a_snapshot_is_noticed(cluster: Snapshotting) -> None
     ),
     cuts=st.sets(st.integers(1, 40)),
 )
-@settings(max_examples=150, deadline=None)
+@settings(max_examples=sized(150), deadline=None)
 def test_what_a_state_machine_tells_is_what_the_rule_asks_for(
     log: list[tuple[bool, str, str, str]], cuts: set[int]
 ) -> None:

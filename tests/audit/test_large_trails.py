@@ -81,6 +81,7 @@ COMMANDS = [
 ]
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("command", COMMANDS, ids=" ".join)
 @pytest.mark.parametrize("is_damaged", [False, True], ids=["whole", "damaged"])
 def test_every_command_says_the_same_of_a_trail_that_is_not_kept_in_memory(

@@ -11,6 +11,7 @@ from audit.reading.directory import Trails, read
 from audit.reading.merge import merged
 from audit.reading.records import Did, Located, Took
 from tests.audit.trails import Replica, chatter, encoded, event, opened, replicas
+from tests.sizes import sized
 
 
 def of_replicas(cluster: tuple[Replica, ...]) -> Trails:
@@ -52,7 +53,7 @@ def played(steps: list[tuple[str, int, int, float]]) -> tuple[Trails, list[tuple
 
 
 @given(STEPS)
-@settings(max_examples=60, deadline=None)
+@settings(max_examples=sized(60), deadline=None)
 def test_no_effect_stands_before_its_cause_whatever_the_clocks_say(steps: list[tuple[str, int, int, float]]) -> None:
     trails, caused = played(steps)
     order = {located.place: place for place, located in enumerate(merged(trails))}
@@ -60,7 +61,7 @@ def test_no_effect_stands_before_its_cause_whatever_the_clocks_say(steps: list[t
 
 
 @given(STEPS)
-@settings(max_examples=60, deadline=None)
+@settings(max_examples=sized(60), deadline=None)
 def test_each_replica_keeps_its_own_order_and_nothing_is_lost(steps: list[tuple[str, int, int, float]]) -> None:
     trails, _ = played(steps)
     order = merged(trails)

@@ -103,5 +103,6 @@ def test_a_title_that_is_no_text_costs_its_characters_and_not_the_page(tmp_path:
     assert "run ?" in out.read_text(encoding="utf-8")
 
 
+@pytest.mark.sweep
 def test_a_hundred_thousand_records_make_a_page_that_can_be_sent_by_mail() -> None:
     assert len(page(run_of(records=100_000), title="", summary="")) < 8_000_000

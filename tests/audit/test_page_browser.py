@@ -14,6 +14,8 @@ from tests.audit.browser import Browser, browser, chromium
 from tests.audit.page_runs import CLIENT, FLIGHT_S, Recorder, run_of
 from tests.audit.watched_run import FIRST, SECOND, watched_run
 
+pytestmark = pytest.mark.processes
+
 LOST: Final = 1
 LARGE_RUN_RECORDS: Final = 100_000
 DRAWN_MAX: Final = 7_000

@@ -78,6 +78,7 @@ def test_the_parts_of_a_snapshot_are_messages(recorder: Recorder) -> None:
     assert [drawn.kinds[kind] for kind in drawn.messages[4]] == ["install_snapshot", "snapshot_reply"] * 2
 
 
+@pytest.mark.processes
 def test_a_browser_says_which_part_a_message_carries(recorder: Recorder, tmp_path: Path) -> None:
     chromium()
     catching_up(recorder)

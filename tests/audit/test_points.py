@@ -113,6 +113,7 @@ def received(cut: Cut, trails: Trails) -> Iterator[int]:
                         yield stamp
 
 
+@pytest.mark.sweep
 def test_the_cut_at_a_record_is_consistent(run: NotedRun) -> None:
     """Whatever was received before the point was sent before it; and nothing of a replica is left out in between."""
     records = [located for trail in run.trails.nodes for located in trail.records]

@@ -7,11 +7,13 @@ from pathlib import Path
 from random import Random
 from typing import Final
 
+import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from audit.__main__ import main
 from tests.audit.small_run import small_run
+from tests.sizes import sized
 from tests.storage.places import IN_MEMORY
 
 COMMANDS: Final = (
@@ -57,9 +59,10 @@ def outcome(directory: str, command: str, *options: str) -> tuple[int, str]:
         return main([command, directory, *options]), complaints.getvalue()
 
 
+@pytest.mark.sweep
 @given(st.integers(0, 10**9), st.sampled_from(sorted(CONTENTS)), st.integers(1, 4))
 @example(seed=1418776, name="0003.jsonl", count=1)  # the last line loses its end
-@settings(max_examples=150, deadline=None)
+@settings(max_examples=sized(150), deadline=None)
 def test_damage_is_shown_and_never_raised(seed: int, name: str, count: int) -> None:
     changed = damaged(CONTENTS[name], seed, count)
     is_whole = CONTENTS[name] in {changed, changed + b"\n"}  # a process may be killed before it writes the last end

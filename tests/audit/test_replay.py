@@ -25,6 +25,7 @@ def opening(**others: object) -> Opened:
     return msgspec.convert(opened(**{"settings": {}, **others}), Opened)  # type: ignore[arg-type]  # node and peers, too
 
 
+@pytest.mark.sweep
 def test_every_delivery_of_a_recorded_run_leaves_the_state_that_the_actor_really_had(run: NotedRun) -> None:
     compared = 0
     for trail in run.trails.nodes:

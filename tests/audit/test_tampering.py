@@ -23,10 +23,11 @@ from audit.rules.verify import Verdict, verify
 from messages.codec import Rejection
 from messages.wire import Hello
 from tests.audit import sealing, stories
+from tests.sizes import sized
 
 NEWLINE: Final = 10
-SEEDS: Final = range(3)
-CHANGES: Final = 30
+SEEDS: Final = range(sized(3))
+CHANGES: Final = sized(30, sample=10)
 """So many for each seed."""
 
 
@@ -122,6 +123,7 @@ def test_a_changed_byte_is_reported_as_damage_at_exactly_its_line(
         assert damages(trail.change(change, sealing.write)) == [change.where], change
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("digits", [False, True])
 @pytest.mark.parametrize("where", [sealing.contents, whole])
 def test_verify_says_where_the_damage_is_and_blames_nobody_for_it(
@@ -159,6 +161,7 @@ def test_what_is_as_it_was_written_is_believed_behind_damage_too(trail: Trail) -
     assert [each.rule for each in verdict.violations] == [Rule.ELECTION_SAFETY]
 
 
+@pytest.mark.sweep
 def test_a_changed_byte_of_the_first_line_is_reported_there(trail: Trail) -> None:
     for change in trail.changes(8, lambda line: range(len(line)) if b'"record":"opened"' in line[:20] else range(0)):
         directory = trail.change(change, sealing.write)

@@ -30,6 +30,7 @@ def whole(trail: NodeTrail) -> Cut:
     return Cut(point="end", counts={trail.name: len(trail.records)})
 
 
+@pytest.mark.sweep
 def test_at_every_delivery_all_actors_of_the_replica_are_as_they_really_were(run: NotedRun) -> None:
     for node, actor, n in list(run.noted)[::25]:
         there = replay_to(run.trail(node), cut_at(run.trails, f"{node}/{actor}/{n}"))
@@ -40,6 +41,7 @@ def test_at_every_delivery_all_actors_of_the_replica_are_as_they_really_were(run
                 assert there.states[name] == run.noted[node, name, taken], (node, actor, n, name)
 
 
+@pytest.mark.sweep
 def test_other_replicas_are_shown_as_far_as_they_can_have_influenced_the_point(run: NotedRun) -> None:
     for node, actor, n in list(run.noted)[::100]:
         cut = cut_at(run.trails, f"{node}/{actor}/{n}")

@@ -11,6 +11,7 @@ from audit.reading.follower import Follower
 from audit.reading.merge import ReorderBuffer, merged
 from tests.audit.small_run import small_run
 from tests.audit.trails import chatter, encoded, opened, took
+from tests.sizes import sized
 
 
 def pieces_of(source: Path, target: Path, seed: int) -> list[list[str]]:
@@ -30,7 +31,7 @@ def pieces_of(source: Path, target: Path, seed: int) -> list[list[str]]:
     return polls
 
 
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", range(sized(5)))
 def test_every_record_comes_once_however_it_is_written(tmp_path: Path, seed: int) -> None:
     (tmp_path / "source").mkdir()
     (tmp_path / "target").mkdir()

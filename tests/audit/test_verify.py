@@ -12,6 +12,7 @@ from audit.__main__ import main
 from messages.ids import NodeId
 from tests.audit import sealing, stories
 from tests.audit.recorded_cluster import RecordedCluster
+from tests.sizes import sized
 from trail import Rotation
 
 QUICK = Settings(start_wait_ms=0, start_wait_per_peer_ms=0)
@@ -65,7 +66,7 @@ def test_a_run_that_obeys_verifies(run: Path, verify: Verify) -> None:
     assert "BROKEN" not in output
 
 
-@pytest.mark.parametrize("seed", range(20, 26))
+@pytest.mark.parametrize("seed", range(20, 20 + sized(6)))
 def test_clusters_in_trouble_verify(seed: int, tmp_path: Path, verify: Verify) -> None:
     stories.told(tmp_path, seed, trouble_s=10.0)
     code, output = verify(tmp_path)

@@ -9,6 +9,8 @@ import pytest
 from audit.__main__ import main
 from tests.audit import sealing, stories
 
+pytestmark = pytest.mark.processes
+
 BESIDE = """
 import sys
 from audit.__main__ import main

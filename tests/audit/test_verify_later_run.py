@@ -11,6 +11,7 @@ import pytest
 from audit.__main__ import main
 from tests.audit.restarted_run import RestartedRun
 from tests.audit.sealing import lines, write_sealed
+from tests.sizes import sized
 
 RunOf: TypeAlias = Callable[[int], RestartedRun]
 
@@ -30,7 +31,7 @@ def later(run: RestartedRun, directory: Path) -> Path:
     return directory
 
 
-@pytest.fixture(params=range(3))
+@pytest.fixture(params=range(sized(3)))
 def directory(request: pytest.FixtureRequest, run_of: RunOf, tmp_path: Path) -> Path:
     return later(run_of(request.param), tmp_path / "later")
 
@@ -40,7 +41,7 @@ def test_what_they_had_before_is_believed(directory: Path, capsys: pytest.Captur
 
 
 @pytest.mark.parametrize("name", ["0000.jsonl", "0001.jsonl", "0002.jsonl", "0001.2.jsonl"])
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", range(sized(3)))
 def test_where_one_process_left_none_of_its_own_what_needs_it_is_believed(
     name: str, seed: int, run_of: RunOf, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -53,6 +53,7 @@ def test_a_thread_that_stays_blocked_on_the_disk_is_a_stall(monkeypatch: pytest.
     assert Stalls(lambda: [os.getpid()]).stop() >= STALL_S
 
 
+@pytest.mark.processes
 def test_real_nodes_are_checked(tmp_path, monkeypatch: pytest.MonkeyPatch) -> None:
     """A leadership transfer that was not announced stands in for a defect."""
     monkeypatch.setattr(elections, "STALL_S", float("inf"))

@@ -57,6 +57,7 @@ def ends(links):
     links.open()
 
 
+@pytest.mark.processes
 def test_a_way_that_is_closed_is_cut_off_behind_a_part_of_what_comes_next(links, ends) -> None:
     dials, stream = ends
     links.set_state((0, 1), "closed")
@@ -65,6 +66,7 @@ def test_a_way_that_is_closed_is_cut_off_behind_a_part_of_what_comes_next(links,
     assert stream.recv(1) == b""
 
 
+@pytest.mark.processes
 def test_a_way_that_stalls_passes_nothing_until_it_is_open_again(links, ends) -> None:
     dials, stream = ends
     links.set_state((0, 1), "stalled")

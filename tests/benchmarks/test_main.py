@@ -38,6 +38,7 @@ def test_an_unknown_name_is_an_error_with_a_suggestion(capsys: pytest.CaptureFix
     assert "Unknown benchmark 'latancy'. Did you mean 'latency'?" in capsys.readouterr().err
 
 
+@pytest.mark.processes
 def test_make_passes_the_name_of_a_bench_target_on() -> None:
     command = ["make", "--dry-run", "-o", "environment", "bench-cluster-kills"]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True)

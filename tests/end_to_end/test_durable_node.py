@@ -6,6 +6,8 @@ import os
 import signal
 from pathlib import Path
 
+import pytest
+
 from messages.codec import stamp_of
 from messages.ids import NodeId
 from simulator.console.batch import run_in_parallel
@@ -15,6 +17,9 @@ from simulator.scenarios.config import Config, Tests
 from simulator.scenarios.events import RestartAll
 from storage import SqliteStorage
 from tests.end_to_end.launch import NODE, Launched, run, said
+from tests.sizes import sized
+
+pytestmark = pytest.mark.processes
 
 US = ("0000", "0001", "0002")
 """The replica under test, and its peers."""
@@ -90,37 +95,57 @@ def test_a_directory_that_is_a_file_is_refused(tmp_path: Path) -> None:
     assert len(refused.stderr.splitlines()) == 1
 
 
-def test_nothing_is_lost_when_the_power_fails_for_all_of_them(tmp_path: Path) -> None:
-    """Real processes and real disks; `make bench-crash` does so by the hundred."""
+PROGRESS_CHECKS = {
+    "clients had keys to read",
+    "enough traffic",
+    "every replica said hello",
+    "every request was sent",
+    "gets answered",
+    "puts answered",
+    "replicas end on SIGTERM",
+    "some state was stored",
+}
+"""The checks that a slow machine can fail, because the scenario runs by the wall clock."""
+
+
+def power_failures(trails: Path, seed: int, slowdown: int) -> Job:
     config = Config(
-        lifetime=12,
+        lifetime=12 * slowdown,
         replicas=3,
         requests=120,
         mix=0.5,
         shared_keys=3,
         durable=True,
-        start_wait=8.0,
-        end_wait=1.0,
+        start_wait=4.0 * slowdown,
+        end_wait=1.0 * slowdown,
         environment={"RAFT_PROFILE": "cluster"},
-        extra_events=(RestartAll(time=1.0, after_s=0.3), RestartAll(time=6.5, after_s=0.1)),
+        extra_events=(RestartAll(time=1.0 * slowdown, after_s=0.3), RestartAll(time=6.5 * slowdown, after_s=0.1)),
         tests=Tests(maximum_get_fail_fraction=0.9, maximum_put_fail_fraction=0.9),
     )
-    jobs = [
-        Job(
-            scenario=f"power {seed}",
-            config=config,
-            seed=seed,
-            command=(str(NODE),),
-            program="node.py",
-            trails=tmp_path,
-            verify=True,
-            grace_s=GRACE_S,
-        )
-        for seed in (1, 2)
-    ]
-    reports = list(run_in_parallel(jobs, len(jobs)))
-    assert len(reports) == len(jobs)
-    for report in reports:
-        assert [f"{check.name}: {check.detail}" for check in report.checks if not check.held] == []
-        assert [replica.restarts for replica in report.replicas] == [2, 2, 2]
-        assert report.requests.puts_answered > 10
+    return Job(
+        scenario=f"power {seed} x{slowdown}",
+        config=config,
+        seed=seed,
+        command=(str(NODE),),
+        program="node.py",
+        trails=trails,
+        verify=True,
+        grace_s=GRACE_S * slowdown,
+    )
+
+
+@pytest.mark.parametrize("seed", range(1, 1 + sized(2)))
+def test_nothing_is_lost_when_the_power_fails_for_all_of_them(seed: int, tmp_path: Path) -> None:
+    """Safety must hold in every run; one with too little progress is repeated with a slower schedule.
+
+    `make bench-crash` runs hundreds of these.
+    """
+    for slowdown in (1, 3, 9):
+        (report,) = run_in_parallel([power_failures(tmp_path, seed, slowdown)], 1)
+        failed = {check.name: check.detail for check in report.checks if not check.held}
+        assert failed.keys() <= PROGRESS_CHECKS, failed
+        if not failed and report.requests.puts_answered > 10:
+            break
+    assert failed == {}
+    assert [replica.restarts for replica in report.replicas] == [2, 2, 2]
+    assert report.requests.puts_answered > 10

@@ -10,6 +10,7 @@ import pytest
 
 from tests.end_to_end.disks import FREE_MB, disk, give_back, limited, take
 from tests.end_to_end.small_hub import SmallHub
+from tests.sizes import sampled
 
 IDS: Final = ("0000", "0001", "0002")
 VALUE: Final = "v" * 20_000
@@ -20,7 +21,7 @@ FULL_S: Final = 1.0
 PUTS_MAX: Final = 500
 
 
-@pytest.fixture(params=["ext4", "btrfs", "xfs", "quota"])
+@pytest.fixture(params=sampled(["ext4", "btrfs", "xfs", "quota"], every=3))
 def place(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Path]:
     """Little room, by the disk's size or by a quota."""
     with disk("btrfs" if request.param == "quota" else request.param, tmp_path) as mounted:
@@ -31,6 +32,7 @@ def place(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Path]:
             yield mounted
 
 
+@pytest.mark.processes
 def test_a_full_disk_loses_nothing_and_is_waited_for(place: Path, tmp_path: Path) -> None:
     """Filled while clients write; and who is killed while it is full comes back."""
     written: dict[str, str] = {}

@@ -7,6 +7,8 @@ import pytest
 
 from tests.layout import ROOT
 
+pytestmark = pytest.mark.processes
+
 
 @pytest.mark.parametrize("command", [["node.py"], ["-m", "typed_raft", "start"], ["-m", "typed_raft", "node"]])
 def test_a_node_imports_no_rich_though_it_is_installed(command: list[str]) -> None:

@@ -10,6 +10,8 @@ import pytest
 
 from tests.end_to_end.launch import GENEROUS_S, PATIENT, PLAIN, ROOT, Launched, closed_pipe
 
+pytestmark = pytest.mark.processes
+
 BROKEN_NODE = f"""
 import sys
 sys.path.insert(0, {str(ROOT)!r})

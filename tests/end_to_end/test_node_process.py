@@ -23,12 +23,14 @@ LIBRARIES = "import argparse, msgspec, pykka, sqlite3, structlog"
 # --- the start ---
 
 
+@pytest.mark.processes
 def test_the_first_thing_that_it_says_is_hello_as_the_contract_has_it(tmp_path: Path) -> None:
     """From any directory, in a shell where nothing was activated."""
     with Launched(tmp_path, {}) as replica:
         assert said(replica.receive()) == HELLO
 
 
+@pytest.mark.processes
 def test_it_is_ready_in_less_than_three_times_what_its_libraries_take(tmp_path: Path) -> None:
     """In turns, for machines differ, and one that is busy is slow: 400 ms of CPU are allowed on an ordinary one."""
     ratios = []
@@ -42,6 +44,7 @@ def test_it_is_ready_in_less_than_three_times_what_its_libraries_take(tmp_path: 
     assert statistics.median(ratios) < 3
 
 
+@pytest.mark.processes
 def test_it_says_no_more_before_the_slowest_sibling_can_be_up(tmp_path: Path) -> None:
     """A message that is routed to a replica which has not said hello may kill that replica for good."""
     began = time.monotonic()
@@ -51,6 +54,7 @@ def test_it_says_no_more_before_the_slowest_sibling_can_be_up(tmp_path: Path) ->
         assert time.monotonic() - began >= (Settings().start_wait_ms + Settings().election_timeout_min_ms) / 1000
 
 
+@pytest.mark.processes
 def test_a_trail_that_cannot_be_written_costs_the_trail_and_not_the_node(tmp_path: Path) -> None:
     """Scenario 29."""
     with Launched(tmp_path, {"RAFT_TRAIL": "/proc/nowhere"}) as replica:
@@ -64,6 +68,7 @@ def test_a_trail_that_cannot_be_written_costs_the_trail_and_not_the_node(tmp_pat
 # --- the end ---
 
 
+@pytest.mark.processes
 @pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGINT])
 def test_a_signal_ends_it_at_once_and_well(tmp_path: Path, how: signal.Signals) -> None:
     """Stopping is compared with starting, which a slow or busy machine delays alike."""
@@ -88,6 +93,7 @@ def test_a_signal_ends_it_at_once_and_well(tmp_path: Path, how: signal.Signals) 
 # --- people ---
 
 
+@pytest.mark.processes
 @pytest.mark.parametrize("option", ["--help", "-h"])
 def test_help_tells_of_arguments_and_of_every_setting(option: str) -> None:
     done = run(option)
@@ -96,6 +102,7 @@ def test_help_tells_of_arguments_and_of_every_setting(option: str) -> None:
         assert told in done.stdout
 
 
+@pytest.mark.processes
 def test_help_tells_how_ids_and_values_are_written() -> None:
     told = run("--help").stdout
     for how in (
@@ -105,6 +112,7 @@ def test_help_tells_how_ids_and_values_are_written() -> None:
         assert how in " ".join(told.split())
 
 
+@pytest.mark.processes
 def test_version_tells_name_and_version() -> None:
     done = run("--version")
     assert (done.returncode, done.stderr) == (0, "")
@@ -141,6 +149,7 @@ def test_a_wrong_argument_is_one_sentence_and_exit_code_2(
     assert told in complaint.err.splitlines()[-1]
 
 
+@pytest.mark.processes
 def test_so_ends_its_process() -> None:
     done = run("9000")
     assert (done.returncode, done.stdout) == (2, "")
@@ -148,6 +157,7 @@ def test_so_ends_its_process() -> None:
     assert "Traceback" not in done.stderr
 
 
+@pytest.mark.processes
 @pytest.mark.parametrize(
     ("environment", "told"),
     [
@@ -169,6 +179,7 @@ def test_a_wrong_setting_is_one_sentence_and_exit_code_2(environment: dict[str, 
     assert done.stderr.count("\n") == 1
 
 
+@pytest.mark.processes
 def test_without_an_environment_it_says_how_to_make_one(tmp_path: Path) -> None:
     """A copy of the program without the rest of the project beside it, run by a Python that has nothing."""
     copy = tmp_path / "node.py"
@@ -191,6 +202,7 @@ def python_with(directory: Path, *packages: str) -> Path:
     return directory / "bin" / "python"
 
 
+@pytest.mark.processes
 def test_packages_that_are_too_old_count_as_missing(tmp_path: Path) -> None:
     """It goes on in the project's own environment."""
     python = python_with(tmp_path / "old", "msgspec-0.18.6", "pykka-2.0.2", "structlog-21.1.0")
@@ -200,6 +212,7 @@ def test_packages_that_are_too_old_count_as_missing(tmp_path: Path) -> None:
     assert done.stdout.startswith("typed-raft 0.")
 
 
+@pytest.mark.processes
 def test_where_only_old_packages_are_it_names_the_versions_that_it_needs(tmp_path: Path) -> None:
     copy = tmp_path / "node.py"
     copy.write_bytes(NODE.read_bytes())

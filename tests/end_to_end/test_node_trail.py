@@ -18,6 +18,8 @@ from recording import source_digest
 from tests.end_to_end.launch import PATIENT, Launched, Message, run, said
 from tests.end_to_end.test_node_failure import APPEND, PRE_VOTE, broken_node
 
+pytestmark = pytest.mark.processes
+
 HELLO = {"src": "0000", "dst": "FFFF", "leader": "FFFF", "type": "hello"}
 
 

@@ -6,6 +6,8 @@ import pytest
 
 from tests.end_to_end.small_hub import SmallHub
 
+pytestmark = pytest.mark.processes
+
 IDS = ("0000", "0001", "0002")
 
 

@@ -15,6 +15,8 @@ from tests.installed.environment import GENEROUS_S, ROOT, Environment, first_dat
 from typed_raft import VERSION
 from typed_raft.command import SUBCOMMANDS
 
+pytestmark = pytest.mark.processes
+
 IN_A_CHECKOUT_ONLY = {"benchmarks", "tests", "tools", "typed_raft"}
 SMALL = {
     "lifetime": 30,

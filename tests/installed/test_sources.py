@@ -12,7 +12,10 @@ import pytest
 
 from tests.installed.environment import ROOT, Environment, call, first_datagram, made_in
 
-pytestmark = pytest.mark.skipif(not (shutil.which("git") and (ROOT / ".git").exists()), reason="needs git and a clone")
+pytestmark = [
+    pytest.mark.processes,
+    pytest.mark.skipif(not (shutil.which("git") and (ROOT / ".git").exists()), reason="needs git and a clone"),
+]
 
 
 @pytest.fixture(scope="module")

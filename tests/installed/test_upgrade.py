@@ -25,6 +25,8 @@ from tests.installed.environment import ROOT, Environment, made_in
 from tests.messages.test_attachments import append
 from tests.storage.places import IN_MEMORY
 
+pytestmark = pytest.mark.processes
+
 OLDEST = "ddb52b6a650afa3991dfac05bf08eed342b5dd8b"
 """The first release that can run beside this one, as docs/operations.md says."""
 

@@ -8,6 +8,7 @@ import pytest
 from linearizability import check
 from messages.wire import Answers
 from tests.kvstore.stage import Client, Stage
+from tests.sizes import sized
 
 CLIENTS = 6
 UNTIL_S = 12.0
@@ -38,7 +39,7 @@ def store_of(node):
     return node.store
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", range(sized(3)))
 def test_a_cluster_serves_at_any_node(seed) -> None:
     stage = Stage(seed)
     counts, history = played(stage)
@@ -47,7 +48,7 @@ def test_a_cluster_serves_at_any_node(seed) -> None:
     assert counts.total() > 1500
 
 
-@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize("seed", range(sized(8)))
 def test_when_the_leader_dies_nothing_is_lost_or_done_twice(seed) -> None:
     stage = Stage(seed)
 
@@ -60,7 +61,7 @@ def test_when_the_leader_dies_nothing_is_lost_or_done_twice(seed) -> None:
     assert counts["set OK"] > 300
 
 
-@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize("seed", range(sized(8)))
 def test_over_a_network_that_loses_repeats_and_cuts(seed) -> None:
     stage = Stage(seed)
     cluster = stage.cluster
@@ -83,7 +84,7 @@ def test_over_a_network_that_loses_repeats_and_cuts(seed) -> None:
     assert counts["set OK"] > 50
 
 
-@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize("seed", range(sized(8)))
 def test_when_leaders_stand_still_and_go_on_nothing_is_done_twice(seed) -> None:
     """Who led hears at once that his last entry was committed, and that somebody else leads."""
     stage = Stage(seed)
@@ -119,7 +120,7 @@ def test_what_is_lost_on_its_way_to_the_leader_is_sent_again() -> None:
     assert not [name for name in client.counts if name.endswith("UNKNOWN")]
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", range(sized(4)))
 def test_an_answer_that_is_lost_is_given_again_though_others_arrive(seed) -> None:
     stage = Stage(seed)
     cluster, sent, lost = stage.cluster, stage.cluster.sent, []

@@ -40,6 +40,7 @@ def refused(answer: str) -> bool:
     return answer.startswith("-ERR ") and "48000000 bytes" in answer
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     "calls",
     [
@@ -71,6 +72,7 @@ def test_what_changes_too_much_at_once_is_refused_whole() -> None:
     assert max(frame_bytes(appended(entry)) for entry in leader.entries) < TCP.frame_bytes_max
 
 
+@pytest.mark.sweep
 def test_a_string_that_grows_in_a_transaction_counts_as_it_is_in_the_end() -> None:
     leader = Leader()
     part = "v" * 80_000
@@ -112,6 +114,7 @@ def test_an_answer_that_is_too_long_is_refused_before_it_is_made() -> None:
     assert answers[2] == "$-1\r\n"
 
 
+@pytest.mark.sweep
 def test_keys_with_long_names_run_out_in_as_many_entries_as_they_need() -> None:
     names = [f"k/0.0/{number}{chr(1) * 60_000}" for number in range(1_000)]
     leader = Leader(*((name, "s1:1000:x") for name in names))

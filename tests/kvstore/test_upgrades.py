@@ -12,6 +12,7 @@ from messages.members import Configuration, Founded, Known, Member, version_of
 from messages.versions import FIRST, NEWEST
 from tests.kvstore.stage import Stage
 from tests.kvstore.test_clusters import judged, played
+from tests.sizes import sized
 
 NEWSET = Command(
     "newset", 3, "write", "7.2.4", "Set a key, in a way of today", run=table.COMMANDS["set"].run, needs=NEWEST
@@ -66,7 +67,7 @@ class Asking:
         self.heard.append(str(reader.gets()))
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", range(sized(4)))
 def test_it_is_refused_while_one_node_is_older_and_then_raises_the_version_before_it_is_used(seed: int) -> None:
     stage = Mixed(seed)
     asking, old, seen = Asking(stage), [], []

@@ -13,6 +13,7 @@ from simulator.virtual.redis.random_ordered import ORDERED_KEYS, RandomOrdered
 from simulator.virtual.redis.transcript import plain
 from tests.kvstore.commands.reference import Ours, request
 from tests.linearizability.test_judge import History, asked
+from tests.sizes import sized
 
 
 def judged(history: History, steps_max: int = 100_000) -> str:
@@ -161,7 +162,7 @@ def answered_in_turn(seed: int, protocol: str, some: type[RandomHashesAndSets | 
 
 
 @pytest.mark.parametrize("protocol", ["2", "3"])
-@pytest.mark.parametrize("seed", range(10))
+@pytest.mark.parametrize("seed", range(sized(10)))
 @pytest.mark.parametrize(("some", "keys"), [(RandomHashesAndSets, HASH_AND_SET_KEYS), (RandomOrdered, ORDERED_KEYS)])
 def test_the_checker_and_the_store_know_the_same_commands(
     seed: int, protocol: str, some: type[RandomHashesAndSets | RandomOrdered], keys: tuple[str, ...]

@@ -24,6 +24,9 @@ from tests.linearizability.stores import (
     is_linearizable_by_brute_force,
     mixed,
 )
+from tests.sizes import sized
+
+pytestmark = pytest.mark.sweep
 
 COMMANDS: list[Command] = [
     ("GET", "x"),
@@ -125,7 +128,7 @@ def test_what_has_an_order_has_one_where_nobody_knows_what_was_there_before() ->
     """`Contradiction` looks at the end of a history alone. There, a read finds out what somebody may have written."""
     both = (("INCR", "n"), ("INCR", "m"))
     commands: list[Command] = [("INCR", "n"), ("GET", "n"), ("INCR", "m"), ("GET", "m"), both, both]
-    for seed in range(2_000):
+    for seed in range(sized(2_000)):
         seen = history(seed, 8, lambda rng, _: rng.choice(commands), clients=4, unknown=0.3)
         model = Commands(seen)
         assert Search([(request, model.action(request)) for request in seen], ANYTHING).finds_an_order(), seed

@@ -16,6 +16,8 @@ from hypothesis import strategies as st
 from linearizability import Operation, check
 from tests.linearizability.effort import Effort
 
+pytestmark = pytest.mark.sweep
+
 FOREVER = float("inf")
 
 

@@ -32,8 +32,9 @@ from messages.ids import (
 from messages.wire import AppendEntries, Fail, Get, GetOk, Hello, Outbound, Put, PutOk, Redirect
 from messages.wire import Inbound as Decoded
 from tests.messages.strategies import INBOUND_TYPES, POSSIBLE, WIRE_TYPES, entries
+from tests.sizes import sized
 
-EACH = 40
+EACH = sized(40)
 """So many messages of each kind. What is hard in them, texts and numbers, is drawn alike for all kinds."""
 
 REPLICA, CLIENT, MID = NodeId("0001"), ClientId("0015"), RequestId("m1")
@@ -62,7 +63,7 @@ def test_what_a_client_receives_decodes_to_what_was_encoded(kind: type, data: st
 
 @pytest.mark.parametrize("kind", WIRE_TYPES)
 @given(data=st.data())
-@settings(max_examples=20, deadline=None)
+@settings(max_examples=sized(20), deadline=None)
 def test_every_datagram_has_the_four_fields_of_the_contract(kind: type, data: st.DataObject) -> None:
     fields = json.loads(written(data.draw(POSSIBLE[kind])))
     assert all(isinstance(fields[name], str) for name in ("src", "dst", "leader", "type"))

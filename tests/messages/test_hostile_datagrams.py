@@ -39,6 +39,7 @@ from messages.wire import (
 from messages.wire import Inbound as Decoded
 from tests.messages.hostility import MUTATIONS
 from tests.messages.test_codec import written
+from tests.sizes import sized
 from tests.speed import scaled
 
 MUTATED: Final = 110_000
@@ -151,6 +152,7 @@ def test_the_good_messages_are_of_every_type_and_taken() -> None:
     assert [decode(written(message)) for message in GOOD] == list(GOOD)
 
 
+@pytest.mark.sweep
 def test_a_hundred_thousand_damaged_datagrams_give_a_message_or_a_reason() -> None:
     outcomes = Counter(check(datagram) for datagram in mutated(MUTATED, Random("hostile datagrams")))
     assert outcomes.total() >= 100_000
@@ -174,7 +176,7 @@ def test_the_deepest_nesting_that_fits_is_rejected(field: str, opened: str, clos
 
 @given(datagram=st.binary(max_size=200))
 @example(datagram=b"")
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=sized(300), deadline=None)
 def test_any_bytes_at_all_are_survived(datagram: bytes) -> None:
     check(datagram)
 
@@ -186,6 +188,6 @@ tags = st.sampled_from([message.type for message in GOOD])
 
 
 @given(fields=st.dictionaries(st.sampled_from(["src", "dst", "leader", "term", "entries", "MID"]), values), tag=tags)
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=sized(300), deadline=None)
 def test_any_json_object_at_all_is_survived(fields: dict[str, object], tag: str) -> None:
     check(json.dumps({**fields, "type": tag}).encode())

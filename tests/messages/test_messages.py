@@ -17,6 +17,7 @@ from messages.ids import Term
 from messages.message import Message
 from messages.timer import Rang
 from tests.messages.strategies import MESSAGE_TYPES, entries, inbounds
+from tests.sizes import sized
 
 ALL_TYPES = (*MESSAGE_TYPES, Entry, Write)
 CARRIERS = (consensus.Inbound, log_store.Acknowledge)
@@ -72,14 +73,14 @@ def test_a_message_never_changes(kind: type, data: st.DataObject) -> None:
 
 @pytest.mark.parametrize("kind", [kind for kind in ALL_TYPES if kind not in CARRIERS])
 @given(data=st.data())
-@settings(max_examples=15, deadline=None, suppress_health_check=[HealthCheck.too_slow])
+@settings(max_examples=sized(15), deadline=None, suppress_health_check=[HealthCheck.too_slow])
 def test_a_message_is_written_to_json_and_read_back(kind: type, data: st.DataObject) -> None:
     message = data.draw(st.from_type(kind))
     assert msgspec.json.decode(msgspec.json.encode(message), type=kind) == message
 
 
 @given(message=inbounds)
-@settings(max_examples=60, deadline=None, suppress_health_check=[HealthCheck.too_slow])
+@settings(max_examples=sized(60), deadline=None, suppress_health_check=[HealthCheck.too_slow])
 def test_what_consensus_is_told_of_the_network_is_read_back_by_the_types_in_it(message: consensus.Inbound) -> None:
     written = msgspec.json.decode(msgspec.json.encode(message), type=_WrittenInbound)
     assert tuple(decode(bytes(raw)) for raw in written.peers) == message.peers
@@ -88,7 +89,7 @@ def test_what_consensus_is_told_of_the_network_is_read_back_by_the_types_in_it(m
 
 
 @given(message=st.from_type(log_store.Acknowledge))
-@settings(max_examples=60, deadline=None)
+@settings(max_examples=sized(60), deadline=None)
 def test_what_the_log_store_shall_send_is_read_back_by_its_type(message: log_store.Acknowledge) -> None:
     written = msgspec.json.decode(msgspec.json.encode(message), type=_WrittenAcknowledge)
     assert decode(bytes(written.reply)) == message.reply

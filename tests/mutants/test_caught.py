@@ -35,6 +35,7 @@ def trial(name: str) -> Trial:
     return trial_of(mutant, seeds=SEEDS, tries=TRIES if name == SHRUNK else 0)
 
 
+@pytest.mark.processes
 @pytest.mark.parametrize(("name", "checker"), CAUGHT_BY.items())
 def test_a_classic_bug_is_caught_within_a_few_seeds(name: str, checker: str) -> None:
     caught = trial(name)
@@ -42,6 +43,7 @@ def test_a_classic_bug_is_caught_within_a_few_seeds(name: str, checker: str) -> 
     assert caught.checker == checker, caught.sentence
 
 
+@pytest.mark.processes
 def test_a_failing_scenario_is_cut_to_a_tenth_of_its_steps() -> None:
     caught = trial(SHRUNK)
     assert caught.shrunk_steps is not None
@@ -49,6 +51,7 @@ def test_a_failing_scenario_is_cut_to_a_tenth_of_its_steps() -> None:
     assert holds_on_the_right_code(caught)
 
 
+@pytest.mark.processes
 def test_the_code_as_it_is_survives_the_seeds_that_caught_them() -> None:
     """Otherwise, what catches mutants might be a false alarm.
 

@@ -11,6 +11,9 @@ from random import Random
 import pytest
 
 from benchmarks.support.nodes import READY_TIMEOUT_S, ROOT, Nodes
+from tests.sizes import sized
+
+pytestmark = pytest.mark.processes
 
 ROUNDS = int(os.environ.get("FENCING_ROUNDS", "100"))
 """So often the file is written; a machine that is busy needs a fifth of a second for each."""
@@ -66,8 +69,9 @@ def worked(nodes, path, how: str, rounds: int) -> list[tuple[int, int]]:
 
 
 def test_with_its_number_nobody_writes_whose_lock_has_run_out(nodes, tmp_path) -> None:
-    lines = worked(nodes, tmp_path / "file", "numbered", ROUNDS)
-    assert lines[-1][1] >= ROUNDS
+    rounds = sized(ROUNDS, sample=ROUNDS // 3)
+    lines = worked(nodes, tmp_path / "file", "numbered", rounds)
+    assert lines[-1][1] >= rounds
     assert all(before[0] <= after[0] for before, after in pairwise(lines))
     assert all(after[1] - before[1] in {0, 1} for before, after in pairwise(lines)), "no round is lost, or done twice"
 

@@ -5,6 +5,8 @@ import http.client
 import socket
 from contextlib import closing
 
+import pytest
+
 from benchmarks.support.nodes import Nodes, free_ports, until
 from typed_raft.cli import status
 
@@ -16,6 +18,7 @@ def http_status(port: int, path: str, credentials: str = "") -> int:
         return connection.getresponse().status
 
 
+@pytest.mark.processes
 def test_a_restarted_node_admits_nobody_until_a_leader_has_confirmed_its_users(tmp_path, capsys) -> None:
     with Nodes(tmp_path) as nodes:
         first, second, _ = nodes.all

@@ -11,6 +11,8 @@ import pytest
 from benchmarks.support.namespaces import namespaces_available
 from benchmarks.support.nodes import ROOT
 
+pytestmark = pytest.mark.processes
+
 TOOLS = ("unshare", "nsenter", "ip", "openssl", "tcpdump")
 
 

@@ -15,6 +15,8 @@ import pytest
 from benchmarks.support.nodes import ROOT, free_ports
 from tests.server.test_log import PATIENCE_S, fill
 
+pytestmark = pytest.mark.processes
+
 START = "import sys; from typed_raft.cli.start import main; sys.exit(main(sys.argv[1:]))"
 FAILING_THREAD = f"from server.monitoring.disk_usage import DiskUsage; DiskUsage._run = lambda _: 1 / 0; {START}"
 FAILING_REPLICA = (

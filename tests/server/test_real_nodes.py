@@ -14,8 +14,11 @@ import pytest
 import redis
 
 from benchmarks.support.checked_clients import CheckedClients
+from benchmarks.support.elections import STALL_S, Stalls
 from benchmarks.support.links import relayed
 from benchmarks.support.nodes import Nodes
+
+pytestmark = pytest.mark.processes
 
 
 @pytest.fixture(scope="module")
@@ -28,6 +31,19 @@ def ways():
 def nodes(ways, tmp_path_factory):
     with Nodes(tmp_path_factory.mktemp("cluster"), ways.endpoints) as nodes:
         yield nodes
+
+
+@pytest.fixture
+def unexcused(nodes):
+    """A filter for errors: it drops the replies for a missed deadline if the machine stalled a node during the test."""
+    stalls = Stalls(lambda: filter(None, (node.pid for node in nodes.all)))
+
+    def remaining(errors) -> set[str]:
+        excused = ("UNAVAILABLE", "UNKNOWN") if stalls.stop() >= STALL_S else ()
+        return {error for error in errors if not error.startswith(excused)}
+
+    yield remaining
+    stalls.stop()
 
 
 def test_when_the_leader_is_killed_under_load_and_comes_back_nothing_is_lost(nodes) -> None:
@@ -55,7 +71,7 @@ def test_a_node_that_was_stopped_for_long_goes_on(nodes) -> None:
     node.wait_until_serving()
 
 
-def test_a_leader_that_is_ended_costs_the_clients_of_others_no_error(nodes) -> None:
+def test_a_leader_that_is_ended_costs_the_clients_of_others_no_error(nodes, unexcused) -> None:
     leader = nodes.leader()
     others = [node for node in nodes.all if node is not leader]
     with CheckedClients(others, each=2, seed=2) as clients:
@@ -63,7 +79,7 @@ def test_a_leader_that_is_ended_costs_the_clients_of_others_no_error(nodes) -> N
         leader.signal(signal.SIGTERM)
         assert leader.wait() == 0
         clients.wait_for_replies(100)
-    assert clients.errors == {}
+    assert unexcused(clients.errors) == set()
     assert list(clients.violations()) == []
     leader.start()
     leader.wait_until_serving()
@@ -88,7 +104,7 @@ def test_redis_benchmark_gets_all_its_answers_though_the_leader_is_killed(nodes)
 
 
 @pytest.mark.parametrize("how", ["closed", "stalled"])
-def test_a_follower_that_the_leader_does_not_reach_serves_by_way_of_the_third(nodes, ways, how) -> None:
+def test_a_follower_that_the_leader_does_not_reach_serves_by_way_of_the_third(nodes, ways, how, unexcused) -> None:
     leader = nodes.all.index(nodes.leader())
     follower = (leader + 1) % 3
     between = [(leader, follower), (follower, leader)]
@@ -100,11 +116,11 @@ def test_a_follower_that_the_leader_does_not_reach_serves_by_way_of_the_third(no
         clients.wait_for_replies(100)
         ways.open()
         clients.wait_for_replies(50)
-    assert clients.errors == {}
+    assert unexcused(clients.errors) == set()
     assert list(clients.violations()) == []
 
 
-def test_scripts_without_end_unseat_no_leader(nodes) -> None:
+def test_scripts_without_end_unseat_no_leader(nodes, unexcused) -> None:
     """They share its thread with what answers votes and heartbeats; and clients of others are served meanwhile."""
     leader = nodes.leader()
     other = next(node for node in nodes.all if node is not leader)
@@ -118,9 +134,10 @@ def test_scripts_without_end_unseat_no_leader(nodes) -> None:
     with ThreadPoolExecutor(3) as pool, CheckedClients([other], each=2, seed=4) as clients:
         said = pool.map(run, range(30))
         clients.wait_for_replies(20)
-        assert {text.partition(",")[0] for text in said} == {"script exceeded its execution limit"}
+        errors = {text.partition(",")[0] for text in said}
+    assert unexcused(errors) == {"script exceeded its execution limit"}
     nodes.elections.verify()
-    assert clients.errors == {}
+    assert unexcused(clients.errors) == set()
 
 
 def test_the_examples_for_python_work_as_they_are_printed(nodes, tmp_path, monkeypatch, capsys) -> None:

@@ -5,6 +5,8 @@ import subprocess
 import sys
 import time
 
+import pytest
+
 from audit.__main__ import main
 from server.net.address import Address
 from server.net.errors import ClusterError
@@ -24,6 +26,7 @@ def asking(address):
         assert time.monotonic() < deadline
 
 
+@pytest.mark.processes
 def test_a_node_that_served_redis_clients_is_run_again_from_its_trail(tmp_path, capsys) -> None:
     address = Address(host="127.0.0.1", port=free_port())
     start = [sys.executable, "-m", "typed_raft", "start", str(tmp_path / "node"), "--trail", "full"]

@@ -39,6 +39,7 @@ def simulator(*arguments: str, cwd: Path = ROOT) -> subprocess.CompletedProcess[
     )
 
 
+@pytest.mark.processes
 def test_without_the_environment_one_sentence_says_how_to_make_it() -> None:
     bare = [sys.executable, "-S", "-m", "simulator", "--list"]  # -S: without any installed package
     done = subprocess.run(bare, cwd=ROOT, capture_output=True, text=True, timeout=60, check=False)
@@ -54,6 +55,7 @@ def test_list_names_every_built_in_scenario_with_what_it_is_about(capsys: pytest
     assert all(SCENARIOS[line.split()[0]].description in line for line in lines)
 
 
+@pytest.mark.processes
 def test_show_prints_a_file_that_the_simulator_reads_again(tmp_path: Path) -> None:
     shown = simulator("--show", "everything")
     assert shown.returncode == 0
@@ -130,6 +132,7 @@ def test_a_wrong_option_ends_with_exit_code_2(arguments: list[str], capsys: pyte
     assert "Traceback" not in capsys.readouterr().err
 
 
+@pytest.mark.processes
 def test_a_bad_configuration_file_gets_exit_code_2(tmp_path: Path) -> None:
     path = tmp_path / "bad.json"
     path.write_text('{"lifetime": 30, "replicas": 50, "requests": 5}')
@@ -152,6 +155,7 @@ def test_the_seed_of_a_file_is_used_unless_the_command_line_has_one(tmp_path: Pa
     assert parse_arguments([str(path), "--replica", FLOOR, "--seed", "5"]).jobs[0].seed == 5
 
 
+@pytest.mark.processes
 def test_one_run_prints_its_full_report_and_writes_json(tmp_path: Path) -> None:
     (tmp_path / "fast.json").write_text(FAST.replace("{", '{"dorps": 0.1, ', 1))
     done = simulator("fast.json", "--replica", FLOOR, "--json", "out.json", "--seed", "3", cwd=tmp_path)
@@ -167,6 +171,7 @@ def test_one_run_prints_its_full_report_and_writes_json(tmp_path: Path) -> None:
     assert (run["scenario"], run["seed"], run["requests"]["sent"], run["failures"]) == ("fast", 3, 30, 0)
 
 
+@pytest.mark.processes
 def test_runs_side_by_side_print_a_line_each_and_a_table_and_fail_together(tmp_path: Path) -> None:
     (tmp_path / "good.json").write_text(FAST)
     (tmp_path / "bad.json").write_text(FAST.replace("{", '{"max_packets": 4, ', 1))
@@ -209,6 +214,7 @@ def interrupted(program: Path, number: signal.Signals, options: Sequence[str]) -
     return subprocess.CompletedProcess((), simulating.returncode, out, error)
 
 
+@pytest.mark.processes
 @pytest.mark.parametrize(("number", "code"), [(signal.SIGHUP, 129), (signal.SIGINT, 130), (signal.SIGTERM, 143)])
 @pytest.mark.parametrize("options", [[], ["--jobs", "2", "--repeat", "2"]])
 def test_an_interrupted_simulator_leaves_no_replica_behind(
@@ -223,6 +229,7 @@ def test_an_interrupted_simulator_leaves_no_replica_behind(
     assert running(program) == 0
 
 
+@pytest.mark.processes
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux ends the children of a process that was killed")
 @pytest.mark.parametrize("options", [[], ["--jobs", "2", "--repeat", "2"]])
 def test_a_simulator_that_is_killed_leaves_no_replica_behind(tmp_path: Path, options: list[str]) -> None:

@@ -87,6 +87,7 @@ def test_every_command_refuses_at_once(command: str, what: str, capsys: pytest.C
     assert error.count("\n") == 1
 
 
+@pytest.mark.processes
 @pytest.mark.parametrize(
     "command",
     [

@@ -14,6 +14,8 @@ import pytest
 from simulator.real.processes import Process, ProgramError, command_of
 from simulator.scenarios.ids import NodeId
 
+pytestmark = pytest.mark.processes
+
 Spawn = Callable[[str], Process]
 
 

@@ -149,6 +149,7 @@ def test_the_rooms_that_know_the_replica_are_entered_by_three_doors_and_only_whe
     assert {name for name, path in OUTER.items() if rooms(imported_at_once(path))} == set()
 
 
+@pytest.mark.processes
 def test_what_knows_the_replica_is_loaded_only_by_who_asks_for_it() -> None:
     unwanted = sorted((OURS - {"trail"}) | ROOMS)
     script = f"import sys, simulator.console.program; sys.exit(', '.join(sys.modules.keys() & set({unwanted})))"

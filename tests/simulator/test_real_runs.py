@@ -18,6 +18,8 @@ from tests.other_systems import give_small_buffers
 from tests.simulator.replicas.misbehaving import FAREWELLS
 from tests.simulator.stage import broken
 
+pytestmark = pytest.mark.processes
+
 HERE = Path(__file__).parent
 FLOOR = HERE.parent.parent / "benchmarks" / "floor.py"
 MISBEHAVING = HERE / "replicas" / "misbehaving.py"

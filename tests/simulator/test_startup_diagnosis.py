@@ -35,12 +35,14 @@ def silence():
         process.close()
 
 
+@pytest.mark.processes
 def test_a_process_without_a_udp_socket_is_told_from_one_that_is_silent(silence):
     assert silence(WAITS)[0] == "it has opened no UDP socket"
     said, port = silence(OPENS + WAITS)
     assert said == f"it has a UDP socket, on port {port}, and has sent nothing to port 1234"
 
 
+@pytest.mark.processes
 def test_the_socket_of_a_program_that_a_script_has_started_counts(silence):
     said, port = silence(f"import subprocess, sys; subprocess.run([sys.executable, '-c', {OPENS + WAITS!r}])")
     assert f"on port {port}" in said

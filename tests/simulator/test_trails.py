@@ -47,6 +47,7 @@ def trail_check(report: Report) -> Check:
     return found
 
 
+@pytest.mark.processes
 def test_a_run_that_is_verified_and_shown(tmp_path: Path) -> None:
     page = tmp_path / "run.html"
     report = run_job(job_of(ROOT / "node.py", verify=True, page=page), NullDisplay())
@@ -55,6 +56,7 @@ def test_a_run_that_is_verified_and_shown(tmp_path: Path) -> None:
     assert "<title>test, seed 1" in page.read_text(encoding="utf-8")
 
 
+@pytest.mark.processes
 def test_a_program_that_leaves_no_trail_does_not_verify() -> None:
     report = run_job(job_of(FLOOR, verify=True), NullDisplay())
     assert not report.passed
@@ -62,6 +64,7 @@ def test_a_program_that_leaves_no_trail_does_not_verify() -> None:
     assert "this directory has only the network's trail" in trail_check(report).detail
 
 
+@pytest.mark.processes
 def test_a_run_that_is_not_verified_has_no_such_check() -> None:
     report = run_job(job_of(FLOOR, config=msgspec.structs.replace(SHORT, start_wait=1.0)), NullDisplay())
     assert CHECK_NAME not in {each.name for each in report.checks}
@@ -88,6 +91,7 @@ def end_at_once(*_: object) -> None:
     os.kill(os.getpid(), signal.SIGKILL)
 
 
+@pytest.mark.processes
 @pytest.mark.parametrize(("option", "read"), [("verify", "check"), ("page", "show")])
 def test_a_reader_that_is_lost_is_one_sentence(
     option: str, read: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

@@ -56,6 +56,7 @@ def with_event(kind: str) -> str:
 # --- what it runs ------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.processes
 def test_a_scenario_is_run_in_virtual_time_by_the_command() -> None:
     command = [sys.executable, "-m", "simulator", "--virtual", "kill-leader", "--seed", "1"]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=60, check=False)
@@ -77,6 +78,7 @@ def test_the_json_report_names_the_program_and_the_checks_of_virtual_time(tmp_pa
     ]
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("scenario", ["story", "random"])
 def test_the_same_seed_writes_the_same_report_and_another_seed_another(tmp_path: Path, scenario: str) -> None:
     first, second, other = (
@@ -98,6 +100,7 @@ def test_the_same_seed_writes_the_same_trail(tmp_path: Path) -> None:
     assert len(first) >= 3
 
 
+@pytest.mark.processes
 def test_runs_are_verified_from_their_trails_and_these_are_thrown_away(
     temporary: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -106,18 +109,21 @@ def test_runs_are_verified_from_their_trails_and_these_are_thrown_away(
     assert list(temporary.iterdir()) == []
 
 
+@pytest.mark.processes
 def test_a_run_that_is_verified_says_so(tmp_path: Path) -> None:
     (run,) = reports(tmp_path / "out.json", "--virtual", written(tmp_path), "--seed", "1", "--verify")
     assert run["checks"][-1]["name"] == "trails verify"
     assert "of 3 replicas replayed; all as recorded" in run["checks"][-1]["detail"]
 
 
+@pytest.mark.processes
 def test_a_page_shows_the_run(tmp_path: Path) -> None:
     page = tmp_path / "run.html"
     assert main(["--virtual", written(tmp_path), "--seed", "1", "--page", str(page)]) == 0
     assert "<title>short, seed 1" in page.read_text(encoding="utf-8")
 
 
+@pytest.mark.processes
 def test_a_run_that_fails_keeps_its_trail_and_names_it(tmp_path: Path, temporary: Path) -> None:
     failed = [run for run in reports(tmp_path / "out.json", *AMNESIA) if not run["passed"]]
     assert failed
@@ -125,6 +131,7 @@ def test_a_run_that_fails_keeps_its_trail_and_names_it(tmp_path: Path, temporary
     assert all(any(Path(run["trail"]).iterdir()) for run in failed)
 
 
+@pytest.mark.processes
 def test_runs_side_by_side_of_which_one_fails_end_with_exit_code_1(
     temporary: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -169,6 +176,7 @@ def test_the_environment_of_the_file_counts_and_that_of_the_command_does_not_whi
     assert "RAFT_HEARTBEAT_MS: ignored: " in capsys.readouterr().err
 
 
+@pytest.mark.processes
 def test_a_caption_and_a_file_name_may_hold_any_character(tmp_path: Path) -> None:
     caption = '"extra_events": [{"type": "caption", "time": 1, "text": "fermé"}]'
     file = Path(written(tmp_path, caption)).rename(tmp_path / os.fsdecode(b"caf\xe9.json"))

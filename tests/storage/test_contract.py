@@ -14,6 +14,7 @@ from messages.consensus import Restored, RestoredChunk
 from messages.ids import DiskId, NodeId, Term
 from messages.snapshot import Record
 from tests.actors.samples import OTHER, PEER, index, put, puts
+from tests.sizes import sized
 from tests.storage.contract import FACTORIES, NOTHING, Factory, Kept, Model, entries_of, joined, records_of
 from tests.storage.operations import OPERATIONS, compare, do
 from tests.storage.places import IN_MEMORY
@@ -357,7 +358,7 @@ def test_snapshots_move_forward_and_include_what_is_dropped(
 
 @pytest.mark.parametrize("name", sorted(FACTORIES))
 @given(operations=OPERATIONS)
-@settings(max_examples=80, deadline=None)
+@settings(max_examples=sized(80), deadline=None)
 def test_it_is_like_memory_that_forgets_what_was_not_synced(name: str, operations: list[tuple[str, int]]) -> None:
     with TemporaryDirectory(dir=IN_MEMORY) as directory:
         factory = FACTORIES[name](Path(directory))

@@ -8,10 +8,15 @@ import sys
 from pathlib import Path
 from random import Random
 
+import pytest
+
 from tests.layout import ROOT
+from tests.sizes import sized
 from tests.storage.contract import Kept, Model
 from tests.storage.places import found_in
 from tests.storage.writer import FAILED_TWICE, steps, write
+
+pytestmark = pytest.mark.processes
 
 KILLS = 8
 
@@ -36,7 +41,7 @@ def test_what_was_acknowledged_outlives_a_process_that_is_killed(tmp_path: Path)
     """After so many lines, seeded: the kill itself comes at whatever moment behind them."""
     dice = Random(5)
     before = found_in(tmp_path)
-    for seed in range(KILLS):
+    for seed in range(sized(KILLS)):
         assert before is not None
         process = started(tmp_path, seed)
         assert process.stdout is not None

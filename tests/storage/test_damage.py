@@ -21,6 +21,7 @@ from storage.migrate_v1 import insert_state
 from storage.rows import State, record_row
 from storage.schema import ACKNOWLEDGED, DATABASE, PAGE_BYTES, WAL
 from tests.actors.samples import ME, index, puts
+from tests.sizes import sampled, sized
 from tests.storage.places import COMPACTED, KEPT, altered, compacted, flipped, found_in, kept, opened
 
 REMEDY = (
@@ -304,8 +305,8 @@ def test_any_byte_of_the_database_may_be_damaged_and_none_is_believed(place: Pat
     """What is never read may be anything: then all is as it was."""
     path = compacted(place) / DATABASE
     dice = Random(7)
-    refused = 0
-    for _ in range(300):
+    refused, flips = 0, sized(300)
+    for _ in range(flips):
         before = path.read_bytes()
         used = [offset for offset, byte in enumerate(before) if byte]
         flipped(path, dice.choice(used), 1 << dice.randrange(8))
@@ -317,7 +318,7 @@ def test_any_byte_of_the_database_may_be_damaged_and_none_is_believed(place: Pat
         refused += found is None
         assert found in {None, COMPACTED}
         path.write_bytes(before)
-    assert refused > 200
+    assert refused > flips * 2 // 3
 
 
 @pytest.mark.parametrize("table", ["state", "records"])
@@ -328,7 +329,7 @@ def test_every_byte_of_the_snapshot_may_be_damaged_and_none_is_believed(place: P
     whole = path.read_bytes()
     start = (page - 1) * PAGE_BYTES
     (content,) = struct.unpack(">H", whole[start + 5 : start + 7])
-    for offset in (*range(start, start + 24), *range(start + content, start + PAGE_BYTES)):
+    for offset in sampled((*range(start, start + 24), *range(start + content, start + PAGE_BYTES)), every=5):
         for by in (0x01, 0xFF):
             flipped(path, offset, by)
             assert found_in(place) in {None, COMPACTED}, f"byte {offset - start}"

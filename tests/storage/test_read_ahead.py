@@ -44,6 +44,7 @@ def test_a_system_that_refuses_reads_it_later(tmp_path, monkeypatch):
     prefetch(path, threading.Event())
 
 
+@pytest.mark.processes
 @needs_advice
 def test_a_database_stays_locked_however_slowly_it_is_read_ahead(tmp_path, monkeypatch):
     """Another program that finds no lock takes itself for the last user, and deletes the write-ahead log."""

@@ -26,6 +26,7 @@ from storage.schema import DATABASE, PAGE_BYTES, WAL
 from storage.sqlite import SNAPSHOT_RETRY_TRANSACTIONS
 from storage.vacuum import PAGES_AT_ONCE, PAGES_FREE
 from tests.actors.samples import ME, OTHER, PEER, index, put, puts
+from tests.sizes import sampled, sized
 from tests.storage.contract import Kept, Model, entries_of, joined, records_of
 from tests.storage.faulty import Connected
 from tests.storage.operations import OPERATIONS, compare, do
@@ -128,7 +129,7 @@ def test_a_crash_in_the_middle_of_the_commit_leaves_nothing_or_everything(
         storage.sync()
         wal = (replica / WAL).read_bytes()
     outcomes = []
-    for size in (*range(0, len(wal), 512), len(wal)):
+    for size in (*sampled(range(0, len(wal), 512), every=5), len(wal)):
         copy = copied(before, place / "crashed")
         (copy / WAL).write_bytes(wal[:size])
         outcomes.append(found_in(copy.parent))
@@ -234,7 +235,7 @@ def test_where_nothing_finds_room_all_waits(place: Path, connected: Connected, m
 
 
 @given(operations=OPERATIONS)
-@settings(max_examples=80, deadline=None)
+@settings(max_examples=sized(80), deadline=None)
 def test_a_disk_that_is_full_now_and_then_changes_nothing_but_when_it_is_durable(
     operations: list[tuple[str, int]],
 ) -> None:
@@ -290,6 +291,7 @@ def size_of(directory: Path) -> int:
     return sum(path.stat().st_size for path in (directory / ME).iterdir() if not path.name.endswith("-shm"))
 
 
+@pytest.mark.sweep
 def test_keys_may_be_overwritten_for_ever(place: Path) -> None:
     """1,000 keys and the margin's entries are 0.4 MB; the rest is the write-ahead log, and pages that will be used."""
     sizes = []
@@ -360,6 +362,7 @@ def with_80_000_entries(place: Path) -> SqliteStorage:
     return storage
 
 
+@pytest.mark.sweep
 def test_entries_that_are_dropped_count_too(place: Path) -> None:
     """The pages that they leave are written, so that nobody takes them for what they were."""
     with closing(with_80_000_entries(place)) as storage:
@@ -379,6 +382,7 @@ def first_of(place: Path) -> int:
     return int(first)
 
 
+@pytest.mark.sweep
 def test_many_entries_are_dropped_step_by_step(place: Path) -> None:
     """All at once, they would keep the disk busy while others wait."""
     with closing(with_80_000_entries(place)) as storage:
@@ -392,6 +396,7 @@ def test_many_entries_are_dropped_step_by_step(place: Path) -> None:
     assert max(steps) * 400 < DROPPED_BYTES * 1.1
 
 
+@pytest.mark.sweep
 def test_a_process_that_ends_on_the_way_has_older_entries_and_drops_them_later(place: Path) -> None:
     with closing(with_80_000_entries(place)) as storage:
         storage.sync()

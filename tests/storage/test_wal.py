@@ -20,6 +20,7 @@ from storage.connection import connect_read_only
 from storage.schema import ACKNOWLEDGED, WAL
 from storage.wal import _summed, bytes_in, fault_in, is_fully_visible
 from tests.actors.samples import ME, OTHER, index, put, puts
+from tests.sizes import sampled, sized
 from tests.storage.contract import Kept, Model
 from tests.storage.places import IN_MEMORY, blanked, copied, flipped, found_in, opened
 
@@ -164,11 +165,12 @@ def test_the_transactions_are_of_several_kinds(life: Life) -> None:
     assert max(sizes) > 2
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("acknowledged", [False, True])
 def test_any_byte_may_change(life: Life, place: Path, *, acknowledged: bool) -> None:
     """What was noted of the acknowledged makes even the last one known to be missing."""
     last = life.transactions[-1]
-    for offset in bytes_to_flip(life):
+    for offset in sampled(bytes_to_flip(life), every=11):
         wal = life.copied(place, acknowledged=acknowledged)
         flipped(wal, offset)
         changed = wal.read_bytes()
@@ -181,12 +183,13 @@ def test_any_byte_may_change(life: Life, place: Path, *, acknowledged: bool) -> 
 def test_any_bit_of_what_says_how_frames_belong_together_may_change(life: Life, place: Path) -> None:
     wal = life.copied(place, acknowledged=False)
     for frame in range(life.frames - len(life.transactions[-1])):
-        for bit in range(frame % 7, 8 * FRAME_HEADER_BYTES, 7):
+        for bit in sampled(range(frame % 7, 8 * FRAME_HEADER_BYTES, 7), every=3):
             flipped(wal, start_of(frame) + bit // 8, 1 << bit % 8)
             assert fault_in(wal) is not None, f"bit {bit} of frame {frame}"
             flipped(wal, start_of(frame) + bit // 8, 1 << bit % 8)
 
 
+@pytest.mark.sweep
 def test_a_log_that_lost_its_end_is_refused(life: Life, place: Path) -> None:
     """By what was noted: in the log itself, nothing shows it."""
     for size in (0, 1, 31, 32, *range(33, start_of(life.frames), 1999), start_of(life.frames) - 1):
@@ -210,7 +213,7 @@ def test_what_a_power_failure_leaves_of_a_transaction_is_no_reason_to_refuse(lif
     dice = Random(11)
     for number in range(1, len(life.transactions)):
         frames = life.transactions[number]
-        for _ in range(12):
+        for _ in range(sized(12)):
             wal = life.copied(place, acknowledged=False)
             end = start_of(frames[-1] + 1)
             whole = wal.read_bytes()

@@ -5,6 +5,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from trail import run_directory
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -26,6 +28,7 @@ def test_by_default_it_is_named_after_the_process_that_started_this_one(tmp_path
     assert directory.name.rpartition("-")[2].isdigit(), "when it was started, for process IDs are used again"
 
 
+@pytest.mark.processes
 def test_all_children_of_one_process_agree_without_asking_each_other() -> None:
     command = [sys.executable, "-c", ASK]
     answers = {subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout for _ in range(2)}

@@ -1,10 +1,13 @@
 """The types of mailboxes are proven by mypy; these tests prove that mypy would notice if they were not."""
 
+import shutil
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
+
+pytestmark = pytest.mark.processes
 
 ROOT = Path(__file__).resolve().parents[2]
 CHECKS = "tests/typing/check_addresses.py"
@@ -48,8 +51,12 @@ def verdict_on(text: str, directory: Path) -> tuple[list[str], str]:
 
 @pytest.fixture(scope="module")
 def directory(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """One directory for all, so that mypy need read pykka only once."""
-    return tmp_path_factory.mktemp("typing")
+    """One directory for all, with copies of the cache of `make types`, so that mypy checks only what differs."""
+    directory = tmp_path_factory.mktemp("typing")
+    if (cache := ROOT / ".mypy_cache").is_dir():
+        for name in ("cache", "lost"):
+            shutil.copytree(cache, directory / name)
+    return directory
 
 
 def test_an_actor_that_handles_all_that_it_is_told_is_accepted(directory: Path) -> None:

@@ -7,6 +7,8 @@ import sys
 from pathlib import Path
 from typing import Final
 
+import pytest
+
 from tests.layout import ROOT
 from tests.mutants.copies import trial_of
 from tests.mutants.table import MUTANTS
@@ -29,6 +31,7 @@ for package in ('actors', 'messages', 'storage', 'simulator', 'audit'):
 """
 
 
+@pytest.mark.processes
 def test_assertions_of_a_replica_do_not_fire_and_those_of_its_judges_do(tmp_path: Path) -> None:
     """In one process, as in virtual time."""
     for package in ("actors", "messages", "storage", "simulator", "audit"):
@@ -54,6 +57,7 @@ def loaded(module: str, *, path: str, directory: Path) -> subprocess.CompletedPr
     )
 
 
+@pytest.mark.processes
 def test_a_bug_is_caught_without_the_assertions_of_the_replica() -> None:
     """`python -m tests.without_assertions --mutants 20` tries more."""
     (mutant,) = (each for each in MUTANTS if each.name == "flush-without-a-sync")

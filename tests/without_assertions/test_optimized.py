@@ -14,6 +14,8 @@ from simulator.scenarios.config import Config
 from simulator.scenarios.events import KillNonLeader, RestartAll
 from tests.end_to_end.launch import ROOT, Launched, Message, said
 
+pytestmark = pytest.mark.processes
+
 GUARDS: Final = (
     "storage/test_contract.py::test_terms_never_go_back_and_votes_never_change_for_the_next_process_too",
     "storage/test_contract.py::test_which_disks_others_have_is_kept",

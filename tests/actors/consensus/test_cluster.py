@@ -10,8 +10,9 @@ from actors.settings import Settings
 from tests.actors.cluster import Cluster, Node
 from tests.actors.consensus.clients import Crowd
 from tests.actors.consensus.referee import Ledger, Referee, WatchedStorage
+from tests.sizes import sized
 
-SEEDS: Final = range(int(os.environ.get("CLUSTER_SEEDS", "40")))
+SEEDS: Final = range(int(os.environ.get("CLUSTER_SEEDS", sized(40))))
 TROUBLE_S: Final = 30.0
 CALM_S_MAX: Final = 12.0
 
@@ -137,6 +138,7 @@ def test_a_cluster_is_safe_at_every_step_and_live_when_faults_are_over(seed: int
     assert all(story.referee.has_applied_all(node.state_machine) for node in living)
 
 
+@pytest.mark.sweep
 def test_the_stories_are_eventful() -> None:
     """A test that nothing happens in could not fail: leaders change, and clients get somewhere all the same."""
     for seed in range(10):
@@ -146,6 +148,7 @@ def test_the_stories_are_eventful() -> None:
     assert sum(EVENTS[seed][1] for seed in range(10)) >= 300
 
 
+@pytest.mark.sweep
 def test_the_same_seed_tells_the_same_story() -> None:
     """A failure is a seed."""
 

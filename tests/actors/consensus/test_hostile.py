@@ -33,6 +33,7 @@ from messages.wire import (
 from tests.actors.cluster import Cluster, Node
 from tests.actors.consensus.clients import encode_request
 from tests.actors.consensus.sayings import get, put
+from tests.sizes import sized
 
 LIES: Final = 1500
 SETTINGS: Final = Settings(start_wait_ms=0, start_wait_per_peer_ms=0, requests_open_max=50)
@@ -233,7 +234,7 @@ class Liar:
         return DiskId(self._random.choice(("this", "that")))
 
 
-@pytest.mark.parametrize("seed", range(40))
+@pytest.mark.parametrize("seed", range(sized(40)))
 def test_no_lie_stops_a_replica(seed: int) -> None:
     """Scenario 39: neither Consensus nor any actor behind it; what is promised only grows; nothing piles up."""
     random = Random(f"liar {seed}")

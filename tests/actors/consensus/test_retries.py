@@ -11,6 +11,7 @@ from messages.ids import ClientId
 from messages.wire import Outbound
 from tests.actors.consensus.retriers import Retrier
 from tests.actors.consensus.test_cluster import CALM_S_MAX, Story
+from tests.sizes import sized
 
 REMEMBERED: Final = 15
 """So long writes are remembered here, in indexes: some are refused for it."""
@@ -69,7 +70,7 @@ def played(seed: int) -> RetryStory:
     return story
 
 
-@pytest.mark.parametrize("seed", range(100, 110))
+@pytest.mark.parametrize("seed", range(100, 100 + sized(10)))
 def test_a_write_that_is_sent_again_and_again_is_applied_once(seed: int) -> None:
     """No read ever goes back, and all replicas come to the map that comes of each write's first entry alone."""
     story = played(seed)
@@ -80,6 +81,7 @@ def test_a_write_that_is_sent_again_and_again_is_applied_once(seed: int) -> None
     assert all(story.referee.has_applied_all(node.state_machine) for node in living)
 
 
+@pytest.mark.sweep
 def test_the_stories_are_full_of_repetitions_and_some_are_refused() -> None:
     """A test in which nothing is repeated could not fail."""
     for seed in range(100, 105):

@@ -14,6 +14,9 @@ from audit.__main__ import main
 from tests.audit import stories
 from tests.audit.faults.copies import copied, put, told
 from tests.audit.faults.table import FAULTS, Fault
+from tests.sizes import sampled
+
+CHOSEN = sampled(FAULTS, every=3)
 
 
 class Said(NamedTuple):
@@ -60,7 +63,8 @@ def of_faults(*faults: Fault) -> pytest.MarkDecorator:
     return pytest.mark.parametrize("fault", faults, ids=lambda fault: fault.name)
 
 
-@of_faults(*FAULTS)
+@pytest.mark.processes
+@of_faults(*CHOSEN)
 def test_a_fault_is_found_with_the_guilty_actor_and_message(fault: Fault, said_of: Verified) -> None:
     said = said_of(fault)
     assert said.code == 1
@@ -70,21 +74,24 @@ def test_a_fault_is_found_with_the_guilty_actor_and_message(fault: Fault, said_o
     assert said.has(r"  expected  .+\n  got       .+\n  shown by  .+")
 
 
-@of_faults(*(fault for fault in FAULTS if fault.breaks))
+@pytest.mark.processes
+@of_faults(*(fault for fault in CHOSEN if fault.breaks))
 def test_the_rules_that_a_fault_breaks_are_named(fault: Fault, said_of: Verified) -> None:
     said = said_of(fault)
     for rule in fault.breaks:
         assert said.has(rf"  BROKEN  {re.escape(rule)}: .+"), said.output
 
 
-@of_faults(*(fault for fault in FAULTS if fault.fails))
+@pytest.mark.processes
+@of_faults(*(fault for fault in CHOSEN if fault.fails))
 def test_a_replica_that_its_fault_has_stopped_is_reported(fault: Fault, said_of: Verified) -> None:
     assert said_of(fault).has(r"FAILED  \d{4} failed, handling delivery \d+ of .+ \(.+\): AssertionError.+")
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("seed", "trouble_s", "of_snapshots"),
-    sorted({(fault.seed, fault.trouble_s, fault.of_snapshots) for fault in FAULTS}),
+    sorted({(fault.seed, fault.trouble_s, fault.of_snapshots) for fault in CHOSEN}),
 )
 def test_the_same_stories_verify_when_the_code_has_no_fault(
     seed: int, trouble_s: float, of_snapshots: bool, tmp_path: Path
@@ -95,6 +102,7 @@ def test_the_same_stories_verify_when_the_code_has_no_fault(
     assert said.code == 0, said.output
 
 
+@pytest.mark.processes
 @pytest.mark.parametrize("right", ["there is no such line", "self"])
 def test_a_fault_whose_place_is_gone_or_doubtful_is_an_error(right: str, code: Path) -> None:
     """Otherwise it would be looked for in code that has none."""

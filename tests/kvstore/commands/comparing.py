@@ -5,8 +5,9 @@ import time
 from itertools import pairwise
 
 from tests.kvstore.commands.reference import Ours, Real, Reply, replies, request
+from tests.sizes import sized
 
-COMMANDS_IN_ALL = int(os.environ.get("REDIS_COMMANDS", "5000"))
+COMMANDS_IN_ALL = int(os.environ.get("REDIS_COMMANDS", sized(5000)))
 """So many are drawn of all commands together, and at most as many of clients that wait, half in each protocol."""
 
 SCANS = {"SCAN": 1, "HSCAN": 2, "SSCAN": 2, "ZSCAN": 2}

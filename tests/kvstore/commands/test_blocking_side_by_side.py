@@ -20,7 +20,10 @@ from kvstore.store.blocked_clients import BlockedClients
 from tests.kvstore.commands.comparing import COMMANDS_IN_ALL
 from tests.kvstore.commands.reference import Real, request
 from tests.kvstore.commands.strategies_lists import SIDES
+from tests.sizes import sized
 from tests.speed import WITH_FIXTURES
+
+pytestmark = pytest.mark.processes
 
 CLIENTS = range(4)
 LENGTH = 12
@@ -179,7 +182,7 @@ STEPS: st.SearchStrategy[list[Step]] = st.lists(
 
 @pytest.mark.parametrize("protocol", ["2", "3"])
 @settings(
-    max_examples=max(COMMANDS_IN_ALL // 2 // LENGTH, 150),
+    max_examples=max(COMMANDS_IN_ALL // 2 // LENGTH, sized(150)),
     deadline=None,
     suppress_health_check=WITH_FIXTURES,
 )
@@ -190,7 +193,7 @@ def test_those_who_wait_are_answered_as_by_redis(real: Real, protocol: str, step
 
 
 @pytest.mark.parametrize("protocol", ["2", "3"])
-@settings(max_examples=100, deadline=None, suppress_health_check=WITH_FIXTURES)
+@settings(max_examples=sized(100), deadline=None, suppress_health_check=WITH_FIXTURES)
 @given(
     steps=st.lists(st.tuples(st.sampled_from(CLIENTS), LISTENING.map(lambda call: [call]) | st.just([])), max_size=25)
 )

@@ -1,10 +1,12 @@
 """Bytes that no client library would send are taken, or refused, as Redis does it."""
 
+import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from kvstore.resp.parser import Limits
 from tests.kvstore.commands.reference import Ours, Real, request
+from tests.sizes import sized
 from tests.speed import WITH_FIXTURES
 
 LINES = st.sampled_from(
@@ -35,7 +37,8 @@ _LONGEST = b" (maximum %d bytes)" % Limits().argument_bytes_max
 """Redis does not say so."""
 
 
-@settings(max_examples=400, deadline=None, suppress_health_check=WITH_FIXTURES)
+@pytest.mark.processes
+@settings(max_examples=sized(400), deadline=None, suppress_health_check=WITH_FIXTURES)
 @given(pieces=st.lists(PIECES, max_size=6))
 @example(pieces=[request("ECHO", "\r\n*1\r\n$4\r\nPING\r\n"), b"~1\r\n+PING\r\n"])
 @example(pieces=[request("ECHO", "\r\n$4\r\n"), b"*1\r\n+PING\r\n"])

@@ -5,6 +5,8 @@ import pytest
 from kvstore.commands.table import COMMANDS
 from tests.kvstore.commands.reference import Ours, Real, Reply, replies, request
 
+pytestmark = pytest.mark.processes
+
 SINCE_7_2 = {"client|setinfo"}
 OURS = {"changes", "raft"}
 """Commands that Redis does not have."""

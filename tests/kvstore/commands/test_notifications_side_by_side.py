@@ -12,7 +12,10 @@ from tests.kvstore.commands.strategies import DATA, KEYS, TEXTS, call
 from tests.kvstore.commands.strategies_collections import HASHES, SETS
 from tests.kvstore.commands.strategies_lists import LISTS
 from tests.kvstore.commands.strategies_sorted_sets import SORTED_SETS
+from tests.sizes import sized
 from tests.speed import WITH_FIXTURES
+
+pytestmark = pytest.mark.processes
 
 LATER = st.sampled_from(["100000", "-1", "0"])
 ENDS = st.one_of(
@@ -47,7 +50,7 @@ class Listening(Ours):
         self.keyspace.apply = hear
 
 
-@settings(max_examples=250, deadline=None, suppress_health_check=WITH_FIXTURES)
+@settings(max_examples=sized(250), deadline=None, suppress_health_check=WITH_FIXTURES)
 @given(calls=CALLS, flags=st.sampled_from(["KEA", "Kg", "Elh", "KE$sz"]))
 def test_events_are_told_as_by_redis(real: Real, calls: list[tuple[str, ...]], flags: str) -> None:
     real.reset()

@@ -10,8 +10,11 @@ from tests.kvstore.commands.comparing import are_equal
 from tests.kvstore.commands.reference import Ours, Real, Reply, replies, request
 from tests.kvstore.commands.strategies import TEXTS
 from tests.kvstore.commands.strategies_scripts import BEFORE, scripts
+from tests.sizes import sized
 
-EACH = 250
+pytestmark = pytest.mark.processes
+
+EACH = sized(250)
 """So many scripts are drawn for each version of the protocol."""
 _NAME = re.compile(rb"(?<=Unknown Redis command )'.*?' (?=called)", re.DOTALL)
 _PLACE = re.compile(rb"user_script:\d+: | script: [0-9a-f]{40}, on @user_script:\d+\.")

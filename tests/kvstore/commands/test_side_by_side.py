@@ -11,7 +11,10 @@ from tests.kvstore.commands.strategies_all import ALL
 from tests.kvstore.commands.strategies_collections import COLLECTIONS, ONE_TAKEN
 from tests.kvstore.commands.strategies_lists import LISTS
 from tests.kvstore.commands.strategies_sorted_sets import ALL_OF_ONE_SCORE, SORTED_SETS
+from tests.sizes import sized
 from tests.speed import WITH_FIXTURES
+
+pytestmark = pytest.mark.processes
 
 LENGTH = 50
 PARTS = st.one_of(COLLECTIONS, COLLECTIONS, COLLECTIONS, DATA, ENDS).map(lambda words: [words]) | ONE_TAKEN
@@ -23,7 +26,7 @@ LISTED = st.one_of(*[LISTS] * 6, COLLECTIONS, ENDS).map(lambda words: [words])
 
 
 @pytest.mark.parametrize("protocol", ["2", "3"])
-@settings(max_examples=150, deadline=None, suppress_health_check=WITH_FIXTURES)
+@settings(max_examples=sized(150), deadline=None, suppress_health_check=WITH_FIXTURES)
 @given(calls=st.lists(DATA, min_size=1, max_size=25), together=st.integers(1, 25))
 def test_commands_on_data_answer_as_redis_does(
     real: Real, protocol: str, calls: list[tuple[str, ...]], together: int
@@ -32,7 +35,7 @@ def test_commands_on_data_answer_as_redis_does(
 
 
 @pytest.mark.parametrize("protocol", ["2", "3"])
-@settings(max_examples=250, deadline=None, suppress_health_check=WITH_FIXTURES)
+@settings(max_examples=sized(250), deadline=None, suppress_health_check=WITH_FIXTURES)
 @given(calls=st.lists(ENDS, min_size=1, max_size=25), together=st.integers(1, 25))
 def test_strings_and_keys_with_an_end_answer_as_redis_does(
     real: Real, protocol: str, calls: list[tuple[str, ...]], together: int
@@ -41,7 +44,7 @@ def test_strings_and_keys_with_an_end_answer_as_redis_does(
 
 
 @pytest.mark.parametrize("protocol", ["2", "3"])
-@settings(max_examples=250, deadline=None, suppress_health_check=WITH_FIXTURES)
+@settings(max_examples=sized(250), deadline=None, suppress_health_check=WITH_FIXTURES)
 @given(parts=st.lists(PARTS, min_size=1, max_size=25), together=st.integers(1, 25))
 def test_hashes_and_sets_answer_as_redis_does(
     real: Real, protocol: str, parts: list[list[tuple[str, ...]]], together: int
@@ -50,7 +53,7 @@ def test_hashes_and_sets_answer_as_redis_does(
 
 
 @pytest.mark.parametrize("protocol", ["2", "3"])
-@settings(max_examples=250, deadline=None, suppress_health_check=WITH_FIXTURES)
+@settings(max_examples=sized(250), deadline=None, suppress_health_check=WITH_FIXTURES)
 @given(parts=st.lists(SORTED, min_size=1, max_size=25), together=st.integers(1, 25))
 def test_sorted_sets_answer_as_redis_does(
     real: Real, protocol: str, parts: list[list[tuple[str, ...]]], together: int
@@ -59,7 +62,7 @@ def test_sorted_sets_answer_as_redis_does(
 
 
 @pytest.mark.parametrize("protocol", ["2", "3"])
-@settings(max_examples=250, deadline=None, suppress_health_check=WITH_FIXTURES)
+@settings(max_examples=sized(250), deadline=None, suppress_health_check=WITH_FIXTURES)
 @given(parts=st.lists(LISTED, min_size=1, max_size=25), together=st.integers(1, 25))
 def test_lists_answer_as_redis_does(
     real: Real, protocol: str, parts: list[list[tuple[str, ...]]], together: int
@@ -67,13 +70,13 @@ def test_lists_answer_as_redis_does(
     compare(real, [words for part in parts for words in part], protocol, together)
 
 
-@settings(max_examples=300, deadline=None, suppress_health_check=WITH_FIXTURES)
+@settings(max_examples=sized(300), deadline=None, suppress_health_check=WITH_FIXTURES)
 @given(calls=st.lists(TOGETHER, min_size=1, max_size=25), together=st.integers(1, 25))
 def test_transactions_answer_as_redis_does(real: Real, calls: list[tuple[str, ...]], together: int) -> None:
     compare(real, calls, "2", together)
 
 
-@settings(max_examples=300, deadline=None, suppress_health_check=WITH_FIXTURES)
+@settings(max_examples=sized(300), deadline=None, suppress_health_check=WITH_FIXTURES)
 @given(calls=st.lists(ANYHOW, min_size=1, max_size=10))
 def test_what_makes_no_sense_is_refused_as_redis_refuses_it(real: Real, calls: list[tuple[str, ...]]) -> None:
     compare(real, calls, "2")
@@ -135,7 +138,7 @@ def test_large_hashes_and_sets_are_gone_through_as_in_redis(real: Real, protocol
     compare(real, [("HSET", "h", *NUMBERED[:600]), ("SADD", "s", *NUMBERED[:600]), *scans, *looks], protocol)
 
 
-@settings(max_examples=150, deadline=None, suppress_health_check=WITH_FIXTURES)
+@settings(max_examples=sized(150), deadline=None, suppress_health_check=WITH_FIXTURES)
 @given(
     numbers=st.lists(
         st.decimals(-(10**9), 10**9, places=6).map(str)
@@ -149,7 +152,7 @@ def test_sums_are_those_of_redis_to_the_last_digit(real: Real, numbers: list[str
     compare(real, [("SET", "sum", numbers[0]), *(("INCRBYFLOAT", "sum", number) for number in numbers[1:])], "2")
 
 
-@settings(max_examples=150, deadline=None, suppress_health_check=WITH_FIXTURES)
+@settings(max_examples=sized(150), deadline=None, suppress_health_check=WITH_FIXTURES)
 @given(
     keys=st.lists(st.text("ab[]^-?*\\", min_size=1, max_size=6), min_size=1, max_size=12),
     patterns=st.lists(st.text("ab[]^-?*\\", max_size=9), min_size=1, max_size=12),

@@ -100,6 +100,7 @@ def sorted_words(reply: object) -> object:
     return sorted(reply.split()) if isinstance(reply, bytes) else reply
 
 
+@pytest.mark.processes
 def test_users_are_as_in_redis(redis) -> None:
     here, different = Here(), []
     for talk in TALKS:

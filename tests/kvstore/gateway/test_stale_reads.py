@@ -11,6 +11,7 @@ from actors.settings import CLUSTER
 from messages.call import OLD_MAX_S
 from messages.gateway import Received
 from tests.kvstore.stage import Stage
+from tests.sizes import sized
 
 CLOCKS = 1 + CLUSTER.clock_error_percent / 100
 """So much longer a node may take a second for."""
@@ -156,7 +157,7 @@ def test_readwrite_ends_it() -> None:
         assert asked.number >= max(write.number for write in writer.done if write.returned_at < asked.at)
 
 
-@pytest.mark.parametrize("seed", range(6))
+@pytest.mark.parametrize("seed", range(sized(6)))
 def test_answers_are_never_too_old_whatever_happens_to_nodes_and_network(seed) -> None:
     stage = Stage(seed)
     cluster, random = stage.cluster, stage.random

@@ -10,6 +10,7 @@ from hypothesis import strategies as st
 from kvstore.keyspace import collection
 from kvstore.keyspace.collection import CommittedCollection
 from kvstore.keyspace.collection_view import FULL_SCAN_MEMBERS_MAX, CollectionView
+from tests.sizes import sized
 
 NAMES = st.integers(0, 60).map(str)
 CHANGES = st.lists(st.tuples(NAMES, st.none() | st.sampled_from(["", "x"])), max_size=150)
@@ -34,7 +35,7 @@ def made(changes: list[tuple[str, str | None]]) -> tuple[CommittedCollection, di
     return tree, known
 
 
-@settings(max_examples=200, deadline=None)
+@settings(max_examples=sized(200), deadline=None)
 @given(changes=CHANGES)
 def test_members_are_those_of_a_dictionary(changes: list[tuple[str, str | None]]) -> None:
     tree, known = made(changes)
@@ -63,7 +64,7 @@ def test_names_of_one_place_lie_together_however_many_they_are(monkeypatch: pyte
     assert {"plumless", "buckeroo"} in steps
 
 
-@settings(max_examples=100, deadline=None)
+@settings(max_examples=sized(100), deadline=None)
 @given(before=CHANGES, meanwhile=st.lists(CHANGES, min_size=1, max_size=8), count=st.integers(1, 9))
 def test_whoever_goes_through_them_meets_all_that_stay(
     before: list[tuple[str, str | None]], meanwhile: list[list[tuple[str, str | None]]], count: int
@@ -79,7 +80,7 @@ def test_whoever_goes_through_them_meets_all_that_stay(
     assert set(steady) <= found
 
 
-@settings(max_examples=200, deadline=None)
+@settings(max_examples=sized(200), deadline=None)
 @given(committed=CHANGES, changes=CHANGES, seed=st.integers(0, 9))
 def test_a_command_sees_what_its_batch_has_changed(
     committed: list[tuple[str, str | None]], changes: list[tuple[str, str | None]], seed: int

@@ -8,6 +8,7 @@ from kvstore.execution.context import ExecutionContext
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from messages.call import Call
+from tests.sizes import sized
 
 NOW_MS = 1_000_000
 
@@ -30,7 +31,7 @@ def scanned(keyspace: Keyspace, cursor: int, count: int) -> tuple[int, set[str]]
     return end, {key for key, _ in keys}
 
 
-@settings(max_examples=40, deadline=None)
+@settings(max_examples=sized(40), deadline=None)
 @given(
     steady=st.sets(st.text("abcdef", max_size=5), max_size=60),
     others=st.lists(st.text("xyz", min_size=1, max_size=4), min_size=1, max_size=60),
@@ -140,6 +141,7 @@ def test_keys_whose_deadline_is_moved_again_and_again_leave_nothing_behind() -> 
     assert keyspace.expired(10_000_000, 100) == ["k/0.0/session"]
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("command", ["KEYS *", "RANDOMKEY"])
 def test_a_look_at_very_many_overdue_keys_ends_soon_and_leaves_fewer(command: str) -> None:
     """What a command removes goes into one entry of the log, which must not become too long."""

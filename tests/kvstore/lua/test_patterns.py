@@ -7,6 +7,7 @@ from hypothesis import strategies as st
 from lupa import lua51
 
 import kvstore.lua
+from tests.sizes import sized
 
 RUNTIME = lua51.LuaRuntime(encoding="latin-1", source_encoding="latin-1")
 HOUSE = RUNTIME.table_from({"spend": lambda _: None, "named": None})
@@ -49,7 +50,7 @@ PATTERNS = st.lists(
 ).map("".join)
 
 
-@settings(max_examples=2000, deadline=None)
+@settings(max_examples=sized(2000), deadline=None)
 @given(
     name=st.sampled_from(["find", "match", "gmatch", "gsub"]),
     text=TEXTS,

@@ -54,6 +54,7 @@ def test_a_request_of_as_many_arguments_as_there_may_be_fits() -> None:
     assert call_bytes(("DEL", *["\x01\x01"] * 999_999)) < PART_BYTES_MAX
 
 
+@pytest.mark.sweep
 def test_a_transaction_may_have_as_many_commands_as_fit_into_a_message(session) -> None:
     commands = [request("MULTI"), request("SET", "a", "1") * 20_000, request("EXEC")]
     [call] = asked(session, *commands)

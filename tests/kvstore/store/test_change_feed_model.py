@@ -20,6 +20,7 @@ from messages.store import Follow, Identified
 from tests.documents import DOCS
 from tests.kvstore.alone import call, store_of
 from tests.kvstore.store.test_change_buffer import read
+from tests.sizes import sized
 
 (SNIPPET,) = re.findall(r"def mirror.*?(?=\n\n\n)", (DOCS / "clients.md").read_text("utf-8"), re.DOTALL)
 PREFIX = "in:"
@@ -141,7 +142,7 @@ class Cluster:
             }
 
 
-@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.parametrize("seed", range(sized(12)))
 def test_each_complete_copy_is_the_state_at_its_index(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(state_pages, "PAGE_RECORDS", (2, 3, 5)[seed % 3])
     monkeypatch.setattr(state_pages, "RANGES_MAX", 2)

@@ -10,6 +10,7 @@ from kvstore.store.state import AppliedState
 from messages import batch as entries
 from messages.call import Call
 from messages.entry import Entry
+from tests.sizes import sized
 
 COMMANDS = st.sampled_from(
     [
@@ -28,7 +29,7 @@ COMMANDS = st.sampled_from(
 )
 
 
-@settings(max_examples=200, deadline=None)
+@settings(max_examples=sized(200), deadline=None)
 @given(batches=st.lists(st.lists(COMMANDS, max_size=4), min_size=1, max_size=12), every=st.integers(1, 4))
 def test_changes_add_up_to_a_snapshot_of_all_records(batches: list[list[str]], every: int) -> None:
     records, saved = AppliedState(), {}

@@ -35,6 +35,7 @@ def until(chrome: Browser, expression: str, within_s: float = 60.0) -> int:
     return chrome.evaluate("window.missed ?? 0")
 
 
+@pytest.mark.processes
 def test_the_page_follows_a_killed_leader_and_shows_nothing_that_was_stored(nodes, chrome) -> None:
     with nodes.leader().endpoint.connect() as client:
         pipeline = client.pipeline(transaction=False)

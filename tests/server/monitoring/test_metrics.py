@@ -11,6 +11,8 @@ from benchmarks.support.nodes import READY_TIMEOUT_S, ROOT, Node
 from benchmarks.support.scraping import Scrape, http_get
 from tests.server.monitoring.conftest import metrics_of
 
+pytestmark = pytest.mark.processes
+
 
 def until(holds: Callable[[], object]) -> None:
     end = time.monotonic() + READY_TIMEOUT_S

@@ -11,6 +11,8 @@ from benchmarks.support.nodes import READY_TIMEOUT_S, ROOT
 from benchmarks.support.prometheus import JOB, Prometheus, is_installed
 from tests.server.monitoring.conftest import metrics_of
 
+pytestmark = pytest.mark.processes
+
 
 def expressions() -> dict[str, str]:
     dashboard = json.loads((ROOT / "docs" / "grafana.json").read_text(encoding="utf-8"))

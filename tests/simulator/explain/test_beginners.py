@@ -200,6 +200,7 @@ def explanation_of(report: Report, check: str) -> Explanation:
     return next(each for each in report.explanations if each.check == check)
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("mistake", MISTAKES, ids=lambda mistake: mistake.kind.__name__)
 def test_a_beginners_mistake_is_explained_by_replica_message_and_cause(mistake: Mistake, tmp_path: Path) -> None:
     report = first_failure(mistake, tmp_path)
@@ -221,6 +222,7 @@ def test_replicas_without_a_mistake_hold_and_need_no_explanation(kind: type[Repl
     assert report.explanations == ()
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     "config",
     [

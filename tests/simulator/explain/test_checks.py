@@ -24,6 +24,7 @@ from simulator.explain.unanswered import unanswered
 from simulator.report.verdict import Check
 from tests.simulator.explain.scenes import Scene
 from tests.simulator.stage import config, play
+from tests.sizes import sized
 from trail.network.events import FILE, DatagramSent
 
 ALL = tuple(checks._EXPLAINERS)
@@ -408,7 +409,7 @@ ANSWERS = st.tuples(REPLICA, st.sampled_from(("ok", "redirect", "fail")), LEADER
 ENDS = st.tuples(REPLICA, st.sampled_from(("killed", "died", "lost")), st.text(max_size=20))
 
 
-@settings(deadline=None, max_examples=60)
+@settings(deadline=None, max_examples=sized(60))
 @given(sent=st.lists(SENT, max_size=12), answers=st.lists(ANSWERS, max_size=6), ends=st.lists(ENDS, max_size=3))
 def test_whatever_strangers_send_every_check_is_explained_without_an_error(
     sent, answers, ends, tmp_path_factory

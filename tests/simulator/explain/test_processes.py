@@ -17,6 +17,8 @@ from simulator.scenarios.events import AnyEvent, KillLeader
 from tests.simulator.stage import broken
 from tests.simulator.test_real_runs import misbehave, run, short
 
+pytestmark = pytest.mark.processes
+
 START_WAIT_S = 3.0
 ROOT = Path(__file__).parent.parent.parent.parent
 BEGINNERS = ROOT / "tests" / "simulator" / "replicas" / "beginners"

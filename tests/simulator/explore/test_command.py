@@ -205,6 +205,7 @@ class Done:
         return self._played
 
 
+@pytest.mark.processes
 def test_seeds_are_really_played_and_the_report_is_written(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     out = tmp_path / "report.json"
     code = main([*EASY, "--json", str(out)])
@@ -216,6 +217,7 @@ def test_seeds_are_really_played_and_the_report_is_written(tmp_path: Path, capsy
     assert "Running seeds from 1, in 1 process.\n" in capsys.readouterr().out
 
 
+@pytest.mark.sweep
 def test_a_seed_comes_to_the_same_wherever_it_is_played() -> None:
     (here,) = run_batch(SeedBatch(seeds=range(3, 4))).results
     again = simulate(generate_scenario(3), 3, scenario="random")
@@ -228,6 +230,7 @@ def test_a_seed_comes_to_the_same_wherever_it_is_played() -> None:
     )
 
 
+@pytest.mark.processes
 def test_ctrl_c_ends_a_campaign_with_its_report_and_without_a_traceback() -> None:
     command_line = [sys.executable, "-m", "simulator", "explore", "--for", "10m", "--jobs", "2", "--plain"]
     with subprocess.Popen(

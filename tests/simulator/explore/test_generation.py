@@ -53,6 +53,9 @@ from simulator.scenarios.events import (
     Wipe,
 )
 from simulator.scenarios.loading import parse
+from tests.sizes import sampled
+
+pytestmark = pytest.mark.sweep
 
 ROOT = Path(__file__).resolve().parents[3]
 SEEDS = 4_000
@@ -81,7 +84,7 @@ def test_the_replicas_accept_the_settings_of_every_scenario() -> None:
 @pytest.mark.parametrize("amnesia", [False, True])
 def test_every_scenario_can_be_written_as_a_file_and_is_read_as_the_same_one(amnesia: bool) -> None:
     """So it is within the limits of a configuration, too: `parse` raises an error for one that is not."""
-    for config in scenarios(amnesia=amnesia):
+    for config in sampled(scenarios(amnesia=amnesia), every=11):
         loaded = parse(msgspec.json.encode(config), "scenario")
         assert loaded.config == config
         assert loaded.ignored == ()
@@ -339,6 +342,7 @@ def test_a_typical_scenario_is_small() -> None:
     assert lifetimes[-1] <= 15
 
 
+@pytest.mark.processes
 def test_a_seed_is_the_same_scenario_in_a_process_that_hashes_otherwise() -> None:
     script = (
         "import hashlib, msgspec; from simulator.explore.generation.generator import generate_scenario; "

@@ -10,8 +10,11 @@ import pytest
 
 from simulator.explore.generation.generator import generate_scenario
 from simulator.virtual import Finding, simulate
+from tests.sizes import sized
 
-SEEDS: Final = range(int(os.environ.get("EXPLORE_SEEDS", "200")))
+pytestmark = pytest.mark.sweep
+
+SEEDS: Final = range(int(os.environ.get("EXPLORE_SEEDS", sized(200, sample=20))))
 EVENTS: Final[dict[int, Mapping[str, int]]] = {}
 """What happened in each scenario that was played."""
 

@@ -46,18 +46,18 @@ def test_the_file_does_not_name_what_is_as_by_default(directory: Path) -> None:
 
 
 def test_it_is_played_once_more_for_its_trail(directory: Path) -> None:
-    main(["mine.json", "--seed", "5"], play := kill_fails())
+    main(["mine.json", "--seed", "5", "--tries", "20"], play := kill_fails())
     assert [str(path) for path in play.trails] == ["runs/shrunk-mine-5"]
 
 
 def test_an_earlier_trail_is_left_alone(directory: Path) -> None:
     (directory / "runs" / "shrunk-mine-5").mkdir(parents=True)
-    main(["mine.json", "--seed", "5"], play := kill_fails())
+    main(["mine.json", "--seed", "5", "--tries", "20"], play := kill_fails())
     assert [str(path) for path in play.trails] == ["runs/shrunk-mine-5-2"]
 
 
 def test_files_are_written_where_the_user_wants_them(directory: Path) -> None:
-    main(["mine.json", "--seed", "5", "--out", "small.json", "--trails", "here"], play := kill_fails())
+    main(["mine.json", "--seed", "5", "--out", "small.json", "--trails", "here", "--tries", "20"], play := kill_fails())
     assert load(directory / "small.json").config.replicas == 3
     assert [str(path) for path in play.trails] == ["here"]
 

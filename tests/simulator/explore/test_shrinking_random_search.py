@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from msgspec.structs import replace
 
 from simulator.explore.shrinking.shrinking import ShrinkResult, shrink
@@ -41,6 +42,7 @@ def test_changes_that_gain_nothing_alone_are_found_together() -> None:
     assert after.config.virtual.haste >= 0.01
 
 
+@pytest.mark.sweep
 def test_trouble_that_nobody_had_may_be_what_shows_it_sooner() -> None:
     def cut(config: Config, _: int) -> float | None:
         return next((event.time for event in config.all_events if isinstance(event, PartLeader)), None)
@@ -75,6 +77,7 @@ def test_where_forgetting_is_what_fails_it_may_stay() -> None:
     assert [type(event) for event in after.config.all_events] == [Restart]
 
 
+@pytest.mark.sweep
 def test_the_healing_at_the_end_stays_the_last_that_happens() -> None:
     play = Replayed(
         lambda config, _: config.lifetime + 4 if has(config, KillLeader) else None, rule=LIVE, checker="liveness"
@@ -86,6 +89,7 @@ def test_the_healing_at_the_end_stays_the_last_that_happens() -> None:
         assert all(event.time <= config.lifetime for event in body)
 
 
+@pytest.mark.sweep
 def test_it_is_the_same_whenever_it_is_made() -> None:
     def in_order(config: Config, seed: int) -> float | None:
         return 0.25 if has(config, PartHard, KillLeader) and seed % 3 == 0 else None

@@ -18,6 +18,8 @@ from simulator.explore.campaign.campaign import Campaign, Plan
 from simulator.explore.campaign.workers import Processes, Work, WorkersError
 from tests.simulator.explore.players import FIFO_VARIABLE, end_the_process, fail, play_other_code, pretend, result
 
+pytestmark = pytest.mark.processes
+
 ROOT = Path(__file__).resolve().parents[3]
 PATIENCE_S = 60
 

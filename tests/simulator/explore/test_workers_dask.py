@@ -47,10 +47,12 @@ def results_of(workers: Workers, plan: Plan = PLAN) -> list[Result]:
     return list(campaign.results())
 
 
+@pytest.mark.processes
 def test_a_cluster_plays_what_processes_play(address: str) -> None:
     assert results_of(Dask(address, pretend)) == results_of(Processes(1, pretend))
 
 
+@pytest.mark.processes
 def test_a_cluster_comes_to_the_same_as_processes_when_seeds_are_really_played(address: str) -> None:
     plan = Plan(first=1, count=4, batch_seeds=2)
     there, here = (results_of(workers, plan) for workers in (Dask(address), Processes(1)))

@@ -87,6 +87,7 @@ def test_where_there_is_no_row_of_that_kind_another_one_is_damaged() -> None:
     assert "damaged: record" not in run.faults
 
 
+@pytest.mark.sweep
 def test_a_transaction_is_torn_now_and_then() -> None:
     """The more is under way, the more often the power goes while it is being written."""
     restarts = [Restart(time=float(number), replica="random", after_s=0.05) for number in range(1, 5)]

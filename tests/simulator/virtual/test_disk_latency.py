@@ -13,6 +13,7 @@ from simulator.virtual.world.disk_storage import DiskStorage
 from simulator.virtual.world.node import Node
 from simulator.virtual.world.world import World
 from tests.simulator.virtual.stage import FIRST, actor, config, play
+from tests.sizes import sized
 
 LONGEST_S: Final = 0.02
 
@@ -51,7 +52,7 @@ class Desk:
         return play(self.build, replace(config(), durable=True), seed=seed)
 
 
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", range(sized(5)))
 def test_the_log_store_waits_for_what_it_has_written_and_takes_nothing_meanwhile(seed: int) -> None:
     desk = Desk("log_store")
     desk.play(seed)

@@ -8,6 +8,7 @@ from simulator.scenarios.config import Config
 from simulator.scenarios.events import DiskFull, Heal
 from simulator.virtual import simulate
 from tests.simulator.stage import broken
+from tests.sizes import sized
 
 FULL_S = 4.0
 """Longer than two of the longest election timeouts below."""
@@ -33,7 +34,7 @@ def idle(seed: int) -> Config:
     )
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", range(sized(3)))
 def test_a_leader_whose_snapshot_waits_for_room_leads_on(seed: int) -> None:
     played = simulate(idle(seed), seed)
     assert broken(played.report) == set()

@@ -5,6 +5,7 @@ import pytest
 from simulator.scenarios.config import Config
 from simulator.scenarios.events import Restart
 from simulator.virtual import simulate
+from tests.sizes import sized
 
 CONFIG = Config(
     lifetime=6.0,
@@ -16,7 +17,7 @@ CONFIG = Config(
 )
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", range(sized(4)))
 def test_a_follower_that_comes_back_with_nothing_is_repaired_in_the_same_term(seed: int) -> None:
     run = simulate(CONFIG, seed)
     assert run.findings == ()

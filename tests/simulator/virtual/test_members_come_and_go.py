@@ -25,6 +25,7 @@ from simulator.virtual.checks.active_configuration import COUNTS_BY_ITS_LOG
 from simulator.virtual.checks.convergence import SETTLES
 from simulator.virtual.redis.transcript import SERVED
 from simulator.virtual.world.operator import Operator
+from tests.sizes import sized
 
 REMOVED_ALONE = (
     PartLeader(time=1.999),
@@ -50,7 +51,7 @@ def config(*events: AnyEvent, founders: int = 3, replicas: int = 6) -> Config:
     )
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", range(sized(3)))
 def test_members_change_while_leaders_crash(seed: int) -> None:
     events = [
         each

@@ -86,12 +86,14 @@ def contents(directory: Path) -> dict[str, bytes]:
 # --- the same run ------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.processes
 @pytest.mark.parametrize("case", CASES)
 def test_processes_make_the_same_of_a_configuration_and_a_seed(places: tuple[Path, Path, Path], case: str) -> None:
     one, other, copy = (place.joinpath(f"{case}.txt").read_text(encoding="utf-8") for place in places)
     assert one == other == copy
 
 
+@pytest.mark.processes
 @pytest.mark.parametrize("case", CASES)
 def test_processes_write_the_same_trail_byte_for_byte(places: tuple[Path, Path, Path], case: str) -> None:
     one, other, _ = (contents(place / case) for place in places)
@@ -99,6 +101,7 @@ def test_processes_write_the_same_trail_byte_for_byte(places: tuple[Path, Path, 
     assert one == other
 
 
+@pytest.mark.processes
 @pytest.mark.parametrize("case", CASES)
 def test_where_the_code_lies_makes_no_difference_to_a_trail(places: tuple[Path, Path, Path], case: str) -> None:
     one, _, copy = (contents(place / case) for place in places)
@@ -106,6 +109,7 @@ def test_where_the_code_lies_makes_no_difference_to_a_trail(places: tuple[Path, 
     assert not any(str(ROOT).encode() in content for content in one.values())
 
 
+@pytest.mark.processes
 def test_a_trail_ends_with_why_its_replica_failed(places: tuple[Path, Path, Path]) -> None:
     last_words = [content.splitlines()[-1] for content in contents(places[0] / "full").values()]
     assert sum(b'"event":"node.failed"' in words and b"no space left on device" in words for words in last_words) == 1
@@ -136,6 +140,7 @@ def test_a_run_is_the_same_whether_it_is_recorded_or_not(config: Config, tmp_pat
 # --- its trail ---------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.processes
 @pytest.mark.parametrize("case", sorted(CASES.keys() - BREAKING))
 def test_the_trail_of_a_run_in_which_all_held_is_verified(places: tuple[Path, Path, Path], case: str) -> None:
     verdict = verify(read(places[0] / case))
@@ -143,6 +148,7 @@ def test_the_trail_of_a_run_in_which_all_held_is_verified(places: tuple[Path, Pa
     assert verdict.replayed > 500
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("name", ["kill-leader", "corruption", "replicas-7"])
 def test_the_trail_of_a_built_in_scenario_is_verified(name: str, tmp_path: Path) -> None:
     simulate(shorter(SCENARIOS[name].config), SEED, trails=tmp_path)
@@ -154,6 +160,7 @@ def shorter(config: Config) -> Config:
     return msgspec.structs.replace(config, requests=40)
 
 
+@pytest.mark.processes
 def test_the_trail_of_a_run_that_broke_a_rule_shows_the_same_to_the_audit(places: tuple[Path, Path, Path]) -> None:
     found = {finding.rule for finding in simulate(FORGETFUL, SEED).findings if finding.checker == "Raft's rules"}
     assert found
@@ -176,6 +183,7 @@ def test_the_trail_holds_all_that_was_told_in_the_step_that_broke_a_rule(
 # --- what comes of it --------------------------------------------------------------------------------------------
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_every_built_in_scenario_holds_in_virtual_time(name: str) -> None:
     played = simulate(SCENARIOS[name].config, SEED, scenario=name)

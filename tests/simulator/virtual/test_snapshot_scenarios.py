@@ -8,8 +8,9 @@ import pytest
 
 from simulator.scenarios.built_in import SCENARIOS
 from simulator.virtual import RunResult, simulate
+from tests.sizes import sized
 
-SEEDS: Final = range(3)
+SEEDS: Final = range(sized(3))
 
 
 def played(name: str, seed: int) -> RunResult:

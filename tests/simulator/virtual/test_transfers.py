@@ -30,6 +30,7 @@ def config(*, replicas: int = 3, durable: bool = False, times: tuple[float, ...]
     )
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("durable", [False, True])
 @pytest.mark.parametrize("replicas", [3, 5])
 def test_every_leader_finds_a_successor_and_nobody_waits_for_an_election(replicas: int, durable: bool) -> None:

@@ -39,6 +39,7 @@ def node(tmp_path_factory):
         yield nodes.all[0]
 
 
+@pytest.mark.processes
 def test_a_backup_has_all_that_was_acknowledged_and_transactions_as_a_whole(node: Node, tmp_path) -> None:
     files = ("--tls", node.directory.parent / "tls" / "authority.pem", "--password-file")
     is_over, written = threading.Event(), []
@@ -55,8 +56,8 @@ def test_a_backup_has_all_that_was_acknowledged_and_transactions_as_a_whole(node
     writer = threading.Thread(target=write)
     writer.start()
     try:
-        while len(written) < 50:
-            pass
+        while len(written) < 50 and writer.is_alive():
+            is_over.wait(0.01)
         before = len(written)
         code, said = run("backup", node.name, tmp_path / "backup", *files, node.directory.parent / "password")
     finally:
@@ -84,6 +85,7 @@ def test_a_backup_has_all_that_was_acknowledged_and_transactions_as_a_whole(node
     assert [path.name for path in tmp_path.iterdir()] == ["backup"]
 
 
+@pytest.mark.processes
 def test_a_new_cluster_of_three_begins_with_it(node: Node, tmp_path) -> None:
     with node.endpoint.connect() as client:
         client.set("greeting", "hello")
@@ -107,6 +109,7 @@ def test_a_new_cluster_of_three_begins_with_it(node: Node, tmp_path) -> None:
         nodes.all[0].wait_until_serving()
 
 
+@pytest.mark.processes
 def test_a_node_without_tls_gives_one_that_is_whole(tmp_path) -> None:
     with Nodes(tmp_path, [Endpoint(port=free_ports(1)[0])]) as nodes:
         (node,) = nodes.all
@@ -127,6 +130,7 @@ def test_nodes_that_begin_with_different_things_found_no_cluster() -> None:
     assert "have different initial data; restore the same backup" in str(_objection(me, "b:1", other, {}))
 
 
+@pytest.mark.processes
 def test_users_have_passwords_and_rights_of_their_own(node: Node, tmp_path) -> None:
     with node.endpoint.connect() as client:
         client.set("greeting", "hello")

@@ -24,6 +24,7 @@ def free_port() -> int:
         return held.getsockname()[1]
 
 
+@pytest.mark.processes
 def test_the_leader_is_killed_and_nothing_is_lost(capfd) -> None:
     assert demo.main(["--once"]) == 0
     said = capfd.readouterr().out
@@ -65,6 +66,7 @@ def test_the_verdict_rests_on_a_value_and_not_on_an_error_reply(value, held, tmp
     assert replies == []
 
 
+@pytest.mark.processes
 def test_a_node_that_fails_ends_the_wait_at_once(tmp_path) -> None:
     nodes = demo.Nodes(tmp_path, ADDRESSES)
     with subprocess.Popen(["/bin/false"]) as failed:
@@ -82,6 +84,7 @@ def test_a_story_that_is_broken_off_has_not_shown_anything(monkeypatch) -> None:
     assert demo.main(["--once"]) == 130
 
 
+@pytest.mark.processes
 def test_a_node_is_named_that_still_runs(tmp_path) -> None:
     """With --grow, the first one was removed."""
     nodes = demo.Nodes(tmp_path, addresses := tuple(Address(host="127.0.0.1", port=port) for port in (1, 2, 3)))
@@ -91,6 +94,7 @@ def test_a_node_is_named_that_still_runs(tmp_path) -> None:
         assert nodes.one() == addresses[1]
 
 
+@pytest.mark.processes
 @pytest.mark.parametrize("ending", [signal.SIGTERM, signal.SIGHUP])
 def test_whoever_ends_it_ends_its_nodes_too(ending, tmp_path, monkeypatch):
     monkeypatch.setenv("TMPDIR", str(tmp_path))

@@ -28,6 +28,7 @@ def said(capfd, command, *arguments: str) -> tuple[int, str]:
     return code, told.out + told.err
 
 
+@pytest.mark.processes
 def test_another_node_leads_when_it_is_told_to_and_clients_hear_no_error(nodes, capfd) -> None:
     first, second, third = nodes.all
     with CheckedClients([first, third], each=2, seed=1) as clients:
@@ -38,6 +39,7 @@ def test_another_node_leads_when_it_is_told_to_and_clients_hear_no_error(nodes, 
     assert "leader 0003\nnode " in said(capfd, members.members, first.name)[1]
 
 
+@pytest.mark.processes
 def test_a_node_that_is_lost_is_replaced_and_ends_when_it_comes_back(nodes) -> None:
     first, second, _ = nodes.all
     second.kill()
@@ -49,6 +51,7 @@ def test_a_node_that_is_lost_is_replaced_and_ends_when_it_comes_back(nodes) -> N
     assert "Node 0002 was removed from the cluster and is shutting down." in second.output
 
 
+@pytest.mark.processes
 def test_one_is_removed_with_a_sentence_and_its_process_ends(nodes, capfd) -> None:
     first, _, third, _ = nodes.all
     assert said(capfd, members.transfer, first.name, "0003")[0] == 0
@@ -69,6 +72,7 @@ def test_who_stops_waiting_hears_that_it_may_still_be_done(monkeypatch, capfd) -
     assert "the change may still complete. Check the state with 'typed-raft members'" in capfd.readouterr().err
 
 
+@pytest.mark.processes
 def test_a_learner_with_a_mistyped_address_is_seen_and_taken_back(nodes, capfd, tmp_path) -> None:
     first = nodes.all[0]
     (wrong,) = free_ports(1)
@@ -80,6 +84,7 @@ def test_a_learner_with_a_mistyped_address_is_seen_and_taken_back(nodes, capfd, 
     assert learner.wait() == 0
 
 
+@pytest.mark.processes
 def test_all_move_at_once_and_find_one_another_by_way_of_one(nodes) -> None:
     first, fourth = nodes.all[0], nodes.all[3]
     with first.endpoint.connect() as client:
@@ -98,6 +103,7 @@ def test_all_move_at_once_and_find_one_another_by_way_of_one(nodes) -> None:
     until(lambda: set(nodes.standing(first)) == {first.name, fourth.name}, "the log has the old addresses")
 
 
+@pytest.mark.processes
 def test_when_a_majority_is_lost_one_directory_begins_a_new_cluster(nodes, capfd) -> None:
     lost, left = nodes.all[0], nodes.all[3]
     assert said(capfd, recover.main, str(left.directory))[1].endswith(": the node is already running.\n")

@@ -17,6 +17,7 @@ from simulator.virtual import RunResult, simulate
 from simulator.virtual.redis.clients import RedisClients
 from simulator.virtual.redis.history_check import ONE_COPY
 from simulator.virtual.redis.order import TAKES_EFFECT_IN_ORDER
+from tests.sizes import sized
 
 
 def config(*events: AnyEvent, **wishes: float) -> Config:
@@ -56,7 +57,7 @@ def test_where_nothing_is_wrong_every_request_is_answered(history) -> None:
     assert all(request.returned_at is not None for request in history)
 
 
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", range(sized(5)))
 def test_nothing_is_wrong_with_a_cluster_in_trouble(seed: int, history) -> None:
     trouble = (
         KillLeader(time=1.0),
@@ -69,6 +70,7 @@ def test_nothing_is_wrong_with_a_cluster_in_trouble(seed: int, history) -> None:
     assert any(request.returned_at is None for request in history)
 
 
+@pytest.mark.sweep
 def test_the_same_seed_is_the_same_run_with_a_trail_and_without_and_the_trail_verifies(tmp_path: Path) -> None:
     asked = config(Restart(time=2.0, after_s=0.5), scripts=30.0, breaks=10.0)
     first, second = simulate(asked, 7), simulate(asked, 7, trails=tmp_path)
