@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass, fields, replace
+from functools import cache
 from typing import Final, get_type_hints
 
 PREFIX: Final = "RAFT_"
@@ -198,6 +199,7 @@ def _profile(name: str) -> Settings:
     return settings
 
 
+@cache
 def known_variables() -> frozenset[str]:
     """Return the names of all `RAFT_*` variables that a node reads."""
     return frozenset({SEED, PROFILE, *OTHERS, *(variable(name) for name in _RANGES)})
