@@ -75,6 +75,7 @@ CAMPAIGNS: Final = (
 """,
         bug="A leader looks for newer terms in requests, and not in the answers to its own (Raft §5.1).",
         shows="A replica that had begun a term when the network was cut rejects the leader for ever, and stays behind.",
+        situation="feud",
     ),
     Mutant(
         name="stale-append-not-answered",
@@ -83,6 +84,7 @@ CAMPAIGNS: Final = (
         wrong="pass",
         bug="An AppendEntries of an older term is dropped without a word, so its sender never learns the newer term.",
         shows="A replica that had begun a term alone hears a leader of an older one, and is never brought back.",
+        situation="feud",
     ),
     Mutant(
         name="pre-vote-reply-of-a-newer-term-ignored",

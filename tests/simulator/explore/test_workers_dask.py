@@ -70,7 +70,9 @@ def test_a_cluster_can_be_left_and_entered_again(address: str) -> None:
 
 
 def test_a_lot_that_fails_on_the_cluster_is_an_error_in_one_sentence(address: str) -> None:
-    with pytest.raises(WorkersError, match=r"^The Dask workers at .* did not play .*: seven is not lucky\.$"):
+    with pytest.raises(
+        WorkersError, match=r"^The Dask workers at .* failed to finish a batch of seeds: seven is not lucky\.$"
+    ):
         results_of(Dask(address, fail))
 
 
