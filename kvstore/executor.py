@@ -2,7 +2,7 @@
 log.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Container, Iterator
 from dataclasses import dataclass
 from typing import Final
 from weakref import ref
@@ -167,12 +167,10 @@ class BatchExecutor:
         """Approximate number of Lua instructions that the batch's scripts have executed."""
         return self._state.steps
 
-    def ready(self) -> Iterator[tuple[int, str]]:
-        """Yield the (database, key) pairs that the last call has changed and that exist, for serving blocked
-        clients.
-        """
+    def ready(self, awaited: Container[tuple[int, str]]) -> Iterator[tuple[int, str]]:
+        """Yield those of the `awaited` (database, key) pairs that the last call has changed and that exist."""
         for db, key in tuple(self._state.touched()):
-            if self.type_of(db, key) is not None:
+            if (db, key) in awaited and self.type_of(db, key) is not None:
                 yield db, key
 
     def type_of(self, db: int, key: str) -> str | None:

@@ -2,7 +2,10 @@
 
 import re
 from collections.abc import Callable
-from typing import Final
+from itertools import count
+from typing import Final, NamedTuple
+
+from kvstore.execution.prefix_index import PrefixIndex
 
 _MEMBER: Final = r"\\.|[^\]]-.|[^\]]"
 """One item of a character class: an escaped character, a range (which may end in any character), or one character."""
@@ -11,12 +14,16 @@ _TOKEN: Final = re.compile(
     rf"\*+|\?|\[(?P<not>\^?)(?P<class>(?:{_MEMBER})*)(?:\]|\Z)|\\(?P<escaped>.)|.",
     re.DOTALL,
 )
+_WILDCARD: Final = re.compile(r"[*?\[\]\\]")
+"""A character that may not stand for itself."""
 
 
 def matcher(pattern: str) -> Callable[[str], bool]:
     """Compile a glob into a predicate. No pattern can cause exponential backtracking."""
     if pattern == "*":
         return lambda _: True
+    if (prefix := _literal_prefix(pattern)) == pattern[:-1] and pattern.endswith("*"):
+        return lambda text: text.startswith(prefix)
     parts = [""]
     for token in _TOKEN.finditer(pattern):
         if token[0][0] == "*":
@@ -25,6 +32,67 @@ def matcher(pattern: str) -> Callable[[str], bool]:
             parts[-1] += _one(token)
     expression = re.compile(_joined(parts), re.DOTALL)
     return lambda text: expression.fullmatch(text) is not None
+
+
+class _Place(NamedTuple):
+    """A pattern's position in the order of addition, and the index and key under which it is filed."""
+
+    number: int
+    filed_in: PrefixIndex[str]
+    key: str
+
+
+class PatternIndex:
+    """A set of globs that finds those matching a text.
+
+    Each glob is filed under its literal prefix or its literal suffix, whichever fewer others share. It is tried only on
+    texts that begin or end that way, and compiled when it is first tried.
+    """
+
+    def __init__(self) -> None:
+        self._by_prefix: Final = PrefixIndex[str]()
+        self._by_suffix: Final = PrefixIndex[str]()
+        """Keyed by the reversed suffix."""
+        self._places: Final[dict[str, _Place]] = {}
+        self._matchers: Final[dict[str, Callable[[str], bool]]] = {}
+        self._numbers: Final = count()
+
+    def add(self, pattern: str) -> None:
+        """Add a glob that is not in the set."""
+        prefix, suffix = _literal_prefix(pattern), _literal_suffix(pattern)[::-1]
+        by_suffix = suffix and (not prefix or self._by_suffix.count(suffix) < self._by_prefix.count(prefix))
+        index, key = (self._by_suffix, suffix) if by_suffix else (self._by_prefix, prefix)
+        index.add(key, pattern)
+        self._places[pattern] = _Place(next(self._numbers), index, key)
+
+    def remove(self, pattern: str) -> None:
+        """Remove a glob that is in the set."""
+        place = self._places.pop(pattern)
+        place.filed_in.remove(place.key, pattern)
+        self._matchers.pop(pattern, None)
+
+    def matching(self, text: str) -> list[str]:
+        """Return the globs that match `text`, in the order in which they were added."""
+        if not self._places:
+            return []
+        found = []
+        for pattern in self._by_prefix.find(text) + self._by_suffix.find(text[::-1]):
+            if pattern not in self._matchers:
+                self._matchers[pattern] = matcher(pattern)
+            if self._matchers[pattern](text):
+                found.append(pattern)
+        return sorted(found, key=lambda pattern: self._places[pattern].number)
+
+
+def _literal_prefix(pattern: str) -> str:
+    """Return a text that every match of the glob starts with."""
+    return _WILDCARD.split(pattern, maxsplit=1)[0]
+
+
+def _literal_suffix(pattern: str) -> str:
+    """Return a text that every match of the glob ends with. A `[` without its `]` makes the rest a character class."""
+    tail = _literal_prefix(pattern[::-1])[::-1]
+    return "" if "[" in pattern and tokens(pattern)[-1].startswith("[") else tail
 
 
 def tokens(pattern: str) -> list[str]:

@@ -1,5 +1,6 @@
 """The gateway's side of the change feed and of pub/sub: pending `CHANGES` requests, and subscribers."""
 
+import heapq
 import math
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
@@ -52,6 +53,10 @@ class Subscribers:
         self._sessions: Final = sessions
         self.subscriptions: Final = Subscriptions()
         self._waiting: Final[dict[int, _Pending]] = {}
+        self._timeouts: list[tuple[Instant, int]] = []
+        """A heap of the times at which waits end, with their connections; it includes requests answered since."""
+        self._catching_up: Final[dict[int, _Pending]] = {}
+        """By connection, the requests whose `current_by` is set and has not passed."""
         self._probe: PendingRequest | None = None
         self._probed: dict[int, _Pending] = {}
         self._unprobed: dict[int, _Pending] = {}
@@ -75,6 +80,11 @@ class Subscribers:
         )
         lasts_s = math.inf if waits_ms == 0 else (waits_ms or 0) / 1000
         self._waiting[connection] = _Pending(follow, Instant(now + lasts_s))
+        if follow.waits and lasts_s < math.inf:
+            heapq.heappush(self._timeouts, (Instant(now + lasts_s), connection))
+        if len(self._timeouts) > 2 * len(self._waiting):
+            waiting = (each for each in self._waiting.values() if each.follow.waits and each.waits_until < math.inf)
+            self._timeouts = sorted((each.waits_until, each.follow.connection) for each in waiting)
         self._store.tell(follow)
         return Instant(now + min(lasts_s, TIMER_MAX_S))
 
@@ -85,6 +95,7 @@ class Subscribers:
             self._update(pending, replace(pending.follow, waits=False, is_overdue=True))
 
     def _forget(self, connection: int) -> _Pending | None:
+        self._catching_up.pop(connection, None)
         self._probed.pop(connection, None)
         self._unprobed.pop(connection, None)
         return self._waiting.pop(connection, None)
@@ -98,7 +109,7 @@ class Subscribers:
         pending = self._waiting.get(message.connection)
         if pending is not None and pending.follow.number == message.number:
             pending.current_by = Instant(now + self._current_within_s)
-            self._unprobed[message.connection] = pending
+            self._unprobed[message.connection] = self._catching_up[message.connection] = pending
         return self.probes(now)
 
     def probes(self, now: Instant) -> Iterable[PendingRequest]:
@@ -135,9 +146,10 @@ class Subscribers:
             return [connection for connection, session in self._sessions.items() if session.close_if_subscribed()]
         if isinstance(message, Published):
             touched: dict[int, None] = {}
-            for each in self.subscriptions.told(message.messages):
-                self._sessions[each.connection].tell(each)
-                touched[each.connection] = None
+            for messages, connections in self.subscriptions.deliveries(message.messages):
+                for connection in connections:
+                    self._sessions[connection].tell(messages)
+                    touched[connection] = None
             return touched
         pending = self._waiting.get(message.connection)
         if pending is None or pending.follow.number != message.number:
@@ -152,7 +164,7 @@ class Subscribers:
         """
         if ascii_lower(call.arguments[0]) != "publish":
             return ZERO_REPLY
-        return replies.integer(sum(1 for _ in self.subscriptions.told(((call.arguments[1], ""),))))
+        return replies.integer(self.subscriptions.receivers(call.arguments[1]))
 
     @property
     def has_pending(self) -> bool:
@@ -161,9 +173,19 @@ class Subscribers:
 
     def look(self, now: Instant) -> Instant | None:
         """Report the deadlines that have passed to the store, and return the time of the next timeout, if any."""
-        for pending in self._waiting.values():
-            follow = pending.follow
-            waits, is_overdue = follow.waits and now < pending.waits_until, pending.current_by <= now
-            if (waits, is_overdue) != (follow.waits, follow.is_overdue):
-                self._update(pending, replace(follow, waits=waits, is_overdue=is_overdue))
-        return min((each.waits_until for each in self._waiting.values() if each.follow.waits), default=None)
+        due = {connection for connection, pending in self._catching_up.items() if pending.current_by <= now}
+        while self._timeouts:
+            at, connection = self._timeouts[0]
+            pending = self._waiting.get(connection)
+            if pending is not None and pending.follow.waits and pending.waits_until == at:
+                if at > now:
+                    break
+                due.add(connection)
+            heapq.heappop(self._timeouts)
+        for connection in sorted(due):
+            pending = self._waiting[connection]
+            waits, is_overdue = pending.follow.waits and now < pending.waits_until, pending.current_by <= now
+            self._update(pending, replace(pending.follow, waits=waits, is_overdue=is_overdue))
+            if is_overdue:
+                self._catching_up.pop(connection, None)
+        return self._timeouts[0][0] if self._timeouts else None

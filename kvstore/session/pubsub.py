@@ -6,7 +6,6 @@ from kvstore.execution.errors import CommandError, wrong_arity
 from kvstore.resp import replies
 from kvstore.resp.text import ascii_lower
 from kvstore.session.connection import Connection
-from kvstore.session.subscriptions import Message
 
 ALLOWED: Final = frozenset({"subscribe", "unsubscribe", "psubscribe", "punsubscribe", "ping", "quit", "reset"})
 """Commands allowed to a subscribed RESP2 client; replies to others could not be distinguished from messages."""
@@ -35,13 +34,6 @@ def is_still_permitted(connection: Connection) -> bool:
         for command, kind in (("SUBSCRIBE", "s"), ("PSUBSCRIBE", "p"))
         if (names := connection.subscriptions.names(connection.id, kind))
     )
-
-
-def encode_message(connection: Connection, message: Message) -> str:
-    """Encode a pub/sub message in the connection's protocol version."""
-    _, channel, text, pattern = message
-    words = ("message", channel, text) if pattern is None else ("pmessage", pattern, channel, text)
-    return replies.push([replies.bulk(word) for word in words], connection.protocol)
 
 
 def _confirmation(connection: Connection, kind: str, name: str | None) -> str:

@@ -26,7 +26,7 @@ from kvstore.session.connection import Connection
 from kvstore.session.local_commands import LOCAL_HANDLERS
 from kvstore.session.logins import ALWAYS_CONFIRMED, LoginGate, PendingError
 from kvstore.session.node_port import NodePort
-from kvstore.session.subscriptions import Message, Subscriptions
+from kvstore.session.subscriptions import Messages, Subscriptions
 from messages.call import Call
 from messages.sizes import PART_BYTES_MAX, call_bytes
 
@@ -437,12 +437,12 @@ class Session:
         else:
             self.answer(number, replies.error(str(refusal)))
 
-    def tell(self, message: Message) -> None:
-        """Send a pub/sub message, after the replies to the requests in flight: one of them may have published it.
+    def tell(self, messages: Messages) -> None:
+        """Send pub/sub messages, after the replies to the requests in flight: one of those may have published them.
 
         A blocking request delays no message.
         """
-        text, after = pubsub.encode_message(self._connection, message), self._started - self._is_blocking
+        text, after = messages.encoded(self._connection.protocol), self._started - self._is_blocking
         if after > self._replied:
             self._deferred.setdefault(after, []).append(text)
         else:

@@ -1,20 +1,32 @@
 """The pub/sub subscriptions of one node's clients."""
 
-from collections.abc import Iterable, Iterator
-from typing import Final, NamedTuple
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import groupby
+from operator import itemgetter
+from typing import Final
 
-from kvstore.execution.glob import matcher
+from kvstore.execution.glob import PatternIndex, matcher
+from kvstore.resp import replies
+from kvstore.resp.replies import Protocol
 
 
-class Message(NamedTuple):
-    """A pub/sub message for one connection; `pattern` is the pattern that matched, or None for a channel
-    subscription.
+class Messages:
+    """Consecutive pub/sub messages of one channel. They are encoded once per protocol version, for all subscribers.
+
+    `pattern` is the pattern that matched, or None for a channel subscription.
     """
 
-    connection: int
-    channel: str
-    text: str
-    pattern: str | None
+    def __init__(self, channel: str, texts: Sequence[str], pattern: str | None) -> None:
+        self._head: Final = ("message", channel) if pattern is None else ("pmessage", pattern, channel)
+        self._texts: Final = texts
+        self._encoded: Final[dict[Protocol, str]] = {}
+
+    def encoded(self, protocol: Protocol) -> str:
+        """Return the messages in RESP."""
+        if protocol not in self._encoded:
+            head = [replies.bulk(word) for word in self._head]
+            self._encoded[protocol] = "".join(replies.push([*head, replies.bulk(x)], protocol) for x in self._texts)
+        return self._encoded[protocol]
 
 
 class Subscriptions:
@@ -23,27 +35,37 @@ class Subscriptions:
     def __init__(self) -> None:
         self._channels: Final[dict[str, dict[int, None]]] = {}
         self._patterns: Final[dict[str, dict[int, None]]] = {}
+        self._index: Final = PatternIndex()
+        self._names: Final[dict[tuple[int, str], dict[str, None]]] = {}
+        """The channels or patterns, by connection and kind."""
 
     def _of(self, kind: str) -> dict[str, dict[int, None]]:
         return self._patterns if kind == "p" else self._channels
 
     def add(self, connection: int, kind: str, name: str) -> bool:
-        """Subscribe a connection to a channel, or to a pattern if `kind` is `p`; return True if the subscription is
-        new.
-        """
+        """Subscribe a connection to a channel (kind `s`) or pattern (`p`); return True if the subscription is new."""
         subscribers = self._of(kind).setdefault(name, {})
-        is_new = connection not in subscribers
+        if connection in subscribers:
+            return False
+        if kind == "p" and not subscribers:
+            self._index.add(name)
         subscribers[connection] = None
-        return is_new
+        self._names.setdefault((connection, kind), {})[name] = None
+        return True
 
     def remove(self, connection: int, kind: str, name: str) -> bool:
         """Unsubscribe a connection from a channel or pattern; return True if it was subscribed."""
         subscribers = self._of(kind).get(name, {})
-        did = connection in subscribers
-        subscribers.pop(connection, None)
-        if did and not subscribers:
+        if connection not in subscribers:
+            return False
+        del subscribers[connection], self._names[connection, kind][name]
+        if not self._names[connection, kind]:
+            del self._names[connection, kind]
+        if not subscribers:
             del self._of(kind)[name]
-        return did
+            if kind == "p":
+                self._index.remove(name)
+        return True
 
     def forget(self, connection: int) -> None:
         """Remove all subscriptions of a connection."""
@@ -53,12 +75,11 @@ class Subscriptions:
 
     def names(self, connection: int, kind: str) -> list[str]:
         """Return the channels that a connection is subscribed to, or its patterns if `kind` is `p`."""
-        return [name for name, subscribers in self._of(kind).items() if connection in subscribers]
+        return list(self._names.get((connection, kind), ()))
 
     def channels(self, pattern: str) -> list[str]:
         """Return the channels that match `pattern` and have a subscriber, not counting pattern subscriptions."""
-        matches = matcher(pattern)
-        return [channel for channel in self._channels if matches(channel)]
+        return list(filter(matcher(pattern), self._channels))
 
     def count(self, channel: str) -> int:
         """Return the number of subscribers of a channel, not counting pattern subscriptions."""
@@ -69,12 +90,19 @@ class Subscriptions:
         """Number of distinct patterns that have a subscriber."""
         return len(self._patterns)
 
-    def told(self, messages: Iterable[tuple[str, str]]) -> Iterator[Message]:
-        """Yield a `Message` for each subscription that matches one of the published (channel, text) pairs."""
-        for channel, text in messages:
-            for connection in self._channels.get(channel, ()):
-                yield Message(connection, channel, text, None)
-            for pattern, subscribers in self._patterns.items():
-                if matcher(pattern)(channel):
-                    for connection in subscribers:
-                        yield Message(connection, channel, text, pattern)
+    def receivers(self, channel: str) -> int:
+        """Return the number of subscriptions that a message to this channel matches."""
+        return self.count(channel) + sum(len(self._patterns[pattern]) for pattern in self._index.matching(channel))
+
+    def deliveries(self, published: Iterable[tuple[str, str]]) -> Iterator[tuple[Messages, Iterable[int]]]:
+        """Yield the published (channel, text) pairs in order, as messages with the connections that receive them."""
+        for channel, run in groupby(published, itemgetter(0)):
+            matches: list[tuple[str | None, Iterable[int]]] = []
+            if channel in self._channels:
+                matches.append((None, self._channels[channel]))
+            matches += ((pattern, self._patterns[pattern]) for pattern in self._index.matching(channel))
+            texts = [text for _, text in run]
+            # A connection with several matching subscriptions gets all copies of one message before the next.
+            for part in [texts] if len(matches) <= 1 else [[text] for text in texts]:
+                for pattern, connections in matches:
+                    yield Messages(channel, part, pattern), connections

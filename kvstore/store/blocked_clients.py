@@ -97,7 +97,7 @@ class BlockedClients(Generic[ClientId]):
         """
         ready = self._ready
         if self._waiting:
-            ready.extend(batch.ready())
+            ready.extend(batch.ready(self._by_key))
         while ready:
             db, key = ready.popleft()
             type_ = batch.type_of(db, key)
@@ -114,5 +114,5 @@ class BlockedClients(Generic[ClientId]):
                 self._served[client_id] = waiting
                 self.leave(client_id)
                 yield client_id, answer
-                ready.extend(place for place in batch.ready() if place != (db, key))
+                ready.extend(place for place in batch.ready(self._by_key) if place != (db, key))
                 type_ = batch.type_of(db, key)

@@ -1,19 +1,24 @@
 """The store's side of the change feed: checks positions, builds replies, and holds the requests that wait."""
 
+from collections.abc import Iterable
 from dataclasses import replace
 from typing import Final
 
 from msgspec import UNSET
 
 from kvstore.commands.changes import CLUSTER_DIGITS, format_cursor
+from kvstore.execution.prefix_index import PrefixIndex
+from kvstore.keyspace import records
 from kvstore.keyspace.keyspace import Keyspace
+from kvstore.keyspace.records import GENERATION, KEY
 from kvstore.resp import replies
-from kvstore.store.change_buffer import ChangeBuffer, Expanded
+from kvstore.store.change_buffer import ChangeBuffer, Expanded, Found
 from kvstore.store.state_pages import Page, with_pending
 from messages.address import Address
 from messages.entry import Entry
 from messages.gateway import CommitIndexNeeded, Followed
 from messages.ids import LogIndex, Term
+from messages.snapshot import Change
 from messages.store import Cursor, Follow
 
 NO_LEADER: Final = "UNAVAILABLE this node cannot reach a leader, so it may be missing changes: try another node"
@@ -25,6 +30,8 @@ class ChangeFeed:
 
     The commit index distinguishes a position beyond the end of the log from one that this node has yet to reach. With a
     cursor, it also makes "now" and "nothing has changed" linearizable.
+
+    A request that has seen all entries and waits is idle: it costs nothing until an entry changes one of its keys.
     """
 
     def __init__(self, gateway: Address[Followed | CommitIndexNeeded]) -> None:
@@ -34,7 +41,13 @@ class ChangeFeed:
         self._configured = LogIndex(0)
         """The index of the last membership change."""
         self._held: Final[dict[int, Follow]] = {}
-        """By connection, the request that waits for a change, for the commit index, or for this node to reach it."""
+        """By connection, the request that is served again after each change of state, because it is not idle."""
+        self._idle: Final[dict[int, Follow]] = {}
+        """By connection, the idle request. Its position is the last buffered entry, whatever its `since` says."""
+        self._idle_by_prefix: Final = PrefixIndex[int]()
+        """The connections with an idle request, under `database/prefix`."""
+        self._found: Final[dict[tuple[object, ...], Found]] = {}
+        """The results of reading the buffer during one `wake`, shared by equal requests."""
         self._asking: Final[set[int]] = set()
         """The connections with a held request for which the commit index was requested."""
         self._ahead: Final[set[int]] = set()
@@ -46,35 +59,76 @@ class ChangeFeed:
 
     def add(self, entry: Entry, expanded: Expanded, characters: int) -> None:
         """Buffer the next applied entry; `characters` is the size of its changes before expansion."""
+        if self._idle and entry.configuration is not UNSET:
+            self._activate(tuple(self._idle))
+        elif self._idle:
+            self._activate_affected(expanded.changes)
         self._buffer.add(expanded.changes, characters + expanded.added_characters, entry.term, expanded.unlisted)
         if entry.configuration is not UNSET:
             self._configured = self._buffer.last
 
     def skip(self, last: LogIndex, term: Term) -> None:
         """Record that a snapshot has replaced all entries up to `last`."""
+        self._activate(tuple(self._idle))
         self._buffer.skip(last, term)
+
+    def _activate_affected(self, changes: Iterable[Change]) -> None:
+        for name, _ in changes:
+            if name.startswith(KEY):
+                if found := self._idle_by_prefix.find(f"{records.database_of(name)}/{name.split('/', 2)[2]}"):
+                    self._activate(found)
+            elif name.startswith(GENERATION):
+                self._activate([c for c, each in self._idle.items() if name == records.generation_name(each.db)])
+
+    def _activate(self, connections: Iterable[int]) -> None:
+        """Turn idle requests into held ones, positioned at the last buffered entry."""
+        last = self._buffer.last
+        for connection in connections:
+            follow = self._idle.pop(connection)
+            self._idle_by_prefix.remove(f"{follow.db}/{follow.prefix}", connection)
+            cursor = follow.cursor and replace(follow.cursor, term=self._buffer.term_of(last))
+            self._held[connection] = replace(follow, since=last, cursor=cursor)
 
     def request(self, message: Follow, keyspace: Keyspace) -> None:
         """Serve a new `CHANGES` request, or an update of a held one."""
+        if message.connection in self._idle:
+            self._activate((message.connection,))
         held = self._held.get(message.connection)
         if held is not None and held.number == message.number:
             self._serve(replace(message, since=held.since, cursor=held.cursor), keyspace)
         elif not message.is_update:
             self._release(message.connection)
             self._serve(message, keyspace)
+        self._found.clear()
 
     def wake(self, keyspace: Keyspace) -> None:
         """Serve the held requests again, after the state has changed."""
         for follow in tuple(self._held.values()):
             self._serve(follow, keyspace)
+        self._found.clear()
 
     def _serve(self, follow: Follow, keyspace: Keyspace) -> None:
         outcome = self._refusal(follow) or self._reply(follow, keyspace)
         if isinstance(outcome, Follow):
-            self._held[follow.connection] = outcome
+            self._hold(outcome)
         else:
             self._release(follow.connection)
             self._gateway.tell(Followed(connection=follow.connection, number=follow.number, answer=outcome))
+
+    def _hold(self, follow: Follow) -> None:
+        is_caught_up = follow.since == self._buffer.last and follow.connection not in self._ahead
+        if follow.waits and is_caught_up and not (follow.cursor and follow.cursor.pending):
+            self._held.pop(follow.connection, None)
+            self._idle[follow.connection] = follow
+            self._idle_by_prefix.add(f"{follow.db}/{follow.prefix}", follow.connection)
+        else:
+            self._held[follow.connection] = follow
+
+    def _read(self, since: LogIndex, follow: Follow) -> Found:
+        key = since, follow.db, follow.prefix, follow.protocol, follow.cursor is None
+        if key not in self._found:
+            self._found[key] = self._buffer.read(since, follow)
+        return self._found[key]
 
     def _release(self, connection: int) -> None:
         self._held.pop(connection, None)
@@ -121,18 +175,18 @@ class ChangeFeed:
         since = self._buffer.last if since is None else since
         if cursor is not None:
             return self._reply_with_cursor(follow, since, cursor, keyspace)
-        last, items, _ = self._buffer.read(since, follow)
+        last, items, _ = self._read(since, follow)
         if not items and follow.waits:
             return replace(follow, since=last)
         return replies.array([replies.integer(last), replies.array(items)])
 
     def _reply_with_cursor(self, follow: Follow, since: LogIndex, cursor: Cursor, keyspace: Keyspace) -> str | Follow:
-        last, items, unlisted = self._buffer.read(since, follow)
+        last, items, unlisted = self._read(since, follow)
         cursor = replace(with_pending(cursor, unlisted), cluster=self._cluster, term=self._buffer.term_of(last))
         if last == self._buffer.last and cursor.pending:
             page = Page(keyspace.database(follow.db), last, follow)
             cursor = page.fill(cursor)
-            items += page.items
+            items = items + page.items
         elif last == self._buffer.last and not items and not since < self._configured <= last:
             # A membership change ends the wait, so that the client can learn the new addresses in time.
             advanced = replace(follow, since=last, cursor=cursor)

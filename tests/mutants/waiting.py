@@ -87,7 +87,7 @@ WAITING: Final = (
     Mutant(
         name="moved-to-nobody-who-waits",
         file=_WAITERS,
-        right="                ready.extend(place for place in batch.ready() if place != (db, key))\n",
+        right="                ready.extend(place for place in batch.ready(self._by_key) if place != (db, key))\n",
         wrong="",
         bug="What was moved to another list for somebody who waited is not given to those who wait there.",
         shows="A client waits for a list that has an element.",

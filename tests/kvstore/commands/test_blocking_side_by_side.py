@@ -116,10 +116,10 @@ class OurClients:
         return {each: self._sessions[each].outgoing() for each in CLIENTS}
 
     def _published(self, channel: str, text: str) -> str:
-        messages = tuple(self._subscriptions.told([(channel, text)]))
-        for message in messages:
-            self._sessions[message.connection].tell(message)
-        return f":{len(messages)}\r\n"
+        for messages, connections in self._subscriptions.deliveries([(channel, text)]):
+            for connection in connections:
+                self._sessions[connection].tell(messages)
+        return f":{self._subscriptions.receivers(channel)}\r\n"
 
     def leave(self, client: int) -> None:
         for number in range(100):

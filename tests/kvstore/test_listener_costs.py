@@ -1,0 +1,108 @@
+"""The work for a write, a message or a disconnect does not grow with the number of unrelated listeners."""
+
+import sys
+from itertools import product
+
+import pytest
+
+from kvstore.execution.glob import PatternIndex, matcher
+from kvstore.resp import replies
+from messages.batch import Batch
+from messages.entry import Entry
+from messages.gateway import Connected, Disconnected, Followed, Published, Received, Traffic
+from messages.ids import Instant
+from messages.state_machine import Apply
+from messages.store import Cursor, Follow
+from messages.timer import Rang
+from tests.actors.probes import FakeTimer, Wire
+from tests.kvstore.alone import store_of
+from tests.kvstore.gateway.test_actor import Door, gateway_of
+
+
+def operations(action, *arguments) -> int:
+    """Count the lines of Python that `action` executes."""
+    count = 0
+
+    def trace(*_):
+        nonlocal count
+        count += 1
+        return trace
+
+    before = sys.gettrace()
+    sys.settrace(trace)
+    try:
+        action(*arguments)
+    finally:
+        sys.settrace(before)
+    return count
+
+
+def gateway_with(lines, timer=None):
+    door = Door()
+    gateway = gateway_of(Wire(), timer or FakeTimer(), door)
+    for client, line in enumerate(lines, 1):
+        events = (Connected(connection=client, address=""), Received(connection=client, data=f"{line}\r\n".encode()))
+        gateway.on_receive(Traffic(events=events, at=Instant(0.0)))
+    return gateway, door
+
+
+@pytest.mark.parametrize("line", ["SUBSCRIBE c{}", "PSUBSCRIBE c{}:*", "PSUBSCRIBE *:{}", "PSUBSCRIBE new?:*:{}"])
+@pytest.mark.parametrize(
+    "message",
+    [Published(messages=(("news", "x"),)), Traffic(events=(Disconnected(connection=2),), at=Instant(0.0))],
+    ids=["publish", "disconnect"],
+)
+def test_other_subscriptions_cost_nothing(line, message) -> None:
+    few, many = (gateway_with(line.format(1000 + each) for each in range(count))[0] for count in (10, 100))
+    gateway_with([line.format(1000)])[0].on_receive(message)  # fills the cache of the `re` module
+    assert operations(many.on_receive, message) <= operations(few.on_receive, message)
+
+
+def test_a_message_is_encoded_once_for_all_subscribers(monkeypatch) -> None:
+    gateway, _ = gateway_with(["SUBSCRIBE c"] * 20)
+    pushes, push = [], replies.push
+    monkeypatch.setattr(replies, "push", lambda *arguments: pushes.append(arguments) or push(*arguments))
+    gateway.on_receive(Published(messages=(("c", "1"), ("c", "2"))))
+    assert len(pushes) == 2
+
+
+def test_a_timer_tick_does_not_visit_waiting_watchers() -> None:
+    costs = []
+    for count in (10, 100):
+        gateway, _ = gateway_with(["CHANGES $ BLOCK 60000"] * count, timer := FakeTimer())
+        costs.append(operations(gateway.on_receive, Rang(epoch=timer.epoch, at=Instant(1.0))))
+    assert costs[0] == costs[1]
+
+
+@pytest.mark.parametrize("cursor", [None, Cursor()])
+def test_idle_watchers_cost_nothing_until_their_key_changes(cursor) -> None:
+    def write(index, key):
+        return Apply(first=index, entries=(Entry(term=1, batch=Batch(changes=((key, "s2::x"),), answers=())),))
+
+    costs = []
+    for count in (10, 100):
+        store, gateway = store_of(("k/0.0/a", "s1::x"))
+        for each in range(1000, 1000 + count):
+            store.on_receive(
+                Follow(
+                    connection=each, number=0, db=0, protocol=2, since=1, prefix=f"{each}:", waits=True, cursor=cursor
+                )
+            )
+        gateway.take()
+        costs.append(operations(store.on_receive, write(2, "k/0.0/other")))
+        store.on_receive(write(3, "k/1.0/1004:a"))
+        store.on_receive(write(4, "k/0.0/1003:a"))
+        assert [each.connection for each in gateway.take() if isinstance(each, Followed)] == [1003]
+    assert costs[0] == costs[1]
+
+
+def test_the_pattern_index_finds_what_trying_each_pattern_finds() -> None:
+    patterns = ["".join(each) for length in range(5) for each in product("ab*?[]\\", repeat=length)]
+    index = PatternIndex()
+    for pattern in patterns:
+        index.add(pattern)
+    for pattern in patterns[::7]:
+        index.remove(pattern)
+    matchers = {pattern: matcher(pattern) for place, pattern in enumerate(patterns) if place % 7}
+    for text in ("".join(each) for length in range(4) for each in product("ab[]\\", repeat=length)):
+        assert index.matching(text) == [pattern for pattern, matches in matchers.items() if matches(text)]
