@@ -11,22 +11,34 @@ from kvstore.commands import transactions
 from kvstore.commands.acl_users import DEFAULT, DIGEST_CALL, digest_reply
 from kvstore.commands.permissions import Permissions, is_rule, permissions_of
 from kvstore.commands.table import find, quoted
+from kvstore.execution import errors
 from kvstore.execution.blocking import BlockedCommand
 from kvstore.execution.context import ExecutionContext, ScriptCallsFactory
 from kvstore.execution.errors import OUT_OF_MEMORY, CommandError, TooLargeError, parse_integer, wrong_arity
 from kvstore.execution.notifications import events, messages
 from kvstore.execution.spec import Command
 from kvstore.keyspace.keyspace import Keyspace
-from kvstore.keyspace.records import DATABASES
+from kvstore.keyspace.records import DATABASES, KEY_BYTES_MAX
+from kvstore.keyspace.work import BYTES_PER_UNIT, WORK
 from kvstore.resp import replies
 from kvstore.resp.replies import OK, Protocol
 from messages.call import Call, Transaction
 from messages.leadership import Usable
+from messages.sizes import PART_BYTES_MAX
 from messages.snapshot import Change
 from messages.versions import FIRST
 
 _NOT_ALLOWED: Final = "ERR This Redis command is not allowed from script"
 _READ_ONLY: Final = "ERR Write commands are not allowed from read-only scripts."
+
+BATCH_WORK: Final = 20_000
+"""Units of work (see `kvstore.keyspace.work`) after which a batch ends, so that other clients get their turn."""
+
+_COMMAND_WORK: Final = 2
+"""Units of work for any command, besides those for its arguments, its changes and its reply."""
+
+_REPLY_MAX: Final = PART_BYTES_MAX + 2 * KEY_BYTES_MAX
+"""Maximum length of any reply: what `errors.bounded` allows, with headers and a key around it."""
 
 TOO_NEW: Final = "ERR '{}' is too new for a node of this cluster: {}"
 """The error for a command that a member is too old for. Trails record it, so replay depends on its text."""
@@ -142,6 +154,8 @@ class BatchExecutor:
         """The permissions of the current call's user, also inside transactions and scripts; None if unrestricted."""
         self._full = memory_max is not None and keyspace.bytes > memory_max
         self._usable: Final = usable
+        self._work = -WORK.units
+        """The work counted here, less the meter's reading at the start."""
         self.needs = FIRST
         """The data version that the batch's changes require."""
         self.failures: list[Failure] = []
@@ -163,9 +177,9 @@ class BatchExecutor:
         return self._state.bytes
 
     @property
-    def steps(self) -> int:
-        """Approximate number of Lua instructions that the batch's scripts have executed."""
-        return self._state.steps
+    def work(self) -> int:
+        """The units of work that the batch has done so far."""
+        return self._work + WORK.units + self._state.bytes // BYTES_PER_UNIT
 
     def ready(self, awaited: Container[tuple[int, str]]) -> Iterator[tuple[int, str]]:
         """Yield those of the `awaited` (database, key) pairs that the last call has changed and that exist."""
@@ -217,7 +231,11 @@ class BatchExecutor:
             assert command.run is not None, f"{command.name} is answered by the node that is asked"
             answer, changes = command.run(state, call.arguments)
         except CommandError as refusal:
+            self._work += _COMMAND_WORK + len(call.arguments)
             return replies.error(str(refusal))
+        if len(answer) > _REPLY_MAX:
+            raise TooLargeError(errors.REPLY_TOO_LARGE)
+        self._work += _COMMAND_WORK + len(call.arguments) + len(changes) + len(answer) // BYTES_PER_UNIT
         if changes:
             if command.needs > FIRST:
                 self.needs = max(self.needs, command.needs)
@@ -247,7 +265,17 @@ class BatchExecutor:
             return replies.error(f"EXECABORT Transaction discarded because of: {OUT_OF_MEMORY}")
         state = self._state
         state.use(call.db, call.protocol)
+        if transaction.is_pipeline is True:
+            return errors.array(self._execute_pipeline(transaction))
         return transactions.execute_transaction(state, transaction, self._execute)
+
+    def _execute_pipeline(self, pipeline: Transaction) -> Iterator[str]:
+        """Yield the replies to a pipeline's first calls, until these have done the work of a whole batch."""
+        work_max = self._work + WORK.units + BATCH_WORK
+        for call in pipeline.calls:
+            yield call if isinstance(call, str) else self._execute(call)
+            if self._work + WORK.units >= work_max:
+                return
 
 
 def _script_calls_factory(batch: "ref[BatchExecutor]") -> ScriptCallsFactory:

@@ -175,4 +175,5 @@ def _in_call(call: Call, each: Transform) -> Call:
     if call.transaction is None:
         return replace(call, arguments=arguments)
     calls = tuple(_in_call(one, each) if isinstance(one, Call) else each(one) for one in call.transaction.calls)
-    return replace(call, arguments=arguments, transaction=Transaction(watched=call.transaction.watched, calls=calls))
+    transaction = Transaction(watched=call.transaction.watched, calls=calls, is_pipeline=call.transaction.is_pipeline)
+    return replace(call, arguments=arguments, transaction=transaction)

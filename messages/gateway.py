@@ -78,7 +78,7 @@ class Settled(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Seen(Message):
-    """The result of a `Look` (a stale read): one reply per call, or none if the calls must go to the leader."""
+    """The result of a `Look` (a stale read): replies to the first calls, or none if they must go to the leader."""
 
     connection: int
     answers: tuple[str, ...]

@@ -3,7 +3,8 @@
 For `SPOP`, only the leader picks: the log entry lists the removed members.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from functools import cache
 from typing import Final
 
 from kvstore.execution import collections, errors, scores
@@ -25,6 +26,7 @@ from kvstore.resp.text import INTEGER_MAX, ascii_lower
 from messages.sizes import PART_BYTES_MAX
 
 _LEAST_BYTES: Final = len(replies.bulk(""))
+_PICKS_MIN: Final = 10_000
 
 
 def srandmember(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
@@ -36,7 +38,7 @@ def srandmember(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcom
     collection = collections.for_read(context, key, SET)
     if count is None:
         return _pick_one(context, collection), UNCHANGED
-    return errors.array(map(replies.bulk, _pick_many(context, collection, count))), UNCHANGED
+    return replies.array(_pick_many(context, collection, count, replies.bulk)), UNCHANGED
 
 
 def hrandfield(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
@@ -66,13 +68,15 @@ def _pick_with_values(
     if options[1:] and abs(count) > INTEGER_MAX // 2:
         raise CommandError("ERR value is out of range")
     collection = collections.for_read(context, key, type_)
-    names = _pick_many(context, collection, count)
     if not options[1:]:
-        return errors.array(map(replies.bulk, names)), UNCHANGED
-    pairs = ((replies.bulk(name), encode_value(collection.get(name) or "", context.protocol)) for name in names)
-    if context.protocol == 2:
-        return errors.array(word for pair in pairs for word in pair), UNCHANGED
-    return errors.array(map(replies.array, pairs)), UNCHANGED
+        return replies.array(_pick_many(context, collection, count, replies.bulk)), UNCHANGED
+    header = "" if context.protocol == 2 else "*2\r\n"  # RESP2 has one flat array
+
+    def encode_pair(name: str) -> str:
+        return header + replies.bulk(name) + encode_value(collection.get(name) or "", context.protocol)
+
+    pairs = _pick_many(context, collection, count, encode_pair)
+    return replies.array(pairs) if header else f"*{2 * len(pairs)}\r\n{''.join(pairs)}", UNCHANGED
 
 
 def _parse_count(text: str) -> int:
@@ -86,13 +90,27 @@ def _pick_one(context: ExecutionContext, collection: CollectionView) -> str:
     return replies.bulk(collection.choice(context.random)) if collection.count else replies.null(context.protocol)
 
 
-def _pick_many(context: ExecutionContext, collection: CollectionView, count: int) -> list[str]:
-    """Pick up to `count` distinct members or, if `count` is negative, exactly `-count` members with repetition."""
+def _pick_many(
+    context: ExecutionContext, collection: CollectionView, count: int, encode: Callable[[str], str]
+) -> list[str]:
+    """Pick and encode up to `count` distinct members or, if `count` is negative, exactly `-count` with repetition.
+
+    A reply that is too large even with the shortest member is refused before any member is picked.
+    """
     if count >= 0 or not collection.count:
-        return collection.sample(context.random, max(count, 0))
-    if -count * _LEAST_BYTES > PART_BYTES_MAX:
+        return errors.bounded(map(encode, collection.sample(context.random, max(count, 0))))
+    if -count * _LEAST_BYTES > PART_BYTES_MAX or (
+        -count >= collection.count and all(-count * len(encode(name)) > PART_BYTES_MAX for name in collection)
+    ):
         raise TooLargeError(REPLY_TOO_LARGE)
-    return collection.choices(context.random, -count)
+    return errors.bounded(map(cache(encode), _choices(context, collection, -count)))
+
+
+def _choices(context: ExecutionContext, collection: CollectionView, count: int) -> Iterator[str]:
+    """Pick `count` members with repetition, a part at a time, so that picking ends when the reply is too large."""
+    part = max(collection.count, _PICKS_MIN)
+    for start in range(0, count, part):
+        yield from collection.choices(context.random, min(part, count - start))
 
 
 def spop(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:

@@ -9,6 +9,7 @@ from kvstore.commands import script_cache
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import CommandError, parse_integer
 from kvstore.execution.spec import REDIS_VERSION, Command, KeySpec, Outcome
+from kvstore.keyspace.work import WORK
 from kvstore.lua.engine import MEMORY_BYTES_MAX, SECONDS_MAX, STEPS_MAX, TEXT_BYTES_MAX, ScriptResult, engine, sha1hex
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
@@ -17,6 +18,8 @@ from kvstore.resp.text import ascii_lower
 _SHEBANG_FLAGS: Final = frozenset({"no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"})
 _NO_SCRIPT: Final = "NOSCRIPT No matching script. Please use EVAL."
 _DIGEST_LENGTH: Final = 40
+_STEPS_PER_UNIT: Final = 50
+"""Number of Lua instructions that count as one unit of work."""
 _ABORTED: Final = {
     "steps": "ERR script exceeded its execution limit, was aborted and changed nothing "
     f"(at most {STEPS_MAX:,} steps and {SECONDS_MAX} s of CPU time)",
@@ -123,18 +126,18 @@ def _run(context: ExecutionContext, digest: str, text: str, arguments: tuple[str
 
     def attempt(*, full_memory: bool) -> ScriptResult:
         calls = context.calls(db, only_reads=only_reads)
-        return engine(REDIS_VERSION).run(
+        result = engine(REDIS_VERSION).run(
             digest, keys, rest, execute_command=calls, protocol=protocol, seed=context.now_ms, full_memory=full_memory
         )
+        WORK.units += result.steps // _STEPS_PER_UNIT
+        return result
 
     succeeded = False
     try:
         found = attempt(full_memory=False)
-        context.steps += found.steps
         if found.stopped == "memory":
             context.rollback_to(before)
             found = attempt(full_memory=True)
-            context.steps += found.steps
         reply = found.reply or replies.error(_ABORTED[found.stopped or "steps"])
         succeeded = reply[0] != "-"
     finally:

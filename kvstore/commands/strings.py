@@ -44,8 +44,8 @@ def set_(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 
 def mget(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """MGET key [key ...]; a key of another type yields null."""
-    found = [context.value(key) for key in arguments[1:]]
-    texts = [value.data if value is not None and value.type == STRING else None for value in found]
+    found = map(context.value, arguments[1:])  # lazy, because each lookup copies a value
+    texts = (value.data if value is not None and value.type == STRING else None for value in found)
     return errors.array(replies.bulk_or_null(text, context.protocol) for text in texts), UNCHANGED
 
 

@@ -8,7 +8,7 @@ from typing import Final, Protocol, TypeAlias
 from msgspec import UNSET, UnsetType
 
 from kvstore.execution.blocking import BlockedCommand
-from kvstore.execution.errors import WRONG_TYPE, CommandError, TooLargeError
+from kvstore.execution.errors import WRITE_TOO_LARGE, WRONG_TYPE, CommandError, TooLargeError
 from kvstore.execution.notifications import EVENTS, expired
 from kvstore.keyspace import records
 from kvstore.keyspace.collection_view import CollectionView
@@ -29,6 +29,7 @@ from kvstore.keyspace.records import (
 )
 from kvstore.keyspace.scan_cursor import SCAN_POSITIONS, scan_position
 from kvstore.keyspace.sorted_index import sort_key_of
+from kvstore.keyspace.work import BYTES_PER_UNIT, WORK
 from kvstore.lua.engine import CommandCallback
 from kvstore.resp.replies import Protocol as Version
 from messages.sizes import PART_BYTES_MAX, change_bytes
@@ -81,10 +82,6 @@ class ExecutionContext:
         """Set by a blocking command that found no data: the keys it waits for, and the arguments for its retry."""
         self.is_rule: Callable[[str], bool]
         """A predicate that is true for the names of commands and `@categories` that an ACL rule may use."""
-        self.steps = 0
-        """The approximate number of Lua instructions executed in this batch; above a limit, further scripts are
-        deferred.
-        """
         self._changes: dict[str, str | None] = {}
         self._undo_log: Final[list[_UndoEntry]] = []
         """The undo log of the current request."""
@@ -219,6 +216,8 @@ class ExecutionContext:
             content = self._committed.get(name)
         if content is None:
             return None
+        if len(content) > BYTES_PER_UNIT:
+            WORK.units += len(content) // BYTES_PER_UNIT
         parts = content.split(":", 2)
         if parts[1] and int(parts[1]) <= self.now_ms:
             self.change([(name, None)])
@@ -278,6 +277,7 @@ class ExecutionContext:
     def _live_keys(self, names: Iterable[str]) -> Iterator[tuple[str, str]]:
         before = self._expired_count
         for name in names:
+            WORK.units += 1
             parts = self._parts(name)
             if parts is not None:
                 yield name[len(self._prefix) :], TYPES[parts[0][0]]
@@ -372,9 +372,7 @@ class ExecutionContext:
 
     def _check_change(self, size: int) -> None:
         if size - self._bytes_before > PART_BYTES_MAX:
-            raise TooLargeError(
-                f"ERR write is too large (maximum {PART_BYTES_MAX} bytes per request); nothing was changed"
-            )
+            raise TooLargeError(WRITE_TOO_LARGE)
 
     def savepoint(self) -> Savepoint:
         """Return the current position in the undo log, for `rollback_to`."""

@@ -6,6 +6,7 @@ Client libraries choose their exception class by the first word of an error.
 from collections.abc import Iterable
 from typing import Final
 
+from kvstore.keyspace.work import BYTES_PER_UNIT, WORK
 from kvstore.resp import replies
 from kvstore.resp.text import integer
 from messages.sizes import PART_BYTES_MAX
@@ -14,6 +15,7 @@ WRONG_TYPE: Final = "WRONGTYPE Operation against a key holding the wrong kind of
 NOT_AN_INTEGER: Final = "ERR value is not an integer or out of range"
 SYNTAX: Final = "ERR syntax error"
 REPLY_TOO_LARGE: Final = f"ERR reply is too large (maximum {PART_BYTES_MAX} bytes); nothing was changed"
+WRITE_TOO_LARGE: Final = f"ERR write is too large (maximum {PART_BYTES_MAX} bytes per request); nothing was changed"
 OUT_OF_MEMORY: Final = "OOM command not allowed when used memory > 'maxmemory'."
 
 
@@ -53,8 +55,10 @@ def bounded(parts: Iterable[str]) -> list[str]:
     for part in parts:
         size += len(part)
         if size > PART_BYTES_MAX:
+            WORK.units += size // BYTES_PER_UNIT
             raise TooLargeError(REPLY_TOO_LARGE)
         made.append(part)
+    WORK.units += len(made)
     return made
 
 

@@ -300,8 +300,12 @@ class Gateway(Actor):
         if requests is None:
             return  # the client has disconnected meanwhile
         if message.answers:
-            for request, text in zip(requests, message.answers, strict=True):
+            for request, text in zip(requests, message.answers, strict=False):
                 self._reply(request, text, touched)
+            if rest := list(requests[len(message.answers) :]):
+                for request in rest:
+                    request.due = self._due
+                self._read_locally(rest, self._due)
         else:
             self._pending.unsent.extend(requests)
         self._advance(touched)

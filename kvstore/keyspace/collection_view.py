@@ -8,6 +8,7 @@ from typing import Final
 from kvstore.keyspace.collection import CommittedCollection
 from kvstore.keyspace.scan_cursor import SCAN_POSITIONS, scan_position
 from kvstore.keyspace.sorted_index import SortedIndex, SortKey
+from kvstore.keyspace.work import WORK
 
 FULL_SCAN_MEMBERS_MAX: Final = 512
 FULL_SCAN_BYTES_MAX: Final = 160_000
@@ -41,6 +42,7 @@ class CollectionView:
 
     def get(self, name: str) -> str | None:
         """Return a member's value, or None if there is no such member."""
+        WORK.units += 1
         return self._changes[name] if name in self._changes else self._committed.get(name)
 
     @property
@@ -76,6 +78,7 @@ class CollectionView:
 
     def items(self) -> Iterator[tuple[str, str]]:
         """Iterate over all (name, value) pairs. The collection must not change during the iteration."""
+        WORK.units += self.count
         changes = self._changes
         if not changes:
             yield from self._committed.items()

@@ -9,6 +9,7 @@ from struct import Struct
 from typing import Final, TypeAlias
 
 from kvstore.keyspace.records import LIST, SORTED_SET
+from kvstore.keyspace.work import WORK
 
 SortKey: TypeAlias = Callable[[str, str], str]
 """A function from a member's name and value to its sort key: a string that sorts in the collection's order."""
@@ -135,6 +136,7 @@ class SortedIndex:
         end = min(end, self.count)
         if start >= end:
             return []
+        WORK.units += end - start
         at, number = self._find(start)
         found = self._chunks[at][number : number + end - start]
         while len(found) < end - start:

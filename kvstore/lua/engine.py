@@ -88,6 +88,7 @@ class Engine:
                 "version": version,
                 "source": "<python>",
                 "steps_max": STEPS_MAX,
+                "memory_max": MEMORY_BYTES_MAX,
                 "text_max": TEXT_BYTES_MAX,
             }
         )

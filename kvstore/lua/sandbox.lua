@@ -211,6 +211,21 @@ globals.math = protected(copy(math, {
   randomseed = function(...) return named("randomseed", pcall(seed, ...)) end,
 }))
 local strings = copy(string, internal.patterns)
+local rep = string.rep
+function strings.rep(...) -- the loop in C cannot be interrupted, and runs even if there is nothing to repeat
+  local text, count = ...
+  count = (type(text) == "string" or type(text) == "number") and tonumber(count)
+  if count and text == "" then
+    return ""
+  elseif count and count >= 1 then
+    local size = #tostring(text) * floor(count)
+    if size > internal.memory_max then
+      internal.stop("memory")
+    end
+    internal.spend(size / 100)
+  end
+  return named("rep", pcall(rep, ...))
+end
 globals.string = protected(strings)
 local texts = getmetatable("")
 texts.__index = strings

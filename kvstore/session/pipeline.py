@@ -1,7 +1,8 @@
 """Pipeline batching: consecutive simple commands of one client go to the leader as a single call.
 
 The leader executes the batch as a transaction, which is much cheaper than separate commands. If the transaction is
-rejected as a whole, its commands are sent again one by one, because each may still succeed on its own.
+rejected as a whole, its commands are sent again one by one, because each may still succeed on its own. If the
+commands turn out to be expensive, the leader executes only the first ones, and the others are sent again.
 """
 
 from collections.abc import Collection
@@ -90,7 +91,7 @@ def build_batch(connection: Connection, requests: Collection[Request], most: int
             characters += len(argument)
         if characters > CHARACTERS_MAX:
             break
-    return Transaction(watched=(), calls=tuple(calls)) if len(calls) > 1 else None
+    return Transaction(watched=(), calls=tuple(calls), is_pipeline=True) if len(calls) > 1 else None
 
 
 def batch_call(connection: Connection, batch: Transaction) -> Call:
@@ -98,13 +99,14 @@ def batch_call(connection: Connection, batch: Transaction) -> Call:
     return Call(db=connection.db, protocol=connection.protocol, arguments=("EXEC",), transaction=batch)
 
 
-def split_reply(answer: str, count: int) -> str | None:
-    """Convert the reply to a batch into the replies to its `count` commands.
+def split_reply(answer: str, count: int) -> tuple[str, int]:
+    """Convert the reply to a batch of `count` commands into the replies to its first commands, and their number.
 
-    Return None if the batch was rejected as a whole, for example at the memory limit.
+    The number is 0 if the batch was rejected as a whole, for example at the memory limit.
     """
     if answer[0] == "*":
-        return answer[answer.index("\n") + 1 :]
+        header, _, replies = answer.partition("\r\n")
+        return replies, int(header[1:])
     if answer.startswith(("-UNKNOWN", "-UNAVAILABLE")):
-        return answer * count
-    return None
+        return answer * count, count
+    return "", 0

@@ -300,15 +300,16 @@ class Session:
         self._connection.activity.command = requests[-1][0]
 
         def split(answer: str) -> str:
-            reply = pipeline.split_reply(answer, len(requests))
-            if reply is None:
-                self._requests.extendleft(reversed(requests))
-                self._unbatched, self._awaited_count = len(requests), 0
-                return ""
-            self._batched_replies += len(requests) - 1
+            reply, count = pipeline.split_reply(answer, len(requests))
+            if not self._connection.is_closing:
+                self._requests.extendleft(reversed(requests[count:]))
+            self._awaited_count = count
+            if count:
+                self._batched_replies += count - 1
+            else:
+                self._unbatched = len(requests)
             return reply
 
-        self._awaited_count = len(requests)
         self._awaited = number, split
         return pipeline.batch_call(self._connection, taken)
 

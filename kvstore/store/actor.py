@@ -11,7 +11,7 @@ from actors.alarm import Alarm
 from actors.log_compaction import is_snapshot_due
 from actors.ports import Datagrams, Timer
 from actors.settings import Settings
-from kvstore.executor import BatchExecutor
+from kvstore.executor import BATCH_WORK, BatchExecutor
 from kvstore.keyspace.records import MESSAGE
 from kvstore.store.change_buffer import expand
 from kvstore.store.change_feed import ChangeFeed
@@ -270,6 +270,7 @@ class Store(Actor):
                 consensus=self._consensus,
                 gateway=self._gateway,
                 memory_max=self._memory_max,
+                wake_by=self._alarm.ring_by,
                 usable=self._usable,
             )
             self._expires_at = self._time.at
@@ -298,10 +299,13 @@ class Store(Actor):
             self._leading.confirmed(message.number)
 
     def _on_timer(self, message: Rang) -> None:
-        """Continue key expiry and snapshot writing, which run in small steps so that clients are not delayed."""
+        """Continue backlogs, key expiry and snapshot writing, which run in steps so that clients are not delayed."""
         if not self._alarm.has_rung(message):
             return
         if self._leading is not None:
+            if self._leading.is_paused:
+                at = self._asked_at = max(self._asked_at, message.at)
+                self._leading.resume(at, self._unix_ms(at), self._time.uncertainty_ms)
             self._expire(self._leading, message.at)
         if self._snapshot_writer.send_due(message.at):
             self._alarm.ring_by(self._snapshot_writer.next_at)
@@ -359,14 +363,14 @@ def _messages(changes: Iterable[Change]) -> Iterator[tuple[str, str]]:
 
 
 def _execute_reads(calls: tuple[Call, ...], batch: BatchExecutor) -> tuple[str, ...]:
-    """Execute reads locally and return all replies; return none if a read needs the leader or the replies are
-    too long.
+    """Execute reads locally and return the replies, as many as the work of one batch allows; return none if a read
+    needs the leader or the replies are too long.
     """
     found: list[str] = []
-    characters = 0
     for call in calls:
-        if characters >= CLIENT_REPLY_CHARACTERS_MAX:
-            return ()
         found.append(batch.execute(call))
-        characters += len(found[-1])
+        if batch.work >= BATCH_WORK:
+            break
+    if sum(map(len, found)) * len(calls) > CLIENT_REPLY_CHARACTERS_MAX * len(found):  # at this rate, for all calls
+        return ()
     return () if batch.changes or batch.failures else tuple(found)

@@ -3,28 +3,28 @@ replies.
 """
 
 from collections import defaultdict, deque
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Final, TypeAlias
 
-import msgspec
 from msgspec import UNSET
 from structlog.typing import FilteringBoundLogger
 
 from actors.ports import Datagrams
 from kvstore.commands.table import may_change
 from kvstore.execution.blocking import BlockedCommand
-from kvstore.executor import BatchExecutor
+from kvstore.executor import BATCH_WORK, BatchExecutor
 from kvstore.resp.replies import error, null_array
 from kvstore.store.blocked_clients import BlockedClients
 from kvstore.store.deduplication import RequestDeduplicator
 from kvstore.store.key_expiry import KeyExpiry
+from kvstore.store.scheduler import AcceptedRequest, Backlogs, Client, Scheduler
 from kvstore.store.state import AppliedState
 from messages import batch as entries
 from messages.address import Address
 from messages.attachments import LONG
 from messages.batch import Answered
 from messages.call import Call
-from messages.forwarding import LOST, WAITS, Asked
+from messages.forwarding import LOST, WAITS
 from messages.ids import Instant, LogIndex, NodeId, Term
 from messages.leadership import Confirm, Propose, Usable
 from messages.wire import Answers, Forward
@@ -38,8 +38,8 @@ BATCH_CHARACTERS: Final = 4_000_000
 BATCH_BYTES: Final = 8_000_000
 """Size of an entry, in bytes, at which no further request is added; the last may add up to `sizes.PART_BYTES_MAX`."""
 
-BATCH_STEPS: Final = 2_000_000
-"""Number of script steps in a batch at which no further request is added, because other actors share the thread."""
+PAUSE_S: Final = 0.001
+"""Pause after a full batch, in seconds, in which the requests that arrived meanwhile reach the store."""
 
 GATEWAY_TIMEOUT_S: Final = 3.0
 """Seconds without a message from a gateway after which its blocked clients are skipped, as they may be gone."""
@@ -64,19 +64,6 @@ REPLIES_TOO_LONG: Final = "ERR the answers before this one are too long to be ke
 Reply: TypeAlias = tuple[int, str]
 """The sequence number of a request, and its reply."""
 
-Client: TypeAlias = tuple[str, int]
-"""A client's identity: the name of the gateway process, and the connection number."""
-
-
-class AcceptedRequest(msgspec.Struct, frozen=True, kw_only=True, eq=False):
-    """A request that has passed deduplication, with its gateway, its sequence number and its client."""
-
-    asker: RequestDeduplicator
-    number: int
-    asked: Asked
-    client: Client
-
-
 Executed: TypeAlias = tuple[AcceptedRequest, str]
 """An executed request and its reply."""
 
@@ -87,6 +74,8 @@ class LeaderState:
     A write is answered when its entry is committed, and a read when leadership is confirmed (Raft §8). One entry is in
     flight at a time, and the next batch executes on its result. So the applied state never has to be rolled back, and
     no reply reveals uncommitted data. Meanwhile, reads are served for clients that have no write pending.
+
+    A batch is bounded by work as well as by size, and clients with more to do take turns (see `Scheduler`).
     """
 
     def __init__(
@@ -100,9 +89,12 @@ class LeaderState:
         consensus: Address[Propose | Confirm],
         gateway: Address[Answers],
         memory_max: int | None,
+        wake_by: Callable[[Instant], None],
         usable: Usable = Usable(),  # noqa: B008 # immutable
     ) -> None:
+        """Create the state; `wake_by` requests a call of `resume` at the given time or earlier."""
         self.term: Final = term
+        self._wake_by: Final = wake_by
         self._me: Final = me
         self._records: Final = records
         self._audit: Final = audit
@@ -113,7 +105,7 @@ class LeaderState:
         self.usable = usable
         """The data version that all members support, which determines the commands that may run."""
         self._gateways: Final[dict[str, RequestDeduplicator]] = {}
-        self._waiting: Final[deque[AcceptedRequest]] = deque()
+        self._waiting: Final = Scheduler()
         """Requests that wait for the next batch: possible writes, and any later requests of the same clients."""
         self._busy: Final[dict[Client, int]] = {}
         """By client, the number of its requests that are waiting or in the entry in flight."""
@@ -130,10 +122,10 @@ class LeaderState:
         self._now = (Instant(0.0), 0, 0)
         """Monotonic time, cluster time, and its uncertainty in milliseconds."""
         self._expiry: Final = KeyExpiry(records.keyspace)
-        self._is_yielding = False
-        """True after scripts have used up `BATCH_STEPS`: no batch runs until the next timer, so peer messages get
-        handled.
-        """
+        self._turn_after: int | None = None
+        """During a pause, the last leadership confirmation that the next batch waits for; otherwise None."""
+        self._pause_ends_at: Instant | None = None
+        self._had_backlogs_turn = True
 
     # --- incoming requests -------------------------------------------------------------------------------------
 
@@ -171,7 +163,7 @@ class LeaderState:
         return asker
 
     def _wait(self, request: AcceptedRequest) -> None:
-        self._waiting.append(request)
+        self._waiting.add(request)
         self._busy[request.client] = self._busy.get(request.client, 0) + 1
 
     # --- blocked clients ---------------------------------------------------------------------------------------
@@ -255,59 +247,127 @@ class LeaderState:
         )
 
     def _read(self, requests: list[AcceptedRequest]) -> None:
-        """Execute reads on the committed state. If one finds an expired key, queue them as writes, which delete it
-        first.
+        """Execute reads on the committed state, and queue those that exceed the work of a batch.
+
+        If one finds an expired key, queue them all as writes, which delete it first.
         """
         batch = self._batch()
         reply_sizes: dict[Client, int] = {}
-        done = [(request, execute_request(request, batch, reply_sizes)) for request in requests]
-        if batch.changes:  # any waiting requests of the same clients arrived later
-            self._waiting.extendleft(reversed(requests))
-            self._occupy(requests)
-        else:
+        done: list[Executed] = []
+        for request in requests:
+            done.append((request, execute_request(request, batch, reply_sizes)))
+            if batch.work >= BATCH_WORK:
+                break
+        if left := requests if batch.changes else requests[len(done) :]:
+            self._waiting.put_back(left)  # any waiting requests of the same clients arrived later
+            self._occupy(left)
+        if not batch.changes:
             self._confirm(done, batch)
+        if batch.work >= BATCH_WORK:
+            self._yield_after(done)
+            self._waiting.carry_reply_sizes(requests, reply_sizes)
 
     def _execute_waiting(self) -> None:
-        """Execute waiting requests in bounded batches, unless an entry is still in flight."""
-        while (self._waiting or self._blocked.has_ready) and self._in_flight is None and not self._is_yielding:
-            batch, characters = self._batch(), 0
-            reply_sizes: dict[Client, int] = {}
-            done: list[Executed] = []
-            self._last_batch = [], []
-            taken, parked = self._last_batch
-            self._blocked.begin()
-            kept = self._serve(batch, done, 0) if self._blocked.has_ready else 0
-            while (
-                self._waiting
-                and len(done) < BATCH_REQUESTS
-                and characters < BATCH_CHARACTERS
-                and batch.bytes + kept < BATCH_BYTES
-                and batch.steps < BATCH_STEPS
-            ):
-                request = self._waiting.popleft()
-                taken.append(request)
-                if request.asked.ends is not UNSET:
-                    done.append((request, self._end(request, request.asked.ends)))
-                    continue
-                answer = execute_request(request, batch, reply_sizes)
-                if batch.blocked is not None and batch.blocked.arguments is request.asked.call.arguments:
-                    self._park(request, batch.blocked)
-                    parked.append((request, WAITS))
-                    continue
-                done.append((request, answer))
-                characters += request.asked.call.characters
-                kept += logged_bytes(answer)
-                if self._parked:
-                    kept = self._serve(batch, done, kept)
-            self._free(parked)
-            self._reply(parked)
-            if batch.changes:
-                self._propose(batch, done)
-            else:
-                self._free(done)
-                if done:
-                    self._confirm(done, batch)
-                self._is_yielding = batch.steps >= BATCH_STEPS
+        """Execute the requests without a backlog in bounded batches, unless an entry is in flight or a turn is next."""
+        arrivals = self._waiting.arrivals
+        while (arrivals or self._blocked.has_ready) and self._in_flight is None and self._turn_after is None:
+            self._execute_batch(arrivals)
+
+    def _execute_batch(self, queue: deque[AcceptedRequest] | Backlogs) -> None:
+        """Execute the first requests of `queue` as one batch, and propose its entry or have its reads confirmed."""
+        batch, characters = self._batch(), 0
+        reply_sizes = self._waiting.reply_sizes()
+        done: list[Executed] = []
+        self._last_batch = [], []
+        taken, parked = self._last_batch
+        self._blocked.begin()
+        kept = self._serve(batch, done, 0) if self._blocked.has_ready else 0
+        while (
+            queue
+            and len(done) < BATCH_REQUESTS
+            and characters < BATCH_CHARACTERS
+            and batch.bytes + kept < BATCH_BYTES
+            and batch.work < BATCH_WORK
+        ):
+            request = queue.popleft()
+            taken.append(request)
+            if request.asked.ends is not UNSET:
+                done.append((request, self._end(request, request.asked.ends)))
+                continue
+            answer = execute_request(request, batch, reply_sizes)
+            if batch.blocked is not None and batch.blocked.arguments is request.asked.call.arguments:
+                self._park(request, batch.blocked)
+                parked.append((request, WAITS))
+                continue
+            done.append((request, answer))
+            characters += request.asked.call.characters
+            kept += logged_bytes(answer)
+            if self._parked:
+                kept = self._serve(batch, done, kept)
+        self._free(parked)
+        self._reply(parked)
+        if batch.changes:
+            self._propose(batch, done)
+        else:
+            self._free(done)
+            if done:
+                self._confirm(done, batch)
+        is_spent = batch.work >= BATCH_WORK
+        if queue is self._waiting.arrivals and (queue or is_spent):
+            self._yield_after(done)
+        if is_spent or queue is self._waiting.backlogs:
+            self._waiting.carry_reply_sizes(taken, reply_sizes if is_spent else {})
+
+    # --- taking turns ------------------------------------------------------------------------------------------
+
+    def _yield_after(self, done: list[Executed]) -> None:
+        """Let other clients go first after a full batch: its clients' further requests become backlogs."""
+        blocked = {request.client for request in self._parked.values()}  # a cancellation must not overtake these
+        self._waiting.defer({request.client for request, _ in done} - blocked)
+        if self._waiting.backlogs or (self._waiting.arrivals and self._in_flight is None):
+            self._pause()
+
+    def _pause(self) -> None:
+        """Hold the next batch back until the replies so far are sent and waiting messages are handled."""
+        if self._turn_after is None:
+            self._turn_after, self._pause_ends_at = self._confirmations, None
+            self._wake_by(self._now[0])
+
+    @property
+    def is_paused(self) -> bool:
+        """True if the next batch waits for `resume`."""
+        return self._turn_after is not None
+
+    def resume(self, at: Instant, unix_ms: int, uncertainty_ms: int = 0) -> None:
+        """Execute the next batch if the pause is over.
+
+        The pause is counted from the first call, because the time that the last batch took is not known before.
+        """
+        after = self._turn_after
+        if after is None or self._in_flight is not None or (self._unconfirmed and self._unconfirmed[0][0] <= after):
+            return
+        if self._pause_ends_at is None:
+            self._pause_ends_at = Instant(at + PAUSE_S)
+        if at < self._pause_ends_at:
+            self._wake_by(self._pause_ends_at)
+            return
+        self._now, self._turn_after = (at, unix_ms, uncertainty_ms), None
+        if self._waiting.backlogs:
+            self._take_turn(has_new_reads=self._confirmations > after)
+            self._pause()
+        else:
+            self._execute_waiting()
+        self._expire_some()
+
+    def _take_turn(self, *, has_new_reads: bool) -> None:
+        """Serve the backlogs, or the other clients if they need it and the backlogs had the last turn."""
+        has_arrivals = bool(self._waiting.arrivals) or self._blocked.has_ready
+        self._had_backlogs_turn = not (self._had_backlogs_turn and (has_arrivals or has_new_reads))
+        if self._had_backlogs_turn:
+            self._execute_batch(self._waiting.backlogs)
+            self._waiting.backlogs.end_turn()
+        elif has_arrivals:
+            self._execute_batch(self._waiting.arrivals)
 
     def _propose(self, batch: BatchExecutor, done: list[Executed]) -> None:
         self._audit_failures(batch)
@@ -337,9 +397,9 @@ class LeaderState:
         """
         self._now = (at, unix_ms, uncertainty_ms)
         self._expiry.request_check()
-        self._is_yielding = False
         self._execute_waiting()
-        self._expire_some()
+        if self._turn_after is None:
+            self._expire_some()
         return self._expiry.has_more
 
     def _expire_some(self) -> None:
@@ -354,7 +414,7 @@ class LeaderState:
     def overtaken(self, index: LogIndex) -> None:
         """Execute the batch in flight again if a membership change has taken its log index, `index`."""
         if self._in_flight is not None and self._in_flight[0] == index:
-            self._waiting.extendleft(reversed(self._roll_back(self._in_flight[1])))
+            self._waiting.put_back(self._roll_back(self._in_flight[1]))
             self._in_flight = (index, [])
 
     def _roll_back(self, done: list[Executed]) -> list[AcceptedRequest]:
@@ -379,12 +439,17 @@ class LeaderState:
             self._free(done)
             self._reply(done)
             self._execute_waiting()
-            self._expire_some()
+            if self._turn_after is None:
+                self._expire_some()
+            else:
+                self._wake_by(self._now[0])
 
     def confirmed(self, number: int) -> None:
         """Reply to the reads that waited for leadership confirmation `number` or an earlier one."""
         while self._unconfirmed and self._unconfirmed[0][0] <= number:
             self._reply(self._unconfirmed.popleft()[1])
+        if self._turn_after is not None:
+            self._wake_by(self._now[0])
 
     def _occupy(self, requests: Iterable[AcceptedRequest]) -> None:
         for request in requests:

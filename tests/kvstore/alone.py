@@ -24,6 +24,7 @@ class Leader:
         self.records, self.wire, self.entries, self.said = AppliedState(), Wire(), [], []
         self.records.apply(Entry(term=1, batch=Batch(changes=changes, answers=())))
         self.consensus = Probe()
+        self.alarms: list[Instant] = []
         self._asked = 0
         self.led = LeaderState(
             me="0001",
@@ -34,6 +35,7 @@ class Leader:
             consensus=self.consensus,
             gateway=Probe(),
             memory_max=None,
+            wake_by=self.alarms.append,
         )
 
     def ask(self, *calls: Call) -> list[str]:
@@ -41,17 +43,25 @@ class Leader:
         first = self._asked + 1
         self.take(*calls)
         self.commit()
+        while self.alarms:
+            self.ring()
+            self.commit()
         said = self.wire.take()
         self.said += said
         answers = dict(answer for message in said for answer in message.answers)
         return [answers[number] for number in range(first, self._asked + 1)]
 
-    def take(self, *calls: Call) -> None:
+    def take(self, *calls: Call, connection: int = 1) -> None:
         """What one client asks at once."""
         first, self._asked = self._asked + 1, self._asked + len(calls)
         names = {"src": "0002", "dst": "0001", "leader": "0001", "asker": "p"}
-        asked = tuple(Asked(connection=1, call=call) for call in calls)
+        asked = tuple(Asked(connection=connection, call=call) for call in calls)
         self.led.take([Forward(**names, term=1, first=first, settled=first - 1, asked=asked)], Instant(1.0), NOW_MS)
+
+    def ring(self) -> None:
+        """Fire the timer until the leader waits for something else."""
+        while self.alarms:
+            self.led.resume(self.alarms.pop(), NOW_MS)
 
     def commit(self) -> None:
         """All that it proposes, and confirm that it leads."""

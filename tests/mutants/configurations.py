@@ -251,8 +251,8 @@ core = self._core
     _mutant(
         name="overtaken-batch-in-reverse",
         file="kvstore/store/leader.py",
-        right="self._waiting.extendleft(reversed(self._roll_back(self._in_flight[1])))",
-        wrong="self._waiting.extendleft(self._roll_back(self._in_flight[1]))",
+        right="self._waiting.put_back(self._roll_back(self._in_flight[1]))",
+        wrong="self._waiting.put_back(self._roll_back(self._in_flight[1])[::-1])",
         bug="What a change of members has overtaken is worked out anew from the last request to the first.",
         shows="A client sends several commands at once, and they take effect in another order.",
     ),
@@ -260,7 +260,7 @@ core = self._core
         name="overtaken-batch-is-lost",
         file="kvstore/store/leader.py",
         right="""\
-            self._waiting.extendleft(reversed(self._roll_back(self._in_flight[1])))
+            self._waiting.put_back(self._roll_back(self._in_flight[1]))
 """,
         wrong="",
         bug="What a change of members has overtaken is forgotten.",

@@ -28,8 +28,8 @@ CONVERSATIONS: Final = (
     Mutant(
         name="pipeline-is-refused-once",
         file="kvstore/session/pipeline.py",
-        right="        return answer * count\n",
-        wrong="        return answer\n",
+        right="        return answer * count, count\n",
+        wrong="        return answer, count\n",
         bug="When a leader is lost, what becomes of a pipeline is said of its first command only.",
         shows="The client waits for the other answers, and takes later ones for them.",
         situation="hidden_writes",

@@ -55,8 +55,8 @@ WAITING: Final = (
     Mutant(
         name="element-given-before-the-commit",
         file=_TERM,
-        right="                    kept = self._serve(batch, done, kept)\n",
-        wrong="                    self._serve(batch, served := [], kept)\n                    self._reply(served)\n",
+        right="                kept = self._serve(batch, done, kept)\n",
+        wrong="                self._serve(batch, served := [], kept)\n                self._reply(served)\n",
         bug="Who waits is given an element before the entry is committed that takes it away.",
         shows="The leader is lost, and the next one gives the same element to somebody else.",
     ),

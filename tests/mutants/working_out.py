@@ -47,11 +47,11 @@ WORKING_OUT: Final = (
         name="each-command-on-the-old-state",
         file=_TERM,
         right="""\
-                answer = execute_request(request, batch, reply_sizes)
+            answer = execute_request(request, batch, reply_sizes)
 """,
         wrong="""\
-                answer = execute_request(request, self._batch(), reply_sizes)
-                batch.execute(request.asked.call)
+            answer = execute_request(request, self._batch(), reply_sizes)
+            batch.execute(request.asked.call)
 """,
         bug="Each command of a batch is answered as if those before it in the batch had not been.",
         shows="Two clients count at the same time, and both get the same number.",
@@ -59,8 +59,8 @@ WORKING_OUT: Final = (
     Mutant(
         name="next-batch-on-the-old-state",
         file=_TERM,
-        right="(self._waiting or self._blocked.has_ready) and self._in_flight is None and not self._is_yielding:\n",
-        wrong="(self._waiting or self._blocked.has_ready) and not self._is_yielding:\n",
+        right="(arrivals or self._blocked.has_ready) and self._in_flight is None and self._turn_after is None:\n",
+        wrong="(arrivals or self._blocked.has_ready) and self._turn_after is None:\n",
         bug="The next batch is worked out before the last one is committed, and so on an old state.",
         shows="The log has gone on, so nothing comes of it, and its clients wait for nothing.",
     ),

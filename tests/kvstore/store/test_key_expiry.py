@@ -50,6 +50,7 @@ def test_keys_go_in_pieces_together_with_what_clients_change() -> None:
         consensus=consensus,
         gateway=Probe(),
         memory_max=None,
+        wake_by=lambda _: None,
     )
 
     def ask(number: int, key: str) -> None:

@@ -1,0 +1,94 @@
+"""The order in which the leader executes waiting requests, so that one client's pipeline cannot starve the others."""
+
+from collections import deque
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from typing import Final, TypeAlias
+
+import msgspec
+
+from kvstore.store.deduplication import RequestDeduplicator
+from messages.forwarding import Asked
+
+Client: TypeAlias = tuple[str, int]
+"""A client's identity: the name of the gateway process, and the connection number."""
+
+
+class AcceptedRequest(msgspec.Struct, frozen=True, kw_only=True, eq=False):
+    """A request that has passed deduplication, with its gateway, its sequence number and its client."""
+
+    asker: RequestDeduplicator
+    number: int
+    asked: Asked
+    client: Client
+
+
+class Backlogs:
+    """The waiting requests of clients that have filled a batch: a queue per client, served round-robin."""
+
+    def __init__(self) -> None:
+        self.queues: Final[dict[Client, deque[AcceptedRequest]]] = {}
+        """The queues, none of them empty, in the order of their next turns."""
+        self._served: Client | None = None
+
+    def __bool__(self) -> bool:
+        """Return True if any request waits."""
+        return bool(self.queues)
+
+    def popleft(self) -> AcceptedRequest:
+        """Remove and return the next request of the client whose turn it is."""
+        self._served, queue = next(iter(self.queues.items()))
+        if len(queue) == 1:
+            del self.queues[self._served]
+        return queue.popleft()
+
+    def end_turn(self) -> None:
+        """Move the client that was served last behind the others."""
+        if self._served in self.queues:
+            self.queues[self._served] = self.queues.pop(self._served)
+
+
+class Scheduler:
+    """The requests that wait for a batch. The requests of one client always stay in order.
+
+    Requests normally wait in `arrivals`, first come, first served. When a batch is full, the further requests of its
+    clients move to `backlogs`. The leader then alternates between the two.
+    """
+
+    def __init__(self) -> None:
+        self.arrivals: Final[deque[AcceptedRequest]] = deque()
+        self.backlogs: Final = Backlogs()
+        self._queues: Final = self.backlogs.queues
+        self._replied: Final[dict[Client, tuple[int, int]]] = {}
+        """By client with a backlog: the size of its replies, and the last sequence number that this size counts for."""
+
+    def add(self, request: AcceptedRequest) -> None:
+        """Queue a request behind the other requests of its client."""
+        self._queues.get(request.client, self.arrivals).append(request)
+
+    def put_back(self, requests: Sequence[AcceptedRequest]) -> None:
+        """Queue requests, in order, before the other requests of their clients."""
+        for request in reversed(requests):
+            self._queues.get(request.client, self.arrivals).appendleft(request)
+
+    def defer(self, clients: Collection[Client]) -> None:
+        """Move the waiting requests of these clients from `arrivals` to `backlogs`."""
+        for _ in range(len(self.arrivals)):
+            request = self.arrivals.popleft()
+            if request.client in clients:
+                self._queues.setdefault(request.client, deque()).append(request)
+            else:
+                self.arrivals.append(request)
+
+    def reply_sizes(self) -> dict[Client, int]:
+        """Return the size of each client's replies so far, for a new batch to add to."""
+        return {client: size for client, (size, _) in self._replied.items()}
+
+    def carry_reply_sizes(self, served: Iterable[AcceptedRequest], sizes: Mapping[Client, int]) -> None:
+        """Keep these `sizes` for the next batches, until the requests that each client had sent by now are executed.
+
+        The limit on a client's replies would bound no memory if it started again with each of its turns.
+        """
+        for client, asker in {request.client: request.asker for request in served}.items():
+            _, last = self._replied.pop(client, (0, asker.taken))
+            if client in sizes and client in self._queues and self._queues[client][0].number <= last:
+                self._replied[client] = sizes[client], last

@@ -1,0 +1,138 @@
+"""Batches are bounded by work, and one client's pipeline does not starve the other clients."""
+
+import hiredis
+import pytest
+
+from kvstore.executor import BATCH_WORK
+from kvstore.keyspace.work import BYTES_PER_UNIT
+from messages.gateway import Received
+from messages.leadership import Confirm
+from tests.kvstore.alone import Leader, call
+from tests.kvstore.gateway.test_stale_reads import Talker, followers
+from tests.kvstore.stage import Stage
+
+SLOW = "for at = 1, 1.2e6 do end"
+EXPENSIVE = {
+    "script": call("EVAL", SLOW, "0"),
+    "writing script": call("EVAL", f"redis.call('incr', 'n') {SLOW}", "0"),
+    "set read": call("SINTERCARD", "2", "set", "set"),
+    "list search": call("LPOS", "list", "missing"),
+    "long reply": call("SRANDMEMBER", "one", str(-BATCH_WORK)),
+}
+
+
+@pytest.fixture(scope="module")
+def filled() -> Leader:
+    leader = Leader()
+    members = [str(number) for number in range(BATCH_WORK // 2)]
+    leader.ask(call("SADD", "set", *members), call("RPUSH", "list", *members), call("SADD", "one", "a"))
+    return leader
+
+
+def served(leader: Leader, rounds: int = 1000) -> list[int]:
+    """Commit and fire the timer until the leader is idle; return the numbers of the requests as they were answered."""
+    for _ in range(rounds):
+        leader.commit()
+        leader.ring()
+    return [number for message in leader.wire.take() for number, _ in message.answers]
+
+
+@pytest.mark.parametrize("other", [call("GET", "a"), call("SET", "a", "1")], ids=["read", "write"])
+@pytest.mark.parametrize("expensive", EXPENSIVE)
+def test_another_client_waits_for_one_command_of_a_pipeline(filled: Leader, expensive: str, other) -> None:
+    filled.take(*[EXPENSIVE[expensive]] * 6)
+    before = served(filled, rounds=2)
+    filled.take(other, connection=2)
+    order = before + served(filled)
+    first = order[0]
+    assert [number for number in order if number != first + 6] == list(range(first, first + 6))
+    assert len(before) == 2
+    assert order.index(first + 6) <= 3
+
+
+def test_pipelines_take_turns() -> None:
+    leader = Leader()
+    for connection in (1, 2, 3):
+        leader.take(*[EXPENSIVE["writing script"]] * 4, connection=connection)
+    clients = [(number - 1) // 4 for number in served(leader)]
+    assert sorted(clients) == [0] * 4 + [1] * 4 + [2] * 4
+    assert all(max(counts := [clients[:end].count(each) for each in range(3)]) - min(counts) <= 2 for end in range(13))
+
+
+def test_a_stream_of_other_writes_does_not_starve_a_pipeline() -> None:
+    leader = Leader()
+    leader.take(*[EXPENSIVE["writing script"]] * 4)
+    for _ in range(8):
+        leader.take(call("INCR", "other"), connection=2)
+        leader.commit()
+        leader.take(call("INCR", "other"), connection=3)
+        leader.ring()
+    assert {1, 2, 3, 4} <= set(served(leader, rounds=0))
+
+
+def test_the_next_turn_waits_until_a_read_of_another_client_is_confirmed(filled: Leader) -> None:
+    filled.take(*[EXPENSIVE["set read"]] * 3)
+    filled.commit()
+    filled.take(call("GET", "a"), connection=2)
+    filled.ring()
+    (confirm,) = filled.consensus.take()
+    assert isinstance(confirm, Confirm)
+    filled.led.confirmed(confirm.number)
+    assert len(served(filled)) == 4
+
+
+def test_cheap_pipelines_share_one_entry() -> None:
+    leader = Leader()
+    leader.take(call("SET", "first", "1"))
+    for connection in range(2, 22):
+        leader.take(*[call("INCR", "n")] * 100, connection=connection)
+    leader.commit()
+    assert [len(entry.batch.answers) for entry in leader.entries] == [1, 2000]
+
+
+class Pipeliner:
+    """A client that sends commands at once and collects the replies."""
+
+    def __init__(self, stage: Stage, name: str) -> None:
+        self.latest, self.replies, self.deliveries = 0.0, [], 0
+        self._stage, self._name, self._reader = stage, name, hiredis.Reader(encoding="latin-1")
+        self._connection = stage.connect(self, name)
+
+    def ask(self, *commands: tuple[str, ...]) -> list:
+        self.replies, self.deliveries = [], 0
+        data = b"".join(map(hiredis.pack_command, commands))
+        self._stage.tell(self._name, Received(connection=self._connection, data=data))
+        self._stage.cluster.run(1.0)
+        return self.replies
+
+    def hears(self, _, data: bytes) -> None:
+        self.deliveries += 1
+        self._reader.feed(data)
+        while (reply := self._reader.gets()) is not False:
+            self.replies.append(reply)
+
+
+@pytest.mark.parametrize("mode", ["READWRITE", "READONLY"])
+def test_simple_commands_on_a_large_value_are_executed_in_parts_each_once(mode: str) -> None:
+    """The session sends them as one transaction, or to the local store; either must end when it has done enough."""
+    stage = Stage(1)
+    stage.cluster.run(3.0)
+    client = Pipeliner(stage, followers(stage)[0])
+    size = BATCH_WORK * BYTES_PER_UNIT // 20
+    client.ask(("SET", "large", "x" * size), (mode,), *[("GET", "n")] * 20)
+    count = ("INCR", "n") if mode == "READWRITE" else ("EXISTS", "large")
+    replies = client.ask(*[("INCR", "large") if mode == "READWRITE" else ("GETRANGE", "large", "0", "0"), count] * 100)
+    assert replies[1::2] == (list(range(1, 101)) if mode == "READWRITE" else [1] * 100)
+    assert len(replies) == 200
+    assert client.deliveries >= 5
+
+
+def test_a_cluster_serves_others_between_the_commands_of_a_pipeline() -> None:
+    stage = Stage(2)
+    stage.cluster.run(3.0)
+    Talker(stage, stage.leader().name, lambda: [("INCR", "n")], pause_s=0.001).begin()
+    client = Pipeliner(stage, followers(stage)[0])
+    client.ask(*[("GET", "n")] * 20)
+    counts = client.ask(*[("EVAL", f"{SLOW} return redis.call('incr', 'n')", "0")] * 10)
+    assert counts == sorted(counts)
+    assert counts[-1] - counts[0] >= 9 + 3
