@@ -8,6 +8,7 @@ only once an hour.
 
 import gc
 import os
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
@@ -41,7 +42,8 @@ def collect_all() -> None:
     collect_recent()
 
 
-_LIMITS: Final = (Path("/sys/fs/cgroup/memory.max"), Path("/sys/fs/cgroup/memory/memory.limit_in_bytes"))
+_OWN_CGROUPS: Final = Path("/proc/self/cgroup")
+_CGROUPS: Final = Path("/sys/fs/cgroup")
 
 
 _SHARE: Final = (2, 5)
@@ -51,14 +53,31 @@ clients need buffers.
 
 
 def memory_limit() -> int:
-    """Return the default memory limit for data in bytes: 40% of the container's limit or of the machine's memory."""
+    """Return the default memory limit for data in bytes: 40% of the cgroup's limit or of the machine's memory."""
     available = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
-    for path in _LIMITS:
-        try:
-            text = path.read_text().strip()
-        except OSError:
-            continue
-        if text.isdigit():
+    for path in _limit_files():
+        if (text := _read(path)).isdigit():
             available = min(available, int(text))
     part, whole = _SHARE
     return available * part // whole
+
+
+def _limit_files() -> Iterator[Path]:
+    """Yield the files that may limit this process's memory: those of its cgroup and all ancestors, in v2 and v1.
+
+    A container may see its own cgroup as the root of the mount, while its path is still that of the host.
+    """
+    own = {"": "/", "memory": "/"}
+    for line in _read(_OWN_CGROUPS).splitlines():
+        controllers, _, path = line.partition(":")[2].partition(":")
+        own.update(dict.fromkeys(controllers.split(","), path))
+    for controller, name in (("", "memory.max"), ("memory", "memory.limit_in_bytes")):
+        group = Path(own[controller].lstrip("/"))
+        yield from (_CGROUPS / controller / each / name for each in (group, *group.parents))
+
+
+def _read(path: Path) -> str:
+    try:
+        return os.fsdecode(path.read_bytes()).strip()
+    except OSError:
+        return ""

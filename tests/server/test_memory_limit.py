@@ -1,4 +1,4 @@
-"""Records take a part of what the container allows, and not of what the machine has, if that is more."""
+"""The default memory limit follows the lowest limit of the process's cgroup and its ancestors."""
 
 from pathlib import Path
 
@@ -6,25 +6,32 @@ import pytest
 
 from server import resources
 
+V1 = "memory.limit_in_bytes"
+
 
 @pytest.mark.parametrize(
-    ("limits", "expected"),
+    ("own", "limits", "expected"),
     [
-        (["1000000000\n"], 400_000_000),
-        (["max\n"], None),
-        ([], None),
-        ([None, "500000000\n"], 200_000_000),
-        (["9223372036854771712\n"], None),
+        ("0::/", {"memory.max": "1000000000"}, 400_000_000),
+        ("0::/", {"memory.max": "max"}, None),
+        ("", {}, None),
+        ("", {f"memory/{V1}": "500000000"}, 200_000_000),
+        ("4:memory:/", {f"memory/{V1}": "9223372036854771712"}, None),
+        ("0::/a.slice/b.service", {"a.slice/b.service/memory.max": "100000000"}, 40_000_000),
+        ("0::/a/b", {"a/b/memory.max": "200000000", "a/memory.max": "100000000"}, 40_000_000),
+        ("0::/a/b", {"a/other/memory.max": "100000000"}, None),
+        ("5:cpu:/c\n4:blkio,memory:/a/b\n0::/c", {f"memory/a/{V1}": "100000000"}, 40_000_000),
+        ("4:memory:/docker/not-mounted", {f"memory/{V1}": "100000000"}, 40_000_000),
     ],
 )
-def test_the_limit_is_that_of_the_container_if_there_is_one(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, limits: list[str | None], expected: int | None
+def test_the_limit_is_that_of_the_cgroup_if_there_is_one(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, own: str, limits: dict[str, str], expected: int | None
 ) -> None:
-    paths = [tmp_path / str(number) for number in range(2)]
-    monkeypatch.setattr(resources, "_LIMITS", ())
+    monkeypatch.setattr(resources, "_OWN_CGROUPS", tmp_path / "own")
+    monkeypatch.setattr(resources, "_CGROUPS", tmp_path)
     machine = resources.memory_limit()
-    for path, text in zip(paths, limits, strict=False):
-        if text is not None:
-            path.write_text(text)
-    monkeypatch.setattr(resources, "_LIMITS", paths)
+    (tmp_path / "own").write_text(own + "\n")
+    for name, text in limits.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(text + "\n")
     assert resources.memory_limit() == (machine if expected is None else expected)
