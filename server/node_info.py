@@ -67,6 +67,8 @@ class NodeInfo:
             "memory": {
                 "used_memory": keyspace.bytes,
                 "used_memory_peak_rss": peak_kb * 1024,
+                "lazyfree_pending_objects": keyspace.garbage.records,
+                "lazyfree_pending_bytes": keyspace.garbage.bytes,
                 "maxmemory": self._memory_max or 0,
                 "maxmemory_policy": "noeviction",
             },

@@ -86,8 +86,8 @@ class CommittedCollection:
             shift -= _BITS
         return path, node
 
-    def put(self, name: str, content: str | None) -> None:
-        """Set a member's value, or remove the member if `content` is None."""
+    def put(self, name: str, content: str | None) -> int:
+        """Set a member's value, or remove the member if `content` is None. Return the change of `count`."""
         at = scan_cursor.scan_position(name) if isinstance(self._root, _Branch) else 0
         path, leaf = self._leaf(at)
         old = leaf.get(name)
@@ -105,6 +105,7 @@ class CommittedCollection:
             for branch in path:
                 branch.count += difference
             self._rebalance(path, leaf, at)
+        return difference
 
     def _put_in_order(self, sort_key: SortKey, name: str, old: str | None, content: str | None) -> None:
         before = None if old is None else sort_key(name, old)
@@ -158,13 +159,16 @@ class CommittedCollection:
 
     def to_garbage(self, prefix: str) -> CollectionGarbage:
         """Hand the members over for lazy freeing once no key refers to them. `prefix` starts their record names."""
-        return CollectionGarbage(prefix, self._root, self.order)
+        return CollectionGarbage(prefix, self._root, self.order, self.bytes)
 
 
 class CollectionGarbage:
     """The members of a deleted collection, freed in steps because freeing many at once would stall the node."""
 
-    def __init__(self, prefix: str, root: _Node, order: SortedIndex) -> None:
+    def __init__(self, prefix: str, root: _Node, order: SortedIndex, size: int) -> None:
+        self.count: Final = _count(root)
+        self.bytes: Final = size
+        """The estimated memory use in bytes at the time of the deletion."""
         self._prefix: Final = prefix
         self._names: Final = SortedDrain(_leaves(root))
         self._order: Final = order

@@ -19,6 +19,8 @@ class CollectionTable:
         """The prefix of the names of all member records in this table."""
         self.bytes = 0
         """Estimated memory use of all collections, in bytes."""
+        self.count = 0
+        """Number of members of all collections."""
         self._members: Final[dict[str, CommittedCollection]] = {}
         self._maybe_unreferenced: Final[dict[str, None]] = {}
         """IDs of the collections whose reference count may be zero; `collect_garbage` checks them."""
@@ -47,7 +49,7 @@ class CollectionTable:
         collection_id, member = records.member_of(name)
         members = self._members.get(collection_id) or self._begin(collection_id)
         self.bytes -= members.bytes
-        members.put(member, content)
+        self.count += members.put(member, content)
         self.bytes += members.bytes
 
     def refer(self, collection_id: str) -> None:
@@ -68,6 +70,7 @@ class CollectionTable:
             if not members.keys:
                 del self._members[collection_id]
                 self.bytes -= members.bytes
+                self.count -= members.count
                 garbage.append(members.to_garbage(self._prefix_of(collection_id)))
         self._maybe_unreferenced.clear()
         return garbage

@@ -1,26 +1,14 @@
 """The committed state of the key-value store, which is identical on every replica."""
 
-from collections import deque
+import sys
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Final, Protocol
+from typing import Final
 
 from kvstore.keyspace.collection_table import CollectionTable
-from kvstore.keyspace.database import Database
+from kvstore.keyspace.database import RECORD_BYTES, Database
+from kvstore.keyspace.lazy_free import GarbageQueue, StaleNames
 from kvstore.keyspace.records import DATABASES, GENERATION, KEY, MEMBER, SCRIPT, SETTING, USER, generation_name
 from messages.snapshot import Change
-
-
-class Garbage(Protocol):
-    """Deleted data that clients no longer see. It is freed in steps, because freeing it at once would stall the
-    node.
-    """
-
-    def take(self, limit: int) -> list[str]:
-        """Free up to `limit` records and return their names; return none while the names are still being sorted."""
-
-    @property
-    def is_drained(self) -> bool:
-        """True once all record names have been taken."""
 
 
 class Keyspace:
@@ -40,9 +28,7 @@ class Keyspace:
             self._enter(database)
         self.bytes = 0
         """Estimated memory use of all keys and collections, in bytes."""
-        self._garbage: Final[deque[Garbage]] = deque()
-        self._stale_names: Final[deque[str]] = deque()
-        """Names of records that a loaded snapshot still held from earlier generations of a database."""
+        self.garbage: Final = GarbageQueue()
         self.scripts: Final[dict[str, str]] = {}
         """The records of the script cache, by record name; there are few."""
         self.settings: Final[dict[str, str]] = {}
@@ -61,6 +47,8 @@ class Keyspace:
     def apply(self, changes: Iterable[Change]) -> None:
         """Apply the changes of a log entry, or load the records of a snapshot, which must be sorted by name."""
         by_prefix = self._by_prefix
+        stale: list[str] = []
+        stale_bytes = 0
         for name, content in changes:
             table = by_prefix.get(name[: name.find("/", 2) + 1])
             if table is not None:
@@ -72,11 +60,19 @@ class Keyspace:
             elif name.startswith(USER):
                 self._put_user(name.removeprefix(USER), content)
             elif name.startswith((KEY, MEMBER)) and content is not None:
-                self._stale_names.append(name)
+                stale.append(name)
+                stale_bytes += len(name) + len(content) + RECORD_BYTES
+        if stale:
+            self.garbage.add(StaleNames(stale), len(stale), stale_bytes)
+        self._collect_garbage()
+
+    def _collect_garbage(self) -> None:
+        """Detach the collections that no key refers to, and update `bytes`."""
         self.bytes = 0
         for database in self._databases:
             if database.collections.bytes:
-                self._garbage.extend(database.collections.collect_garbage())
+                for garbage in database.collections.collect_garbage():
+                    self.garbage.add(garbage, garbage.count, garbage.bytes)
             self.bytes += database.bytes + database.collections.bytes
 
     def _put_plain(self, table: dict[str, str], name: str, content: str | None) -> None:
@@ -96,7 +92,7 @@ class Keyspace:
         del self._by_prefix[old.prefix], self._by_prefix[old.collections.prefix]
         self._enter(new)
         if old.count or old.collections.bytes:
-            self._garbage.append(old)
+            self.garbage.add(old, old.count + old.collections.count, old.bytes + old.collections.bytes)
 
     def content(self, name: str) -> str | None:
         """Return the content of a record of any kind, or None if there is no such record."""
@@ -136,12 +132,8 @@ class Keyspace:
             found += database.expiry_index.expired(now_ms, limit - len(found))
         return found
 
-    def take_garbage(self, limit: int) -> list[str]:
-        """Return up to `limit` names of records that belong to no database any more. Each name is returned once."""
-        taken = [self._stale_names.popleft() for _ in range(min(limit, len(self._stale_names)))]
-        while self._garbage and len(taken) < limit:
-            taken += self._garbage[0].take(limit - len(taken))
-            if not self._garbage[0].is_drained:
-                break
-            self._garbage.popleft()
-        return taken
+    def take_garbage(self, limit: int, bytes_max: int = sys.maxsize) -> list[str]:
+        """Return up to `limit` names of records, of about `bytes_max` bytes at most, that belong to no database any
+        more. Each name is returned once.
+        """
+        return self.garbage.take(limit, bytes_max)

@@ -17,11 +17,12 @@ from kvstore.store.change_buffer import expand
 from kvstore.store.change_feed import ChangeFeed
 from kvstore.store.key_expiry import EXPIRY_BACKLOG_INTERVAL_S, EXPIRY_INTERVAL_S
 from kvstore.store.leader import CLIENT_REPLY_CHARACTERS_MAX, LeaderState
-from kvstore.store.snapshot_writer import SnapshotWriter
-from kvstore.store.state import AppliedState
+from kvstore.store.snapshot_writer import STEP_S, SnapshotWriter
+from kvstore.store.state import GARBAGE_RECORDS_MIN, GARBAGE_STEP_RECORDS, AppliedState
 from messages.address import Address
 from messages.batch import Answered
 from messages.call import Call
+from messages.entry import Entry
 from messages.gateway import (
     CommitIndexNeeded,
     Followed,
@@ -51,6 +52,9 @@ SNAPSHOT_RECORDS: Final = 500
 """Number of changed records that triggers a snapshot; it is small because no entry becomes durable during that
 write.
 """
+
+GARBAGE_BYTES: Final = 1_000_000
+"""Size of the garbage from which it is freed at a steady rate, instead of only in proportion to the writes."""
 
 
 class Store(Actor):
@@ -104,6 +108,9 @@ class Store(Actor):
         """The latest request timestamp. It keeps time monotonic: a request queued after a blocking one has an older
         timestamp.
         """
+        self._frees_at = Instant(0.0)
+        """The earliest time of the next step of lazy freeing."""
+        self._is_freeing_due = False
         self._memory_max: Final = memory_max
         self._records = AppliedState()
         self._staged = AppliedState()
@@ -172,17 +179,28 @@ class Store(Actor):
                 self._leading.overtaken(records.last_applied)
             if entry.batch is not UNSET and self._leading is None:
                 self._settle(entry.term, entry.batch.answers)
-        if (
-            is_snapshot_due(records.changed_entries, records.changed_bytes, self._settings)
-            or records.changed_records >= SNAPSHOT_RECORDS
-        ):
-            size, changes = records.changed_bytes, records.take_changes()
-            self._snapshot_writer.add(SaveSnapshot(last_included_index=records.last_applied, changes=changes), size)
-            self._alarm.ring_by(self._snapshot_writer.next_at)
+        self._snapshot_if_due(message.entries[-1])
         if self._leading is not None:
             self._leading.applied(records.last_applied)
         self._serve()
         self._feed.wake(records.keyspace)
+
+    def _snapshot_if_due(self, last: Entry) -> None:
+        """Take a snapshot if enough has changed, or if a step of lazy freeing is due after the entry `last`."""
+        records, frees = self._records, False
+        if records.keyspace.garbage.bytes >= GARBAGE_BYTES:
+            frees = self._is_freeing_due or last.batch is UNSET or not last.batch.changes
+            self._alarm.ring_by(self._frees_at)
+        if (
+            frees
+            or is_snapshot_due(records.changed_entries, records.changed_bytes, self._settings)
+            or records.changed_records >= SNAPSHOT_RECORDS
+        ):
+            self._is_freeing_due = False
+            garbage_records = GARBAGE_STEP_RECORDS if frees else GARBAGE_RECORDS_MIN
+            size, changes = records.changed_bytes, records.take_changes(garbage_records)
+            self._snapshot_writer.add(SaveSnapshot(last_included_index=records.last_applied, changes=changes), size)
+            self._alarm.ring_by(self._snapshot_writer.next_at)
 
     def _settle(self, term: Term, answers: tuple[Answered, ...]) -> None:
         """Report to the gateway which of its requests an entry has executed; a leader replies directly instead."""
@@ -307,8 +325,18 @@ class Store(Actor):
                 at = self._asked_at = max(self._asked_at, message.at)
                 self._leading.resume(at, self._unix_ms(at), self._time.uncertainty_ms)
             self._expire(self._leading, message.at)
+        if self._records.keyspace.garbage.bytes >= GARBAGE_BYTES:
+            self._pace_freeing(message.at)
         if self._snapshot_writer.send_due(message.at):
             self._alarm.ring_by(self._snapshot_writer.next_at)
+
+    def _pace_freeing(self, at: Instant) -> None:
+        """Make the next entry trigger a snapshot that deletes garbage. An idle leader proposes an entry for that."""
+        if at >= self._frees_at:
+            self._frees_at, self._is_freeing_due = Instant(at + STEP_S), True
+            if self._leading is not None:
+                self._leading.propose_empty()
+        self._alarm.ring_by(self._frees_at)
 
     def _expire(self, leading: LeaderState, at: Instant) -> None:
         """Run the leader's expiry check if it is due, and schedule the next. A key exists until an entry deletes it."""

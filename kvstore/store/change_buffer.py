@@ -22,6 +22,9 @@ REPLY_CHARACTERS: Final = 1_000_000
 SCANNED_CHANGES_MAX: Final = 20_000
 """Number of records read for a request with a cursor at which no further entry is read."""
 
+CHANGE_BYTES: Final = 120
+"""Estimated memory overhead of a buffered change in bytes, which exceeds the size of a small record."""
+
 _RENAMED_BYTES_MAX: Final = COLLECTION_BYTES + RENAMED_MEMBERS_MAX * MEMBER_BYTES + REPLY_CHARACTERS
 
 
@@ -74,6 +77,7 @@ class ChangeBuffer:
     ) -> None:
         """Append the next committed entry, and drop the oldest ones that exceed the limits."""
         self.last = LogIndex(self.last + 1)
+        characters += CHANGE_BYTES * len(changes)
         self._entries.append(_Entry(changes, characters, term, unlisted))
         self._characters += characters
         while len(self._entries) > CHANGED_ENTRIES_MAX or (

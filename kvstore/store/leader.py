@@ -402,6 +402,14 @@ class LeaderState:
             self._expire_some()
         return self._expiry.has_more
 
+    def propose_empty(self) -> None:
+        """Propose an entry without changes, unless one is in flight. A snapshot can only advance with the log."""
+        if self._in_flight is None:
+            after = self._records.last_applied
+            self._in_flight = (LogIndex(after + 1), [])
+            made = entries.Batch(changes=(), answers=())
+            self._consensus.tell(Propose(term=self.term, after=after, batch=made, at=self._now[0]))
+
     def _expire_some(self) -> None:
         if self._in_flight is None and (overdue := self._expiry.deletions(self._now[1])):
             after = self._records.last_applied

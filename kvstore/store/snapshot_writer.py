@@ -10,12 +10,15 @@ from messages.log_store import SaveSnapshot
 STEP_S: Final = 0.2
 """Interval between two snapshot steps, in seconds."""
 
-WAITING_BYTES_MAX: Final = 64_000_000
+WAITING_BYTES_MAX: Final = 16_000_000
 WRITTEN_MAX: Final = 5_000
 """Maximum backlog, in bytes and in written (not deleted) records; beyond it, steps are sent as fast as they are added.
 
 This slows down the clients that write heavily, rather than those that come later.
 """
+
+_CHANGE_BYTES: Final = 150
+"""Estimated memory overhead of a queued change in bytes. Deletions of garbage have no other size."""
 
 MERGED_RECORDS_MAX: Final = 500
 """Maximum number of changed records for which two consecutive steps are merged into one."""
@@ -42,6 +45,7 @@ class SnapshotWriter:
 
     def add(self, step: SaveSnapshot, size: int) -> None:
         """Queue a step of `size` bytes, and send the oldest steps immediately if the backlog exceeds its limits."""
+        size += _CHANGE_BYTES * len(step.changes)
         new = _Step(step, size, sum(content is not None for _, content in step.changes))
         self._bytes += size
         self._written += new.written

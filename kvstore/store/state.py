@@ -17,6 +17,12 @@ GARBAGE_RECORDS_MIN: Final = 250
 many.
 """
 
+GARBAGE_STEP_RECORDS: Final = 4_000
+GARBAGE_STEP_BYTES: Final = 16_000_000
+"""Maximum garbage that a snapshot deletes from disk, which takes tens of milliseconds, or twice its changes if that is
+more.
+"""
+
 _FRAME_CHARACTERS: Final = 50
 """Approximate overhead of a record beyond its name and content, in characters."""
 
@@ -68,9 +74,9 @@ class AppliedState:
             self._changed[name] = content is not None
             self.changed_bytes += len(name) + len(content or "") + _FRAME_CHARACTERS
 
-    def take_changes(self) -> tuple[Change, ...]:
+    def take_changes(self, garbage_records: int = GARBAGE_RECORDS_MIN) -> tuple[Change, ...]:
         """Return the changes that bring the last snapshot up to the applied state (Raft §7), and start tracking
-        anew.
+        anew. They delete up to `garbage_records` records of garbage, or more if many records have changed.
         """
         content = self.keyspace.content
         changed = [
@@ -78,8 +84,9 @@ class AppliedState:
             for name, is_there in self._changed.items()
             if not name.startswith(MESSAGE)
         ]
-        limit = max(GARBAGE_RECORDS_MIN, 2 * len(self._changed))  # or garbage would pile up, also in memory
-        left_over = [(name, None) for name in self.keyspace.take_garbage(limit) if name not in self._changed]
+        limit = max(garbage_records, 2 * len(self._changed))  # or garbage would pile up, also in memory
+        garbage = self.keyspace.take_garbage(limit, max(GARBAGE_STEP_BYTES, 2 * self.changed_bytes))
+        left_over = [(name, None) for name in garbage if name not in self._changed]
         changes = (*self._changed_terms, *self._changed_members, *changed, *left_over)
         self._begin_changes()
         return changes

@@ -35,7 +35,7 @@ def test_what_waits_is_bounded_and_keeps_its_order() -> None:
     log_store = Probe()
     saving = SnapshotWriter(log_store)
     for step in steps(1, 5):
-        saving.add(step, WAITING_BYTES_MAX // 2)
+        saving.add(step, WAITING_BYTES_MAX * 2 // 5)
     assert log_store.told == steps(1, 3)
     assert saving.send_due(1.0)
     assert not saving.send_due(2.0)
