@@ -17,6 +17,9 @@ PATIENCE: Final = 200
 PATIENCE_ENTRIES: Final = 2000
 """Idle limit in entries: a reader that is idle for more than this and `PATIENCE` snapshots is no longer waited for."""
 
+IDLE_BYTES_MAX: Final = 32_000_000
+"""Idle limit in bytes of deferred changes, which wait in memory: large values reach it long before the other limits."""
+
 
 @dataclass(slots=True)
 class _IdleTime:
@@ -24,6 +27,7 @@ class _IdleTime:
 
     since: LogIndex
     count: int = 0
+    bytes: int = 0
 
     def exceeds(self, index: LogIndex, count: int, entries: int) -> bool:
         """Return True if more than `count` snapshots and more than `entries` entries have passed by log index
@@ -82,8 +86,8 @@ class SnapshotReaders:
         """Return the first log index to retain: `first`, or an earlier index that a snapshot reader still needs."""
         return min([first, *(one.first for one in self._reading_on.values())])
 
-    def told_of(self, index: LogIndex) -> bool:
-        """Count a new snapshot at `index`, and drop the readers that are idle or too slow.
+    def told_of(self, index: LogIndex, size: int = 0) -> bool:
+        """Count a new snapshot at `index` with `size` bytes of changes, and drop the readers that are idle or too slow.
 
         Return True if that dropped the last reader, so that the stored snapshot may change again.
         """
@@ -91,8 +95,10 @@ class SnapshotReaders:
         self._total.count += 1
         for reading in (*self._reading.values(), *(one.reading for one in self._reading_on.values())):
             reading.count += 1
-        for peer in [peer for peer, each in self._reading.items() if _is_silent(each, index)]:
-            del self._reading[peer]
+            reading.bytes += size
+        for peer, each in tuple(self._reading.items()):
+            if _is_silent(each, index) or each.bytes - size > IDLE_BYTES_MAX:
+                del self._reading[peer]
         for peer, one in tuple(self._reading_on.items()):
             if _is_silent(one.reading, index) or index - max(one.first, one.read_at) > HELD_BACK_ENTRIES_MAX:
                 del self._reading_on[peer]

@@ -1,6 +1,7 @@
 """Snapshot handling in the log store: updating it, compacting the log, serving chunks and installing one (Raft §7)."""
 
 from collections import deque
+from collections.abc import Iterable
 from typing import Final, NamedTuple
 
 from structlog.typing import FilteringBoundLogger
@@ -13,7 +14,7 @@ from actors.snapshot_readers import SnapshotReaders
 from messages.codec import record_bytes
 from messages.ids import LogIndex, NodeId, Term
 from messages.log_store import ReadChunk, SaveSnapshot
-from messages.snapshot import Chunk, Record
+from messages.snapshot import Change, Chunk, Record
 
 _PAGE: Final = 32
 """Number of records per read from storage."""
@@ -24,6 +25,10 @@ class _HeldBack(NamedTuple):
 
     last_included: LogIndex
     changes: dict[str, str | None]
+
+
+def _size_of(changes: Iterable[Change]) -> int:
+    return sum(len(name) + len(content or "") for name, content in changes)
 
 
 class Snapshots:
@@ -61,7 +66,7 @@ class Snapshots:
         index = message.last_included_index
         if index <= self._storage.snapshot_index():
             return
-        if self._readers.told_of(index):
+        if self._readers.told_of(index, _size_of(message.changes)):
             self._due = index
         if self._must_stay:
             self._audit.info("snapshot.held_back", last_included=index)
@@ -72,8 +77,7 @@ class Snapshots:
         self._held_back.append(_HeldBack(index, changes))
 
     def _is_one_step(self, changes: dict[str, str | None]) -> bool:
-        size = sum(len(name) + len(content or "") for name, content in changes.items())
-        return len(changes) <= self._step and size <= self._step_bytes
+        return len(changes) <= self._step and _size_of(changes.items()) <= self._step_bytes
 
     @property
     def can_move_on(self) -> bool:

@@ -1,7 +1,7 @@
 """The wiring of one replica: creates its actors and gives each the addresses that it needs."""
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from random import Random
 from typing import TypeAlias
 
@@ -79,6 +79,8 @@ def wire(
 
     No actor runs before the runtime starts, so Consensus first receives the restored state and then `Start`.
     """
+    # Closures keep `replica` for as long as the process runs, and must not keep the loaded records.
+    loaded, replica = replica.restored, replace(replica, restored=())
     to = Addresses()
     is_beside = application is not None
     replicators = ReplicatorRegistry(lambda peer: _spawn_replicator(runtime, replica, to, peer, is_beside=is_beside))
@@ -89,7 +91,7 @@ def wire(
         _spawn_for_simulator(runtime, replica, to, replicators)
     else:
         _spawn_for_application(runtime, replica, to, replicators, application)
-    for restored in replica.restored:
+    for restored in loaded:
         to.consensus.tell(restored)
     to.consensus.tell(Start(at=started_at))
     return to.consensus

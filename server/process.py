@@ -94,6 +94,9 @@ GIL a dozen times per transaction, and would delay every write while the core th
 HOUSEKEEPING_S: Final = 1.0
 """Interval in seconds of the periodic work: garbage collection, and polling the members' progress."""
 
+RECLAIM_PAUSE_FACTOR: Final = 4
+"""The pause after a step that returns disk space, as a multiple of the step's duration."""
+
 PER_REQUEST_EVENTS: Final = frozenset({"entry.committed", "append.rejected", "append.goes_along", "datagram.rejected"})
 """Audit events that can occur once per request; they are written only with `--trail full`."""
 
@@ -182,6 +185,7 @@ class NodeProcess:
         if self._options.metrics is not None:
             self._options.metrics(self._info.monitor.routes(), self._info.serving.gateway.users).start()
         threading.Thread(target=self._housekeeping, args=(runtime,), name="time of day", daemon=True).start()
+        threading.Thread(target=self._reclaim_space, name="vacuum", daemon=True).start()
         ended = signal.sigwait(STOP_SIGNALS)  # not sigtimedwait: it reports a spurious signal after SIGSTOP and SIGCONT
         name = signal.Signals(ended).name
         if not self._is_removed:
@@ -287,6 +291,13 @@ class NodeProcess:
             self._consensus.tell(Survey(at=now()))
             self._administration.record_moves(self._network.advertised)
 
+    def _reclaim_space(self) -> Never:
+        """Return unused disk space in short steps, with pauses that leave the disk to writes most of the time."""
+        while True:
+            began = now()
+            has_more = self._storage.reclaim_space()
+            time.sleep(min(RECLAIM_PAUSE_FACTOR * (now() - began), HOUSEKEEPING_S) if has_more else HOUSEKEEPING_S)
+
     def _wire(self, runtime: MonitoredRuntime, network: Network) -> None:
         """Build and connect the actors; with `--trail full`, wrap them so that every message is recorded."""
         requests, commits = RequestProbe(network.connections), CommitProbe(self._log_leadership)
@@ -308,7 +319,7 @@ class NodeProcess:
             storage=self._storage,
             restored=(
                 Founded(configuration=self._identity.last_configuration, knows=NEWEST),
-                *self._storage.restored(),
+                *self._storage.restored(whole_log=self._options.trail == "full"),
             ),
             storage_waits=True,
             framing=TCP,

@@ -10,12 +10,16 @@ from storage.rows import State
 
 
 def load_durable_state(
-    stored: RowReader, state: State, disk: DiskId, count_max: int
+    stored: RowReader, state: State, disk: DiskId, count_max: int, *, whole_log: bool = True
 ) -> Iterator[RestoredChunk | Restored]:
-    """Yield the snapshot and log in parts of at most `count_max` records or entries. Raises StorageError."""
+    """Yield the snapshot and log in parts of at most `count_max` records or entries. Raises StorageError.
+
+    Without `whole_log`, the entries that the snapshot covers are left out.
+    """
     if state.snapshot_index > 0:
         yield from _snapshot(stored, state, count_max)
-    yield from _log(stored, state, disk, count_max)
+    first = state.first_index if whole_log else LogIndex(state.snapshot_index + 1)
+    yield from _log(stored, state, disk, first, count_max)
 
 
 def _snapshot(stored: RowReader, state: State, count_max: int) -> Iterator[RestoredChunk]:
@@ -38,9 +42,9 @@ def _snapshot(stored: RowReader, state: State, count_max: int) -> Iterator[Resto
         after = records[-1][0] if records else after
 
 
-def _log(stored: RowReader, state: State, disk: DiskId, count_max: int) -> Iterator[Restored]:
-    """Yield the log in one or more parts, each with the term, vote and disk ids."""
-    first, done = state.first_index, False
+def _log(stored: RowReader, state: State, disk: DiskId, first: LogIndex, count_max: int) -> Iterator[Restored]:
+    """Yield the log from index `first` on in one or more parts, each with the term, vote and disk ids."""
+    done = False
     while not done:
         last = min(LogIndex(first + count_max - 1), state.last_index)
         entries = stored.entries(first, last, PART_BYTES_MAX)

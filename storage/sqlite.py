@@ -1,5 +1,6 @@
 """The Storage port on SQLite. Synced data survives a crash or a power failure."""
 
+import threading
 from collections.abc import Collection, Iterator
 from dataclasses import replace
 from pathlib import Path
@@ -50,6 +51,8 @@ class SqliteStorage:
         self._hard_state: tuple[Term, NodeId | None] = (place.state.term, place.state.voted_for)
         self._disks: Final = dict(place.state.disks)
         self._identity = self._durable_identity = place.identity
+        self._lock: Final = threading.Lock()
+        """Guards the connection against `reclaim_space`, the only method that another thread may call."""
         self._is_dirty = False
         self._has_staged = False
         self._entries_committed = 0
@@ -94,12 +97,15 @@ class SqliteStorage:
         """Number of log entries that this process has made durable."""
         return self._entries_committed
 
-    def restored(self, chunk: int = 1000) -> Iterator[RestoredChunk | Restored]:
+    def restored(self, chunk: int = 1000, *, whole_log: bool = True) -> Iterator[RestoredChunk | Restored]:
         """Yield the durable state, verified, in parts of at most `chunk` records or entries. Raises DamageError.
 
         The snapshot's chunks come first, if any, then at least one part of the log, which carries the disk id.
+        Without `whole_log`, the log starts after the snapshot, which is all that a restart needs in memory.
         """
-        return load_durable_state(self._stored, self._transactions.durable, self._identity.disk, chunk)
+        return load_durable_state(
+            self._stored, self._transactions.durable, self._identity.disk, chunk, whole_log=whole_log
+        )
 
     def save_hard_state(self, term: Term, voted_for: NodeId | None) -> None:
         """Write term and vote. The term never decreases, and a vote never changes within a term (Raft §5.2)."""
@@ -184,7 +190,8 @@ class SqliteStorage:
 
     def read(self, first: LogIndex, count_max: int) -> tuple[Entry, ...]:
         """Return up to `count_max` entries from index `first` on, fewer if they are large. Raises StorageError."""
-        return self._log.read(first, count_max)
+        with self._lock:
+            return self._log.read(first, count_max)
 
     def read_snapshot(self, offset: int, after: str, count_max: int) -> tuple[Record, ...]:
         """Return up to `count_max` snapshot records in name order, after the first `offset`, whose last is named
@@ -192,7 +199,8 @@ class SqliteStorage:
 
         Fewer are returned if they are large. Raises StorageError if they cannot be read.
         """
-        return self._snapshot.read(offset, after, count_max)
+        with self._lock:
+            return self._snapshot.read(offset, after, count_max)
 
     def sync(self) -> None:
         """Commit all buffered writes, then the staged snapshot records in a second transaction.
@@ -203,13 +211,41 @@ class SqliteStorage:
         StorageError, now and on every later call, because after a failed fsync it is unknown what is durable, even if a
         later one succeeds.
         """
-        transactions = self._transactions
-        transactions.check()
-        if self._is_dirty:
-            self._commit()
-            self._is_dirty = False
-        self._sync_staging()
-        self._has_staged = False
+        with self._lock:
+            self._transactions.check()
+            if self._is_dirty:
+                self._commit()
+                self._is_dirty = False
+            self._sync_staging()
+            self._has_staged = False
+
+    def reclaim_space(self) -> bool:
+        """Delete some compacted entries and return some free pages to the file system, in one short transaction.
+
+        Return True if there was something to do. Commits do this too, but only while they compact the log. Nothing that
+        the Storage port shows is changed, so any thread may call this. Raises StorageError, but not on a full disk.
+        """
+        with self._lock:
+            transactions = self._transactions
+            transactions.check()
+            if not (self._can_drop or transactions.can_shrink()):
+                return False
+            try:
+                transactions.commit(self._drop_compacted, shrinks=True)
+            except DiskFullError:
+                return False
+            if not (self._can_drop or transactions.can_shrink()):
+                transactions.checkpoint()  # only this truncates the file
+            return True
+
+    @property
+    def _can_drop(self) -> bool:
+        return self._transactions.durable.first_index < self._log.first_needed(self._transactions.durable)
+
+    def _drop_compacted(self) -> tuple[State, int]:
+        durable = self._transactions.durable
+        first = self._log.drop_stored(self._connection, durable)
+        return replace(durable, first_index=first, transactions=durable.transactions + 1), 0
 
     def close(self) -> None:
         """Close the database and release the directory. Writes that were not synced are lost."""

@@ -12,7 +12,7 @@ from storage.errors import DamageError, StorageError
 from storage.opening import OpenDirectory, checkpoint
 from storage.rows import State
 from storage.schema import DATABASE, PAGE_BYTES, VERSION_OF_CLUSTERS, VERSIONS_OF_CLUSTERS, WAL
-from storage.vacuum import free_pages, shrink_file
+from storage.vacuum import excess_pages, free_pages, shrink_file
 from storage.wal import bytes_in
 
 CHECKPOINT_BYTES: Final = 4_000_000
@@ -124,6 +124,17 @@ class Transactions:
             self._bytes_since_checkpoint = bytes_in(self._place.directory / WAL)
         if self._bytes_since_checkpoint < CHECKPOINT_BYTES:
             return
+        self.checkpoint()
+
+    def can_shrink(self) -> bool:
+        """Return True if the file has more free pages than it should keep. Raises StorageError."""
+        try:
+            return excess_pages(self._connection) > 0
+        except sqlite3.Error as error:
+            self._fail(error)
+
+    def checkpoint(self) -> None:
+        """Checkpoint the write-ahead log, unless the disk is full. Raises StorageError."""
         try:
             if checkpoint(self._connection, self._place.disk_full):
                 self._bytes_since_checkpoint = 0

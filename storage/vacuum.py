@@ -31,15 +31,20 @@ def pages_of(connection: sqlite3.Connection) -> int:
     return count
 
 
-def shrink_file(connection: sqlite3.Connection) -> int:
-    """Release some excess free pages within the current transaction, and return their approximate number.
+def excess_pages(connection: sqlite3.Connection) -> int:
+    """Return the number of free pages that should go back to the file system.
 
     A file created with schema version 1 never shrinks. Raises sqlite3.Error.
     """
     (mode,) = connection.execute("PRAGMA auto_vacuum").fetchone()
     if mode != INCREMENTAL:
         return 0
-    count = max(min(free_pages(connection) - max(PAGES_FREE, pages_of(connection) // 4), PAGES_AT_ONCE), 0)
+    return max(free_pages(connection) - max(PAGES_FREE, pages_of(connection) // 4), 0)
+
+
+def shrink_file(connection: sqlite3.Connection) -> int:
+    """Release some excess pages within the current transaction, and return their approximate number."""
+    count = min(excess_pages(connection), PAGES_AT_ONCE)
     for _ in range(count):
         connection.execute("PRAGMA incremental_vacuum(1)")  # Python's sqlite3 frees only one page per call
     return count

@@ -9,6 +9,7 @@ from hypothesis import strategies as st
 from actors.snapshot_readers import (
     HELD_BACK_ENTRIES_MAX,
     HELD_BACK_MAX,
+    IDLE_BYTES_MAX,
     PATIENCE,
     PATIENCE_ENTRIES,
     SnapshotReaders,
@@ -197,3 +198,11 @@ def test_no_more_is_dropped_for_anybody(steps: list[tuple[int, bool, int]], firs
             case _:
                 readers.is_up_to_date(index(last))
         assert readers.kept_from(index(first)) <= first
+
+
+def test_an_idle_reader_does_not_make_large_values_pile_up(readers: SnapshotReaders) -> None:
+    for number in range(1, 10):
+        readers.reads(PEER, index(number))
+        assert not readers.told_of(index(number), 2 * IDLE_BYTES_MAX), "one large snapshot is no sign of idleness"
+    assert readers.told_of(index(10), 1)
+    assert not readers.are_waited_for

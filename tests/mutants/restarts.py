@@ -73,13 +73,13 @@ RESTARTS: Final = (
         name="start-told-before-what-was-stored",
         file=_WIRING,
         right="""\
-    for restored in replica.restored:
+    for restored in loaded:
         to.consensus.tell(restored)
     to.consensus.tell(Start(at=started_at))
 """,
         wrong="""\
     to.consensus.tell(Start(at=started_at))
-    for restored in reversed(replica.restored):
+    for restored in reversed(loaded):
         to.consensus.tell(restored)
 """,
         bug="What a disk gives back in several parts is told in the wrong order.",

@@ -323,6 +323,32 @@ def test_pages_that_are_not_needed_any_more_are_given_back_bit_by_bit(place: Pat
     assert found_in(place) is not None
 
 
+@pytest.mark.parametrize("restarts", [False, True])
+def test_space_is_reclaimed_without_further_writes(place: Path, restarts: bool) -> None:
+    storage = opened(place, quickly)
+    filled(storage, 100, value_bytes=LARGE, keys=2, margin=100, interval=100)
+    filled(storage, 2, value_bytes=10, keys=2, margin=1, interval=2)
+    if restarts:
+        while storage._can_drop:
+            filled(storage, 2, value_bytes=10, keys=2, margin=1, interval=2)
+        storage.close()
+        storage = opened(place, quickly)
+    with closing(storage):
+        before, last = (place / ME / DATABASE).stat().st_size, storage.last_index()
+        storage.append((put(1, "not synced"),))
+        assert sum(1 for _ in iter(storage.reclaim_space, False)) > 5, "in several steps"
+        assert (place / ME / DATABASE).stat().st_size < before // 2
+    with closing(opened(place, quickly)) as storage:
+        assert storage.last_index() == last
+
+
+def test_a_restart_can_leave_out_the_entries_that_the_snapshot_covers(place: Path) -> None:
+    with closing(opened(place, quickly)) as storage:
+        filled(storage, 25, value_bytes=10, keys=2, margin=100, interval=10)
+        _, log = storage.restored(whole_log=False)
+        assert (storage.first_index(), log.first, log.entries) == (1, 21, storage.read(index(21), 100))
+
+
 def pages_of(place: Path) -> int:
     """How long the database is."""
     with closing(sqlite3.connect(place / ME / DATABASE)) as connection:
