@@ -17,6 +17,7 @@ class Benchmark(NamedTuple):
 SERVER: Final = {
     "backup": Benchmark("3 min", "duration of a 1 GB backup, and its effect on latency"),
     "blocked": Benchmark("1 min", "effect of 1,000 clients blocked in BLPOP on other clients"),
+    "churn": Benchmark("10 min", "peak memory and disk while data is overwritten and deleted, and nodes restart"),
     "cluster": Benchmark("3 min", "throughput and latency of SET and GET, compared with etcd if installed"),
     "commands": Benchmark("1 min", "CPU time per command, and memory per key"),
     "connections": Benchmark("1 min", "memory per idle connection, and network CPU time per request"),
