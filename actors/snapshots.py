@@ -19,12 +19,23 @@ from messages.snapshot import Change, Chunk, Record
 _PAGE: Final = 32
 """Number of records per read from storage."""
 
+BACKLOG_BYTES_MAX: Final = 16_000_000
+"""Size of the pending changes above which they are saved as fast as they arrive, however large the transactions get.
+
+This slows down a replica that appends faster than it updates its snapshot. Otherwise its memory, its log and the time
+of its next restart would grow without limit.
+"""
+
+_CHANGE_BYTES: Final = 150
+"""Estimated memory overhead of a pending change in bytes."""
+
 
 class _HeldBack(NamedTuple):
     """Pending snapshot changes that advance it to index `last_included`."""
 
     last_included: LogIndex
     changes: dict[str, str | None]
+    bytes: int
 
 
 def _size_of(changes: Iterable[Change]) -> int:
@@ -50,6 +61,10 @@ class Snapshots:
         self._readers: Final = SnapshotReaders(storage.snapshot_index())
         self._held_back: Final[deque[_HeldBack]] = deque()
         """The state machine's changes that are not yet saved, in order. Small ones are merged."""
+        self._backlog = 0
+        """Estimated memory use of `_held_back` in bytes."""
+        self._tolerated = 0
+        """The backlog that was left by the last update or caused by readers. It is worked off in small steps."""
         self._due = LogIndex(0)
         """The index up to which the snapshot is updated despite readers, because earlier readers used up the wait."""
         self._staged: dict[str, str] = {}
@@ -72,9 +87,14 @@ class Snapshots:
             self._audit.info("snapshot.held_back", last_included=index)
         changes = dict(message.changes)
         if self._held_back and self._is_one_step(both := self._held_back[-1].changes | changes):
+            self._backlog -= self._held_back[-1].bytes
             self._held_back.pop()
             changes = both
-        self._held_back.append(_HeldBack(index, changes))
+        step = _HeldBack(index, changes, _size_of(changes.items()) + _CHANGE_BYTES * len(changes))
+        self._held_back.append(step)
+        self._backlog += step.bytes
+        if self._must_stay:
+            self._tolerated = self._backlog
 
     def _is_one_step(self, changes: dict[str, str | None]) -> bool:
         return len(changes) <= self._step and _size_of(changes.items()) <= self._step_bytes
@@ -85,8 +105,12 @@ class Snapshots:
         return bool(self._held_back) and not self._must_stay
 
     def move_on(self) -> None:
-        """Save the next step of pending changes to the snapshot."""
+        """Save the next step of pending changes to the snapshot, and more steps if a large backlog would still grow."""
         self._save(self._held_back.popleft())
+        while self._backlog > max(BACKLOG_BYTES_MAX, self._tolerated) and self.can_move_on:
+            step = self._held_back.popleft()
+            self._save(step)
+        self._tolerated = self._backlog
 
     @property
     def _must_stay(self) -> bool:
@@ -95,6 +119,7 @@ class Snapshots:
     def _save(self, step: _HeldBack) -> None:
         """Write one step of changes and compact the log, keeping the entries that snapshot readers still need."""
         storage, index = self._storage, step.last_included
+        self._backlog -= step.bytes
         keep_from = first_index_to_keep(index, self._margin, self.log_size)
         first = max(storage.first_index(), self._readers.kept_from(keep_from))
         changes = tuple(step.changes.items())
@@ -194,4 +219,5 @@ class Snapshots:
         self._audit.info("snapshot.installed", last_included=index, records=self._come)
         self._begin()
         self._held_back.clear()
+        self._backlog = self._tolerated = 0
         self._readers.begin_anew(index)

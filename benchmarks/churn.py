@@ -35,8 +35,8 @@ LARGE_KEYS: Final = 200
 LARGE_BYTES: Final = 100_000
 JOBS: Final = 150
 JOB_BYTES: Final = 500_000
-BEYOND_THE_LOG: Final = 12_500
-"""Number of entries after which the leader no longer has the first of them in its log."""
+BEYOND_THE_LOG: Final = 300
+"""Number of 1 MB writes after which the leader no longer has the first of them in its log."""
 
 SAMPLE_S: Final = 0.25
 
@@ -119,7 +119,7 @@ class Churn:
             stopped.wait()
             self._run(client, overwrite())
             if number % 3 == number // 3 % 3:
-                self._run(client, (("INCR", "counter") for _ in range(BEYOND_THE_LOG)))
+                self._run(client, (("SET", "huge", os.urandom(1_000_000)) for _ in range(BEYOND_THE_LOG)))
             began = time.monotonic()
             stopped.start()
             stopped.wait_until_running()
