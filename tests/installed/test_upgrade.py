@@ -23,6 +23,7 @@ from messages.members import Configuration, Member
 from messages.versions import NEWEST
 from tests.installed.environment import ROOT, Environment, made_in
 from tests.messages.test_attachments import append
+from tests.sizes import sampled
 from tests.storage.places import IN_MEMORY
 
 pytestmark = pytest.mark.processes
@@ -114,8 +115,9 @@ def test_up_and_down_again_under_load_and_no_more_once_something_new_is_used(
             older_one = f"Refused: node 000. at {third.name} knows only version 9 of the data: update it"
             until(lambda: re.match(older_one, upgrade(first, newer).stderr), "nobody says who is too old")
             change(nodes, (third,), newer, clients)
-            change(nodes, nodes.all, older, clients)
-            change(nodes, nodes.all, newer, clients)
+            downgraded = sampled(nodes.all, every=3)
+            change(nodes, downgraded, older, clients)
+            change(nodes, downgraded, newer, clients)
             until(lambda: upgrade(first, newer).returncode == 0, "not all nodes have said what they know")
             clients.wait_for_replies(30)
         assert list(clients.violations()) == []

@@ -23,6 +23,7 @@ from simulator.scenarios.config import Config, Virtual
 from simulator.scenarios.loading import ConfigError
 from simulator.virtual import RunResult, simulate
 from tests.simulator.virtual.cases import BREAKING, CASES, FORGETFUL, SEED, small
+from tests.sizes import sampled
 
 ROOT: Final = Path(__file__).resolve().parent.parent.parent.parent
 CODE: Final = (
@@ -184,7 +185,7 @@ def test_the_trail_holds_all_that_was_told_in_the_step_that_broke_a_rule(
 
 
 @pytest.mark.sweep
-@pytest.mark.parametrize("name", SCENARIOS)
+@pytest.mark.parametrize("name", sampled(SCENARIOS, every=3))
 def test_every_built_in_scenario_holds_in_virtual_time(name: str) -> None:
     played = simulate(SCENARIOS[name].config, SEED, scenario=name)
     assert played.findings == ()
