@@ -43,6 +43,8 @@ class CoreInbox(ActorInbox):
         self._told: Final[deque[Envelope[object] | Callable[[], object]]] = deque()
         self._is_waiting = False
         self._handled_since_poll = 0
+        self.reads = 0
+        """Number of times that the loop has run out of messages and read the network."""
         self._drops_on_overflow: Final = intake is None
         """True if unread input can be lost, as with UDP. Other transports buffer it or apply backpressure."""
 
@@ -102,6 +104,12 @@ class CoreInbox(ActorInbox):
         """
         self._handled_since_poll = 0
         if (self._drops_on_overflow and self._intake.look()) or self._wait():
+            self._intake.deliver()
+        self.reads += 1
+
+    def poll(self) -> None:
+        """Deliver pending network input without blocking, although messages may be queued."""
+        if self._intake.look():
             self._intake.deliver()
 
     def _wait(self) -> bool:

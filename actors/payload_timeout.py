@@ -2,11 +2,27 @@
 
 from typing import Final
 
+from msgspec import UNSET
+
+from messages.entry import Entry, characters_in
 from messages.framing import UDP
 
 DATAGRAM_CHARACTERS: Final = UDP.frame_bytes_max
 CHARACTERS_PER_S_MIN: Final = 10_000_000
 """Lowest throughput assumed for a network or disk, in characters per second."""
+
+CHANGE_CHARACTERS: Final = 100
+ORDINARY_CHANGES: Final = 1000
+"""In an entry with more changes than this, each further one takes as long to process as `CHANGE_CHARACTERS` do."""
+
+
+def weight_of(entries: tuple[Entry, ...]) -> int:
+    """Return the size of `entries` in characters, plus an allowance for encoding and decoding many small changes."""
+    weight = characters_in(entries)
+    for entry in entries:
+        if entry.batch is not UNSET and len(entry.batch.changes) > ORDINARY_CHANGES:
+            weight += CHANGE_CHARACTERS * (len(entry.batch.changes) - ORDINARY_CHANGES)
+    return weight
 
 
 def excess_characters(characters: int) -> int:

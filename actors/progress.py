@@ -5,10 +5,10 @@ from typing import Final
 
 from msgspec import Struct
 
-from actors.payload_timeout import excess_characters, extra_timeout_s
+from actors.payload_timeout import excess_characters, extra_timeout_s, weight_of
 from actors.round_trip import RoundTrip
 from actors.settings import Settings
-from messages.entry import Entry, characters_in
+from messages.entry import Entry
 from messages.ids import Instant, LogIndex, Term
 from messages.message import with_dataclass_fields
 
@@ -99,7 +99,7 @@ class Progress:
         if entries:
             self.prev = Position(LogIndex(prev.index + len(entries)), entries[-1].term)
         if is_answered:
-            more = excess_characters(characters_in(entries))
+            more = excess_characters(weight_of(entries))
             self._expect_answer(_Sent(prev=prev, last=self.prev.index, at=at, more=more))
 
     def sent_part(self, last_included: LogIndex, at: Instant, characters: int = 0) -> None:

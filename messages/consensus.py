@@ -118,6 +118,20 @@ class HandOver(Message):
     to: NodeId | UnsetType = UNSET
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DiskWorking(Message):
+    """A notice that at `at` the log store was making progress on a long operation, so the disk has not stalled."""
+
+    at: Instant
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ExpectPauses(Message):
+    """A notice that large work, which can pause a whole process, has begun or ended on this node or on a peer."""
+
+    is_on: bool
+
+
 ConsensusMessage: TypeAlias = (
     Founded
     | RestoredChunk
@@ -129,6 +143,8 @@ ConsensusMessage: TypeAlias = (
     | AnswerOverdue
     | HardStateSaved
     | Appended
+    | DiskWorking
+    | ExpectPauses
     | ReplaceMembers
     | ChangeMembers
     | Upgrade

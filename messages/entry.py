@@ -1,5 +1,7 @@
 """Entries of the replicated log."""
 
+from itertools import chain
+
 from msgspec import UNSET, Struct, UnsetType
 
 from messages.batch import Batch
@@ -54,6 +56,5 @@ def characters_in(entries: tuple[Entry, ...]) -> int:
         if entry.write is not None:
             characters += len(entry.write.key) + len(entry.write.value)
         elif entry.batch is not UNSET:
-            for name, content in entry.batch.changes:
-                characters += len(name) + len(content or "")
+            characters += sum(map(len, filter(None, chain.from_iterable(entry.batch.changes))))
     return characters

@@ -129,6 +129,13 @@ class ConfirmUsers(Message):
     at: Instant
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Working(Message):
+    """A notice that at `at` there was a leader, and that it or this node was busy and making progress."""
+
+    at: Instant
+
+
 GatewayMessage: TypeAlias = (
     Traffic
     | ConfirmUsers
@@ -142,5 +149,6 @@ GatewayMessage: TypeAlias = (
     | Published
     | Skipped
     | UsersChanged
+    | Working
     | Rang
 )

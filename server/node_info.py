@@ -4,10 +4,11 @@ import json
 import os
 import resource
 import sys
-from collections.abc import Iterable, Mapping
-from typing import Final
+from collections.abc import Callable, Iterable, Mapping
+from typing import Final, TypeVar
 
 from actors.clock import now
+from actors.handover import DetachableActor
 from kvstore.execution.notifications import EVENTS
 from kvstore.keyspace.records import DATABASES
 from kvstore.wiring import ServingActors
@@ -23,6 +24,8 @@ from server.peers.transport import Network
 from server.security.invite_service import InviteService
 from util.version import VERSION
 
+T = TypeVar("T")
+
 RAFT: Final = "raft"
 """The section of INFO that `typed-raft status` reads."""
 
@@ -31,13 +34,18 @@ QUORUM_CACHE_S: Final = 0.1
 
 
 class NodeInfo:
-    """Implements the node interface of client sessions. Runs on the core thread, like the store and the gateway."""
+    """Implements the node interface of client sessions.
+
+    The gateway calls it, possibly while detached from the core loop. So a method that reads Consensus or changes the
+    administration's state goes through `_on_loop`. Of the store, which may be running, only counters are read.
+    """
 
     serving: ServingActors
     monitor: Monitor
     administration: MembershipAdmin
     network: Network
     guests: InviteService
+    gateway: DetachableActor | None = None
     """These attributes are assigned during wiring, once the components exist."""
 
     def __init__(self, identity: Identity, address: Address, memory_max: int | None) -> None:
@@ -51,6 +59,12 @@ class NodeInfo:
 
     def info(self) -> Mapping[str, Mapping[str, object]]:
         """Return the `INFO` fields by section: Redis' standard sections, plus `raft` and `metrics`."""
+        return self._on_loop(self._info)
+
+    def _on_loop(self, do: Callable[[], T]) -> T:
+        return do() if self.gateway is None else self.gateway.call_on_loop(do)
+
+    def _info(self) -> Mapping[str, Mapping[str, object]]:
         store = self.serving.store
         keyspace = store.records.keyspace
         counts = self.serving.gateway.stats.counts()
@@ -135,6 +149,9 @@ class NodeInfo:
 
     def manage(self, words: tuple[str, ...]) -> str:
         """Execute a `RAFT` subcommand (membership or invitation), and return the reply as JSON."""
+        return self._on_loop(lambda: self._manage(words))
+
+    def _manage(self, words: tuple[str, ...]) -> str:
         if words[0] != "invite":
             return self.administration.command(words)
         try:

@@ -23,7 +23,7 @@ from actors.wiring import Replica, wire
 from kvstore.session.auth import Users
 from kvstore.wiring import ServingActors
 from messages.address import Address
-from messages.consensus import ConsensusMessage, HandOver
+from messages.consensus import ConsensusMessage, DiskWorking, HandOver
 from messages.leadership import ForSuperior, HandedOver, Leadership
 from messages.members import Configured, Founded, Known, Ruled, Survey, Surveyed
 from messages.store import Identified
@@ -90,6 +90,12 @@ GIL_SWITCH_S: Final = 0.0005
 """The interpreter's thread switch interval in seconds, instead of the default 5 ms. The log store's thread needs the
 GIL a dozen times per transaction, and would delay every write while the core thread applies large entries.
 """
+
+DETACHABLE: Final = ("store", "gateway")
+"""The actors whose work depends on what clients send, and which therefore must not hold up Consensus."""
+
+LONG_WRITE_CPU_S: Final = 0.005
+"""CPU time from which an operation of the log store is reported as long, while it goes on using CPU."""
 
 HOUSEKEEPING_S: Final = 1.0
 """Interval in seconds of the periodic work: garbage collection, and polling the members' progress."""
@@ -173,8 +179,16 @@ class NodeProcess:
         """Serve until a stop signal arrives or any thread fails, then exit the process."""
         stop_on_thread_failure(self.fail)
         intake = self._network = network(self._clock, self)
-        runtime = MonitoredRuntime(bound=intake.listener, clock=self._clock, fail_stop=self.fail, intake=intake)
+        runtime = MonitoredRuntime(
+            bound=intake.listener,
+            clock=self._clock,
+            fail_stop=self.fail,
+            intake=intake,
+            detachable=DETACHABLE,
+            watched=("log_store",),
+        )
         self._wire(runtime, intake)
+        self._wire_watchdog(runtime, intake)
         self.audit.info("node.started", version=VERSION, port=self._options.address.port)
         self._info.serving.to_store.tell(Identified(cluster=self._identity.cluster))
         intake.timekeeper.update()  # before any request can arrive
@@ -239,6 +253,20 @@ class NodeProcess:
             self._log.say(LogMessage("warning", "node.removed", text))
             os.kill(os.getpid(), signal.SIGTERM)
 
+    def _on_leadership(self, message: Leadership) -> None:
+        self._network.activity.leader = message.leader
+        self._log_leadership(message)
+
+    def _log_stuck(self, reason: str) -> None:
+        """Log that the node has stopped taking part in the cluster for `reason`, or has resumed if that is empty."""
+        if reason:
+            self.audit.error("node.stuck", reason=reason)
+            text = f"This node stops taking part in the cluster: {reason}. Restart it if this lasts."
+            self._log.say(LogMessage("error", "node.stuck", text, reason=reason))
+        else:
+            self.audit.info("node.resumed")
+            self._log.say(LogMessage("info", "node.resumed", "This node takes part in the cluster again."))
+
     def _log_leadership(self, message: Leadership) -> None:
         """Log each new leader, and the loss of a known one."""
         term, leader = message.term, message.leader
@@ -300,7 +328,7 @@ class NodeProcess:
 
     def _wire(self, runtime: MonitoredRuntime, network: Network) -> None:
         """Build and connect the actors; with `--trail full`, wrap them so that every message is recorded."""
-        requests, commits = RequestProbe(network.connections), CommitProbe(self._log_leadership)
+        requests, commits = RequestProbe(network.connections), CommitProbe(self._on_leadership)
         self._info.serving = serving = ServingActors(
             process=self._process,
             connections=requests,
@@ -355,6 +383,23 @@ class NodeProcess:
         )
         self._wire_services(sources, runtime, network)
 
+    def _wire_watchdog(self, runtime: MonitoredRuntime, network: Network) -> None:
+        """Connect the components that must know when the store or the gateway is busy or stuck."""
+        self._info.gateway = gateway = runtime.detachable["gateway"]
+        network.pause_clients_while(lambda: gateway.is_detached)
+        network.activity.tell_gateway = self._info.serving.to_gateway.tell
+        network.activity.tell_consensus = self._consensus.tell
+        log_store = runtime.watched["log_store"]
+
+        def on_tick() -> None:
+            at, used_s = now(), [] if runtime.stuck else [actor.cpu_s for actor in runtime.detachable.values()]
+            if (log_store.cpu_s or 0.0) >= LONG_WRITE_CPU_S and not self._storage.is_full:
+                self._consensus.tell(DiskWorking(at=at))
+                used_s.append(log_store.cpu_s)
+            network.activity.tick(max((each for each in used_s if each is not None), default=None), at)
+
+        runtime.on_tick, runtime.on_stuck = on_tick, self._log_stuck
+
     def _wire_services(self, sources: MetricSources, runtime: MonitoredRuntime, network: Network) -> None:
         """Set up the backup, invitation and monitoring services."""
         core_query = CoreQuery(runtime.on_core)
@@ -374,7 +419,12 @@ class NodeProcess:
         network.set_request_handlers(backups.take, invite_handler(self._guests, refused))
         build = {"version": VERSION, "cluster": self._identity.cluster, "node": self._identity.node}
         self._info.monitor = Monitor(
-            sources, core_query, self._options.settings, build, lambda: self._info.identity.members
+            sources,
+            core_query,
+            self._options.settings,
+            build,
+            lambda: self._info.identity.members,
+            lambda: runtime.stuck,
         )
 
     def fail(self, error: BaseException) -> None:

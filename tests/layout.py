@@ -45,6 +45,7 @@ IMPURE_MODULES = frozenset(
 PORTS: Mapping[str, frozenset[str]] = {
     "actors/clock.py": frozenset({"time"}),
     "actors/core_inbox.py": frozenset({"socket"}),
+    "actors/handover.py": frozenset({"get", "socket", "threading", "time"}),
     "actors/intake.py": frozenset({"socket"}),
     "actors/logical_clock.py": frozenset({"threading"}),
     "actors/runtime.py": frozenset({"ActorRegistry", "socket"}),

@@ -29,7 +29,9 @@ from messages.consensus import (
     AnswerOverdue,
     Appended,
     ConsensusMessage,
+    DiskWorking,
     ElectionTimeout,
+    ExpectPauses,
     HandOver,
     HardStateSaved,
     HeartbeatDue,
@@ -132,14 +134,14 @@ class Consensus(Actor):
                 self._inbound(message)
             case Confirm() | Propose():
                 self._store_request(message)
-            case Appended() | HardStateSaved():
+            case Appended() | HardStateSaved() | DiskWorking():
                 self._stored(message)
             case Founded() | RestoredChunk() | Restored():
                 self._restore(message)
             case Start():
                 self._start(message)
-            case ElectionTimeout():
-                self._election_timeout(message)
+            case ElectionTimeout() | ExpectPauses():
+                self._election_timer(message)
             case HeartbeatDue() | AnswerOverdue():
                 self._replicator_event(message)
             case ReplaceMembers() | HandOver():
@@ -371,6 +373,12 @@ class Consensus(Actor):
 
     # --- time and disk -----------------------------------------------------------------------------------------
 
+    def _election_timer(self, message: ElectionTimeout | ExpectPauses) -> None:
+        if isinstance(message, ExpectPauses):
+            self._timeouts.expects_pauses = message.is_on
+        else:
+            self._election_timeout(message)
+
     def _election_timeout(self, message: ElectionTimeout) -> None:
         self._core.note_time(message.at)
         if message.epoch != self._core.timer_epoch:
@@ -379,11 +387,13 @@ class Consensus(Actor):
             self._commit_and_serve()
         self._serving.tell()
 
-    def _stored(self, message: HardStateSaved | Appended) -> None:
-        if isinstance(message, HardStateSaved):
+    def _stored(self, message: HardStateSaved | Appended | DiskWorking) -> None:
+        if isinstance(message, Appended):
+            self._appended(message)
+        elif isinstance(message, HardStateSaved):
             self._hard_state_saved(message)
         else:
-            self._appended(message)
+            self._core.disk_is_working(message.at)
 
     def _hard_state_saved(self, message: HardStateSaved) -> None:
         """Handle a durable term and vote: a candidate may now request votes, and a leader learns its durable index."""

@@ -35,6 +35,9 @@ ToLogStore: TypeAlias = (
 )
 """The messages that Consensus sends to the log store."""
 
+DISK_WORKING_S: Final = 2.0
+"""Seconds for which a sign of the log store's progress holds. A long write ends with an fsync, which gives none."""
+
 
 class Core:
     """Holds the role, current term, vote, known leader and log. It makes no protocol decisions.
@@ -91,6 +94,8 @@ class Core:
         self._is_now_current = True
         self._busy_until = Instant(0.0)
         """The time until which a large write may keep the disk busy without counting as a stall."""
+        self.disk_works_until = Instant(0.0)
+        """The time until which the log store counts as busy with a long operation that is making progress."""
 
     def note_time(self, at: Instant) -> None:
         """Advance `now` to `at`. Time never goes back, although messages from different threads may be reordered."""
@@ -182,6 +187,11 @@ class Core:
             raise AssertionError("nothing is reported that was not told")
         self._owed -= 1
         self._owed_since, self._is_now_current = None, False
+
+    def disk_is_working(self, at: Instant) -> None:
+        """Record that the log store was making progress at `at`, so that its delay does not count as a stall."""
+        self.disk_works_until = Instant(at + DISK_WORKING_S)
+        self._busy_until = max(self._busy_until, self.disk_works_until)
 
     @property
     def disk_stands_still(self) -> bool:

@@ -1,5 +1,6 @@
 """Log replication on the follower: the receiver side of AppendEntries (Raft §5.3)."""
 
+from dataclasses import replace
 from typing import Final
 
 from actors.consensus.core import Core
@@ -81,7 +82,11 @@ class Following:
         core.log_store.tell(Append(term=core.term, after=after, entries=entries, report=False))
 
     def acknowledge(self, validated: LogIndex, at: Instant) -> None:
-        """Acknowledge the log up to `validated`, echoing the send time `at`. The reply leaves once that is durable."""
+        """Acknowledge the log up to `validated`, echoing the send time `at`. The reply leaves once that is durable.
+
+        While the log store is busy with a long write, a reply that acknowledges no entry leaves at once. Like a
+        rejection, it only confirms the leadership; without it the leader would step down for lack of a majority.
+        """
         core = self._core
         assert core.leader is not None, "acknowledgements are for the leader"
         reply = AppendAccepted(
@@ -96,6 +101,8 @@ class Following:
             introduced=core.is_introduced,
         )
         core.log_store.tell(Acknowledge(reply=reply))
+        if core.now < core.disk_works_until and core.hard_state_is_durable:
+            core.datagrams.send(replace(reply, match_index=LogIndex(0)))
 
     def _reject(self, message: AppendEntries) -> None:
         """Reject with a hint that lets the leader skip a whole conflicting term or all missing entries (Raft §5.3,

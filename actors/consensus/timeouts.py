@@ -10,6 +10,9 @@ from actors.consensus.leading import Leading
 from actors.consensus.role import Role
 from actors.consensus.terms import Terms
 
+PAUSE_MAX_S: Final = 2.0
+"""Seconds of silence from the leader, or from a majority, that are tolerated while pauses are expected."""
+
 
 class Timeouts:
     """Handles election timeouts: a follower or candidate campaigns, and a leader runs check-quorum (thesis §6.2)."""
@@ -29,6 +32,8 @@ class Timeouts:
         self._leading: Final = leading
         self._terms: Final = terms
         self._transfer: Final = transferring
+        self.expects_pauses = False
+        """True during large work. Waiting longer then is safe, because leases do not depend on these timeouts."""
 
     def rang(self) -> bool:
         """Handle an election timeout. Return True if it aborted a leadership transfer, so that writes resume.
@@ -42,6 +47,8 @@ class Timeouts:
             self._wait_for_disk()
         elif core.role is Role.FOLLOWER and (core.heard_at > core.timer_since or core.has_live_leader):
             core.restart_election_timer(core.heard_at)
+        elif self.expects_pauses and self._may_be_a_pause:
+            core.restart_election_timer(core.now)
         elif not core.is_introduced:
             self._disk_identity.wait_for_others()
         elif not core.members.is_voter and not self._may_be_needed:
@@ -51,6 +58,15 @@ class Timeouts:
         elif self._leading.has_lost_majority():
             self._terms.follow("no majority was heard")
         return is_over
+
+    @property
+    def _may_be_a_pause(self) -> bool:
+        """True if a follower's leader, or a leader's majority, has been silent for less than `PAUSE_MAX_S`."""
+        core = self._core
+        if core.leader is None or not core.members.is_voter:
+            return False
+        contact = self._leading.known()[1].last_contact(core.now) if core.role is Role.LEADER else core.heard_at
+        return core.now < contact + PAUSE_MAX_S * core.settings.wait_scale
 
     @property
     def _may_be_needed(self) -> bool:

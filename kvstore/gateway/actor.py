@@ -49,6 +49,7 @@ from messages.gateway import (
     Skipped,
     Traffic,
     UsersChanged,
+    Working,
 )
 from messages.ids import Instant, LogIndex, NodeId, Term
 from messages.store import Follow, Forwarded, Look
@@ -56,7 +57,13 @@ from messages.timer import Rang
 from messages.wire import Answers, Forward
 
 REPLY_TIMEOUT_S: Final = 3.5
-"""Maximum time until a client gets a reply or an error, in seconds. Many client libraries time out after 4 s."""
+"""Seconds until a client gets a reply or an error, unless the nodes are working. Many libraries time out after 4 s."""
+
+WORKING_GRACE_S: Final = 3.0
+"""Seconds after a `Working` notice for which deadlines are extended; it covers replication and writing to disk."""
+
+EXTENSION_MAX_S: Final = 300.0
+"""Maximum extension of a request's deadline, in seconds."""
 
 TICK_S: Final = 0.1
 """Interval between checks for timeouts and retries while anything is pending, in seconds."""
@@ -128,6 +135,9 @@ class Gateway(Actor):
         self._now, self._due = Instant(0.0), Instant(self.reply_timeout_s)
         """The latest known time, and the reply deadline of a request that arrives at that time."""
         self._session_clock: Final = SessionClock()
+        self._working_grace_s: Final = WORKING_GRACE_S * wait_scale
+        self._extended_until = Instant(0.0)
+        """The time until which deadlines are extended, because the leader or this node is working."""
         self._retry_timer = RetryTimer()
         self._clock_lag_s = TICK_S
         """Maximum by which `_now` may lag the true time, in seconds; 0 while client traffic, which has a timestamp, is
@@ -156,8 +166,8 @@ class Gateway(Actor):
                 self._serving(message)
             case LeaderHeard():
                 self._on_leader_heard(message)
-            case Rang():
-                self._on_timer(message)
+            case Rang() | Working():
+                self._on_time(message)
             case _:
                 assert_never(message)
 
@@ -509,22 +519,34 @@ class Gateway(Actor):
 
     # --- time --------------------------------------------------------------------------------------------------
 
+    def _on_time(self, message: Rang | Working) -> None:
+        if isinstance(message, Working):
+            self._extended_until = Instant(message.at + self._working_grace_s)
+        else:
+            self._on_timer(message)
+
+    @property
+    def _extension_s(self) -> float:
+        """Seconds by which deadlines are currently extended."""
+        return EXTENSION_MAX_S if self._now < self._extended_until else 0.0
+
     def _on_timer(self, message: Rang) -> None:
         """Time out overdue requests, end authentication delays, and retry requests that the leader has not answered."""
         if not self._alarm.has_rung(message):
             return
         self._note_time(message.at)
         touched: dict[int, None] = {}
+        due_by = Instant(self._now - self._extension_s)
         for request in self._pending.all_sent():
-            if request.is_awaited and request.due <= self._now:
+            if request.is_awaited and request.due <= due_by:
                 self._reply_error(
                     request, lost_reply_error(request) if request.is_done else unknown_outcome_error(request), touched
                 )
         touched.update(dict.fromkeys(self._auth_delay.expired(self._now, self._sessions)))
-        for request in self._pending.drop_unsent(self._now):
+        for request in self._pending.drop_unsent(due_by):
             self._reply_error(request, NOT_EXECUTED, touched)
         self._confirm_users()
-        self._resume_logins(self._logins.overdue(self._now), self._logins.timeout_error)
+        self._resume_logins(self._logins.overdue(self._now, self._extension_s), self._logins.timeout_error)
         self._check_blocked()
         self._pending.unsent.extend(self._subscribers.probes(self._now))
         self._retry_oldest()
@@ -533,7 +555,7 @@ class Gateway(Actor):
     def _check_blocked(self) -> None:
         """Time out blocking requests, and report the remaining ones to the leader so that it keeps serving them."""
         over_at = self._pending.end_waiting(self._now, self._due)
-        for due in (over_at, self._subscribers.look(self._now)):
+        for due in (over_at, self._subscribers.look(self._now, self._extension_s)):
             if due is not None:
                 self._alarm.ring_by(due)
         is_due = self._now >= self._blocked_reported_at + BLOCKED_REPORT_INTERVAL_S / 2
@@ -548,7 +570,7 @@ class Gateway(Actor):
         if self._leader is None or self._pending.oldest is None:
             return
         number, oldest = self._pending.oldest
-        if not self._retry_timer.is_due(oldest.asked_at, self._now):
+        if not self._retry_timer.is_due(oldest.asked_at, self._now, backs_off=self._extension_s > 0):
             return
         lost = [request for number, request in self._pending.sent.items() if number > self._accepted]
         if lost:

@@ -24,6 +24,7 @@ class _Wait(NamedTuple):
     round: int
     since: Instant
     until: Instant
+    is_diagnostic: bool
 
 
 class _Reply(NamedTuple):
@@ -61,7 +62,7 @@ class LoginConfirmation:
         """Add a connection to the next round, unless it waits already."""
         if connection not in self._waiting:
             until = Instant(now + DIAGNOSTIC_WAIT_S) if is_diagnostic else due
-            self._waiting[connection] = _Wait(self._round + 1, now, until)
+            self._waiting[connection] = _Wait(self._round + 1, now, until, is_diagnostic)
 
     def want(self, at: Instant) -> None:
         """Request a confirmation round, after which `Users.confirmed_at` is at least `at`."""
@@ -117,9 +118,16 @@ class LoginConfirmation:
             del self._waiting[connection]
         return done
 
-    def overdue(self, now: Instant) -> dict[int, Instant]:
-        """Remove the connections whose wait has timed out, and return them as `confirmed` does."""
-        expired = {connection: wait.since for connection, wait in self._waiting.items() if wait.until <= now}
+    def overdue(self, now: Instant, extension_s: float = 0.0) -> dict[int, Instant]:
+        """Remove the connections whose wait has timed out, and return them as `confirmed` does.
+
+        `extension_s` is added to the deadlines, except to those of diagnostic commands.
+        """
+        expired = {
+            connection: wait.since
+            for connection, wait in self._waiting.items()
+            if wait.until + (0.0 if wait.is_diagnostic else extension_s) <= now
+        }
         for connection in expired:
             del self._waiting[connection]
         return expired

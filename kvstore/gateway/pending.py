@@ -26,6 +26,9 @@ NO_OP: Final = Call(db=0, protocol=2, arguments=("TIME",))
 RETRY_AFTER_S: Final = 0.3
 """Seconds without a reply after which a request is resent, or its reply is requested again."""
 
+BUSY_RETRY_AFTER_S: Final = 2.0
+"""The same while the leader or this node is working; each further retry doubles the waiting time."""
+
 BACKOFF_MAX_S: Final = 1.0
 """Maximum interval between two requests for the same reply, in seconds; up to that, the waiting time doubles."""
 
@@ -242,9 +245,13 @@ class RetryTimer:
         self._last_at = Instant(0.0)
         self._number, self._timeout_s = 0, RETRY_AFTER_S
 
-    def is_due(self, asked_at: Instant, now: Instant) -> bool:
-        """Return True if the oldest request, made at `asked_at`, is due for a retry; if so, restart the interval."""
-        is_due = now >= max(asked_at, self._last_at) + RETRY_AFTER_S
+    def is_due(self, asked_at: Instant, now: Instant, *, backs_off: bool = False) -> bool:
+        """Return True if the oldest request, made at `asked_at`, is due for a retry; if so, restart the interval.
+
+        With `backs_off`, the intervals grow: a busy leader probably has the request, and copies add to its work.
+        """
+        interval_s = max(BUSY_RETRY_AFTER_S, self._last_at - asked_at) if backs_off else RETRY_AFTER_S
+        is_due = now >= max(asked_at, self._last_at) + interval_s
         if is_due:
             self._last_at = now
         return is_due

@@ -55,10 +55,10 @@ class ClientStats:
         return self._stale_reads.newest
 
     def counts(self) -> Counts:
-        """Return the current values of the counters."""
+        """Return the current values of the counters. This is safe while the gateway runs on another thread."""
         return Counts(
             clients=len(self._sessions),
-            answered=self._answered + sum(session.answered for session in self._sessions.values()),
+            answered=self._answered + sum(session.answered for session in tuple(self._sessions.values())),
             waiting=self._requests.count,
             failed=dict(self._failed),
         )

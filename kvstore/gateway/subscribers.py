@@ -171,9 +171,10 @@ class Subscribers:
         """True if any `CHANGES` request is pending."""
         return bool(self._waiting)
 
-    def look(self, now: Instant) -> Instant | None:
+    def look(self, now: Instant, extension_s: float = 0.0) -> Instant | None:
         """Report the deadlines that have passed to the store, and return the time of the next timeout, if any."""
-        due = {connection for connection, pending in self._catching_up.items() if pending.current_by <= now}
+        due_by = now - extension_s
+        due = {connection for connection, pending in self._catching_up.items() if pending.current_by <= due_by}
         while self._timeouts:
             at, connection = self._timeouts[0]
             pending = self._waiting.get(connection)
@@ -184,7 +185,7 @@ class Subscribers:
             heapq.heappop(self._timeouts)
         for connection in sorted(due):
             pending = self._waiting[connection]
-            waits, is_overdue = pending.follow.waits and now < pending.waits_until, pending.current_by <= now
+            waits, is_overdue = pending.follow.waits and now < pending.waits_until, pending.current_by <= due_by
             self._update(pending, replace(pending.follow, waits=waits, is_overdue=is_overdue))
             if is_overdue:
                 self._catching_up.pop(connection, None)

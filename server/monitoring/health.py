@@ -64,8 +64,13 @@ def _disk(standing: RaftStatus) -> CheckResult:
     return CheckResult(name="disk", holds=not standing.disk_stands_still, seen=seen)
 
 
-def liveness(ask: Callable[[], float]) -> tuple[CheckResult, ...]:
-    """Check that the core thread responds. `ask` returns its response time in seconds, or raises TimeoutError."""
+def liveness(ask: Callable[[], float], stuck: str = "") -> tuple[CheckResult, ...]:
+    """Check that the core thread responds. `ask` returns its response time in seconds, or raises TimeoutError.
+
+    `stuck` is the reason, if the core thread was stopped because the store or the gateway makes no progress.
+    """
+    if stuck:
+        return (CheckResult(name="core", holds=False, seen=stuck),)
     try:
         seen, holds = f"the core thread responded in {ask() * 1000:.1f} ms", True
     except TimeoutError as error:

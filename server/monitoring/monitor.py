@@ -10,7 +10,8 @@ import msgspec
 from actors.clock import now
 from actors.consensus.actor import Consensus
 from actors.consensus.status import RaftStatus, raft_status
-from actors.runtime import Receives, ThreadRuntime
+from actors.handover import HandoverRuntime
+from actors.runtime import Receives
 from actors.settings import Settings
 from messages.address import Address
 from messages.ids import NodeId
@@ -25,7 +26,7 @@ P = ParamSpec("P")
 M = TypeVar("M")
 
 
-class MonitoredRuntime(ThreadRuntime):
+class MonitoredRuntime(HandoverRuntime):
     """A threaded runtime that keeps a reference to the Consensus actor, so that its Raft status can be read."""
 
     consensus: Consensus
@@ -52,7 +53,8 @@ class MonitoredRuntime(ThreadRuntime):
 class Monitor:
     """Serves metrics, health checks and the dashboard. `build` has the version, cluster and node labels.
 
-    `sources` is read only on the core thread.
+    `sources` is read only on the core thread. The store or the gateway may be running meanwhile, so only their counters
+    are read. `stuck` returns the reason if one of them makes no progress.
     """
 
     def __init__(
@@ -62,10 +64,12 @@ class Monitor:
         settings: Settings,
         build: Mapping[str, str],
         addresses: Callable[[], Mapping[NodeId, object]],
+        stuck: Callable[[], str] = str,
     ) -> None:
         self._sources: Final = sources
         self._core_query: Final = core_query
         self._build: Final = build
+        self._stuck: Final = stuck
         self._addresses: Final = addresses
         self._leader_timeout_s: Final = (settings.election_timeout_max_ms + settings.heartbeat_ms) / 1000
         self._exposition: Final = Exposition(lambda: core_query.run(lambda: collect_metrics(sources)), build)
@@ -111,7 +115,7 @@ class Monitor:
             self._core_query.run(lambda: None)
             return time.monotonic() - begun
 
-        return liveness(ask)
+        return liveness(ask, self._stuck())
 
     def _readyz(self, _headers: Mapping[str, str]) -> Response:
         live = self._liveness()

@@ -8,6 +8,7 @@ from copy import copy
 from typing import Final
 
 from actors.clock import now
+from actors.ports import DiskFullError
 from actors.runtime import Runtime
 from actors.wiring import Addresses, Application, Replica
 from kvstore.gateway.ports import Connections
@@ -150,9 +151,16 @@ class TimedStorage(SqliteStorage):
     def __init__(self, place: OpenDirectory) -> None:
         super().__init__(place)
         self.durations: Final = Histogram()
+        self.is_full = False
+        """True if the last sync failed because the disk is full."""
 
     def sync(self) -> None:
         """Commit the pending writes, and record how long that took."""
         begun = now()
-        super().sync()
+        try:
+            super().sync()
+        except DiskFullError:
+            self.is_full = True
+            raise
+        self.is_full = False
         self.durations.observe(now() - begun)

@@ -65,13 +65,17 @@ class Acceptor:
             self._on_accept(stream, at)
 
     def resume(self) -> None:
-        """Poll the listening socket again, if a failed `accept` has paused it."""
+        """Poll the listening socket again, if it is paused."""
         if self._is_paused:
             self._is_paused = False
             self._poller.modify(self._listener.fileno(), READ)
 
-    def _pause(self, error: OSError) -> None:
-        """Stop polling the listening socket. The usual cause is too many open files, so a retry now would fail."""
+    def pause(self) -> None:
+        """Stop polling the listening socket until `resume` is called."""
         self._is_paused = True
         self._poller.modify(self._listener.fileno(), 0)
+
+    def _pause(self, error: OSError) -> None:
+        """Pause after a failed `accept`. The usual cause is too many open files, so a retry now would fail."""
+        self.pause()
         self._audit.warning("door.shut", error=error.strerror)

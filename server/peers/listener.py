@@ -27,7 +27,8 @@ _READY_MAX: Final = 32
 class Listener:
     """Polls the listening socket, peers and clients; input is collected in `inbound.payloads` and `clients.events`.
 
-    Only `wake` may be called from other threads.
+    Only `wake` may be called from other threads. While `is_gateway_busy`, the gateway uses `clients` on another thread,
+    so only the established peer connections are polled. That also applies backpressure to the clients.
     """
 
     def __init__(
@@ -63,13 +64,19 @@ class Listener:
         self._poller.register(self._waker_fd, READ)
         self._poller.register(self._clients_fd, READ)
         self._sweep_at = now()
+        self.is_gateway_busy: Callable[[], bool] = lambda: False
+        self.serves_clients = True
+        """False if the last poll has left the clients to a busy gateway."""
 
     def poll(self, timeout_s: float) -> bool:
         """Wait at most `timeout_s`, and read a bounded amount of input; returns True if any is ready for delivery.
 
         Only a limited number of clients is read per call, so that they cannot starve the peers.
         """
-        ready = self._poller.poll(0 if self.clients.events or self.inbound.payloads else timeout_s, _READY_MAX)
+        if self.is_gateway_busy() == self.serves_clients:
+            self._toggle_clients()
+        has_input = self.inbound.payloads or (self.serves_clients and self.clients.events)
+        ready = self._poller.poll(0 if has_input else timeout_s, _READY_MAX)
         at = now()
         for fd, _ in ready:
             if fd == self._waker_fd:
@@ -81,11 +88,21 @@ class Listener:
                 self._acceptor.accept_ready(at)
         if at >= self._sweep_at:
             self._sweep(at)
-        return bool(self.inbound.payloads or self.clients.events)
+        return bool(self.inbound.payloads or (self.serves_clients and self.clients.events))
+
+    def _toggle_clients(self) -> None:
+        """Stop or resume polling the clients and accepting connections."""
+        self.serves_clients = not self.serves_clients
+        self._poller.modify(self._clients_fd, READ if self.serves_clients else 0)
+        if self.serves_clients:
+            self._acceptor.resume()
+            self._adopt_handshaken(now())
+        else:
+            self._acceptor.pause()
 
     def _adopt_handshaken(self, at: Instant) -> None:
         """Register the connections whose TLS handshake has succeeded, and log those that have failed."""
-        for each in () if self._handshakes is None else self._handshakes.finished():
+        for each in () if self._handshakes is None or not self.serves_clients else self._handshakes.finished():
             if isinstance(each, FailedHandshake):
                 self.inbound.log_refusal(each.origin, each.reason)
             else:
@@ -93,9 +110,10 @@ class Listener:
 
     def _sweep(self, at: Instant) -> None:
         self._sweep_at = Instant(at + SWEEP_S)
-        self._acceptor.resume()
         self.inbound.sweep(at)
-        self.clients.sweep(at)
+        if self.serves_clients:
+            self._acceptor.resume()
+            self.clients.sweep(at)
 
     def close(self) -> None:
         """Close all connections and pollers. The listening socket stays open."""

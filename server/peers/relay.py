@@ -40,6 +40,10 @@ class ReachabilityReport(msgspec.Struct, frozen=True, kw_only=True):
     """The sender's wall clock; 0 from releases that do not report it."""
     cluster_ms: _Milliseconds = 0
     """The sender's cluster time; 0 if it has none."""
+    is_working: bool = False
+    """True if the sender is busy and making progress; older releases ignore it."""
+    may_pause: bool = False
+    """True if the sender has large work, which can pause its whole process; older releases ignore it."""
 
 
 _decode: Final = msgspec.json.Decoder(ReachabilityReport).decode
@@ -83,7 +87,9 @@ class RelayRouter:
         self._reports[NodeId(report.node)] = at, report
         return report
 
-    def update(self, at: Instant, unix_ms: int = 0, cluster_ms: int = 0) -> bytes:
+    def update(
+        self, at: Instant, unix_ms: int = 0, cluster_ms: int = 0, *, is_working: bool = False, may_pause: bool = False
+    ) -> bytes:
         """Recompute `via` and `unreachable`, and return this node's own encoded report, which includes its clocks."""
         heard = {
             node: entry[1]
@@ -95,7 +101,14 @@ class RelayRouter:
         self.via = {node: via for node in self._reports if (via := self._choose_relay(node, known)) is not None}
         self.unreachable = frozenset(self._reports).difference(heard, *known.values())
         return REPORT_PREFIX + _encode(
-            ReachabilityReport(node=self._me, hears=hears, unix_ms=unix_ms, cluster_ms=cluster_ms)
+            ReachabilityReport(
+                node=self._me,
+                hears=hears,
+                unix_ms=unix_ms,
+                cluster_ms=cluster_ms,
+                is_working=is_working,
+                may_pause=may_pause,
+            )
         )
 
     def _choose_relay(self, node: NodeId, known: Mapping[NodeId, tuple[NodeId, ...]]) -> NodeId | None:

@@ -6,6 +6,7 @@ import threading
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from typing import Final
 
+from msgspec import UNSET
 from structlog.typing import FilteringBoundLogger
 
 from actors.clock import now
@@ -13,13 +14,14 @@ from actors.logical_clock import LogicalClock
 from messages import address as mailboxes
 from messages.attachments import long_characters
 from messages.codec import framed, stamp_of
+from messages.entry import characters_in
 from messages.framing import Framing
 from messages.gateway import Traffic
 from messages.ids import NOBODY, NodeId
 from messages.members import Configuration
 from messages.socket_reader import Datagrams
 from messages.versions import NEWEST
-from messages.wire import InstallSnapshot, Outbound
+from messages.wire import AppendEntries, InstallSnapshot, Outbound
 from server.net.address import Address
 from server.net.clients import ClientLimits
 from server.net.errors import ClusterError
@@ -40,6 +42,7 @@ from server.net.hello import (
 )
 from server.net.streams import frame
 from server.net.tls import Tls
+from server.peers.activity import Activity
 from server.peers.admission import Admission, MembershipVerifier, refuse_join
 from server.peers.clock_skew import ClockSkewDetector, Timekeeper, wall_ms
 from server.peers.dialer import Dialer, dial
@@ -62,6 +65,9 @@ from util.version import VERSION
 TCP: Final = Framing(frame_bytes_max=64 * 1024 * 1024)
 URGENT_BYTES_MAX: Final = 64 * 1024
 """Maximum size in bytes of a message on the urgent connection; larger ones use the bulk connection."""
+
+MANY_CHANGES: Final = 20_000
+"""Number of changes in an entry from which it is encoded on the bulk link's thread, even if all are short."""
 
 QUEUE_BYTES_MAX: Final[Mapping[Lane, int]] = {"urgent": 4 * 1024 * 1024, "bulk": 32 * 1024 * 1024}
 """Maximum bytes queued for each outbound connection, by lane; one frame may exceed it."""
@@ -128,6 +134,7 @@ class Network:
         self._router: Final = RelayRouter(identity.node, (), me.wait_scale)
         self.clocks: Final = ClockSkewDetector(audit, log)
         self.timekeeper: Final = Timekeeper(identity.node, identity.last_configuration, audit, log)
+        self.activity: Final = Activity(identity.node, self.linked)
         self._is_started = False
         self.advertised: Mapping[NodeId, str] = {identity.node: str(address)}
         """The addresses that nodes have advertised in their hellos since this process started."""
@@ -226,6 +233,10 @@ class Network:
 
         self._listener.inbound.on_request = on_request
 
+    def pause_clients_while(self, is_gateway_busy: Callable[[], bool]) -> None:
+        """Leave the client sockets alone while `is_gateway_busy`, because the gateway uses them on another thread."""
+        self._listener.is_gateway_busy = is_gateway_busy
+
     def refused(self, who: str, reason: str) -> None:
         """Log that a connection from the address `who` was refused, once per reason. Call it on the core thread."""
         self._listener.inbound.log_refusal(who, reason)
@@ -257,7 +268,7 @@ class Network:
     def transmit(self, message: Outbound, stamp: int) -> None:
         """Send a message that already has its logical timestamp; it is dropped if it can be neither sent nor queued."""
         attaches = self._dialer.understands(message.dst, ATTACHMENTS)
-        size = long_characters(message) if attaches else 0
+        size = (_size_if_many_changes(message) or long_characters(message)) if attaches else 0
         if size > URGENT_BYTES_MAX:
             self._send_large(message, stamp, size)
             return
@@ -306,7 +317,10 @@ class Network:
     def _send_reports(self) -> None:
         """Send this node's reachability report to its peers periodically, until the network is closed."""
         while not self._is_closed.wait(REPORT_INTERVAL_S):
-            report = frame(self._router.update(now(), *self.timekeeper.update()))
+            is_working, may_pause = self.activity.is_working, self.activity.may_pause
+            report = frame(
+                self._router.update(now(), *self.timekeeper.update(), is_working=is_working, may_pause=may_pause)
+            )
             for node, link in self._links["urgent"].items():
                 if self._dialer.understands(node, RELAY_FEATURE):
                     link.send(report)
@@ -326,7 +340,7 @@ class Network:
             stamps = tuple(map(stamp_of, payloads))
             self._clock.heard(stamps)
             self.read(Datagrams(payloads=payloads, at=now(), stamps=stamps))
-        if events := tuple(self.connections.events):
+        if self._listener.serves_clients and (events := tuple(self.connections.events)):
             assert self.clients is not None, "the clients have a gateway"
             self.connections.events.clear()
             self.clients.tell(Traffic(events=events, at=now()))
@@ -338,6 +352,7 @@ class Network:
                 if (report := self._router.receive(payload, now())) is not None:
                     self.clocks.sample(report.node, report.unix_ms, wall_ms())
                     self.timekeeper.receive(report.node, report.unix_ms, report.cluster_ms)
+                    self.activity.reported(report, now())
             elif payload.startswith(RELAY_PREFIX):
                 node, message = unwrap_relayed(payload)
                 if (link := self._lane(message).get(node)) is not None:
@@ -354,6 +369,15 @@ class Network:
             self._link_to((node,))
         for links in self._links.values():
             links[node].dial_now()
+
+
+def _size_if_many_changes(message: Outbound) -> int:
+    """Return the approximate size of an AppendEntries in which an entry has `MANY_CHANGES`; 0 for other messages."""
+    if type(message) is AppendEntries:
+        for entry in message.entries:
+            if entry.batch is not UNSET and len(entry.batch.changes) >= MANY_CHANGES:
+                return characters_in(message.entries)
+    return 0
 
 
 def _own_peer_info(identity: Identity, address: Address, election_timeout_ms: int, heartbeat_ms: int) -> PeerInfo:

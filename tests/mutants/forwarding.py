@@ -37,7 +37,7 @@ FORWARDING: Final = (
     Mutant(
         name="waits-for-as-long-as-it-takes",
         file=_GATEWAY,
-        right="            if request.is_awaited and request.due <= self._now:\n                self._reply_error(",
+        right="            if request.is_awaited and request.due <= due_by:\n                self._reply_error(",
         wrong="            if False:\n                self._reply_error(",
         bug="A gateway waits for the leader for as long as it takes.",
         shows="The leader is cut off with a request, and its client hears nothing for more than 4 s.",

@@ -1,12 +1,12 @@
 """What a gateway passes on to the leader of a term, and how it numbers that."""
 
-from kvstore.gateway.actor import REPLY_TIMEOUT_S, Gateway
+from kvstore.gateway.actor import EXTENSION_MAX_S, REPLY_TIMEOUT_S, WORKING_GRACE_S, Gateway
 from kvstore.gateway.pending import NOT_EXECUTED, READ_LOST, RETRY_AFTER_S, UNKNOWN
 from kvstore.resp import replies
 from kvstore.session.node_port import StubNode
 from messages.batch import Answered
 from messages.forwarding import LOST
-from messages.gateway import Connected, Received, Serving, Settled, Traffic
+from messages.gateway import Connected, Received, Serving, Settled, Traffic, Working
 from messages.ids import Instant, NodeId, Term
 from messages.timer import Rang
 from messages.wire import Answers, Forward
@@ -161,3 +161,34 @@ def test_who_says_goodbye_is_forgotten_and_what_he_was_answered_counts() -> None
         2,
         (),
     )
+
+
+def waits_for_a_working_leader(seconds: int) -> tuple[Gateway, Wire, FakeTimer, Door]:
+    """Return a gateway that forwarded a write at time 0, and has had a `Working` notice every second since."""
+    wire, timer, door = Wire(), FakeTimer(), Door()
+    gateway = gateway_of(wire, timer, door)
+    gateway.on_receive(Serving(term=Term(1), leader=LEADER, is_certain=True))
+    events = (Connected(connection=1, address=""), Received(connection=1, data=b"SET one 1\r\n"))
+    gateway.on_receive(Traffic(events=events, at=Instant(0.0)))
+    for second in range(1, seconds + 1):
+        gateway.on_receive(Working(at=Instant(second)))
+        gateway.on_receive(Rang(epoch=timer.epoch, at=Instant(second)))
+    return gateway, wire, timer, door
+
+
+def test_a_request_times_out_only_after_the_signs_of_work_have_ended() -> None:
+    gateway, _, timer, door = waits_for_a_working_leader(30)
+    gateway.on_receive(Rang(epoch=timer.epoch, at=Instant(30 + WORKING_GRACE_S - 0.1)))
+    assert door.sent == {}
+    gateway.on_receive(Rang(epoch=timer.epoch, at=Instant(30 + WORKING_GRACE_S)))
+    assert door.sent == {1: replies.error(UNKNOWN).encode()}
+
+
+def test_work_does_not_extend_a_deadline_indefinitely() -> None:
+    *_, door = waits_for_a_working_leader(int(EXTENSION_MAX_S + REPLY_TIMEOUT_S) + 1)
+    assert door.sent == {1: replies.error(UNKNOWN).encode()}
+
+
+def test_a_working_leader_is_sent_a_request_again_at_doubling_intervals() -> None:
+    _, wire, _, _ = waits_for_a_working_leader(30)
+    assert len([forward for forward in wire.only(Forward) if forward.asked]) == len((0, 2, 4, 8, 16))

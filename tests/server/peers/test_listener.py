@@ -1,5 +1,6 @@
 """Sending can make news, too, as when a client turns out to be gone: nobody waits for the network behind that."""
 
+import select
 import socket
 import threading
 from contextlib import closing
@@ -24,3 +25,21 @@ def test_what_is_there_already_is_not_waited_for():
         rescue.cancel()
     assert has_news
     assert not wake.called
+
+
+def test_clients_are_left_alone_while_the_gateway_is_busy():
+    unused = {name: Mock() for name in ("handler", "on_linked", "audit", "log")}
+    with (
+        socket.create_server(("127.0.0.1", 0)) as listener,
+        closing(Listener(listener, frame_bytes_max=100, limits=ClientLimits(), tls=None, **unused)) as port,
+        socket.create_connection(listener.getsockname()) as client,
+    ):
+        port.poll(60)  # accepts the client
+        port.is_gateway_busy = lambda: True
+        client.sendall(b"PING\r\n")
+        assert select.select([port.clients.poller], [], [], 60)[0]
+        assert not port.poll(0)
+        assert not port.clients.events
+        port.is_gateway_busy = lambda: False
+        assert port.poll(60)
+        assert port.clients.events[-1].data == b"PING\r\n"

@@ -1,0 +1,351 @@
+"""A runtime that hands the core loop to a standby thread when an actor on it is slow.
+
+Cheap handlers run inline, because a hop between threads costs more than they do. When the network has gone unread for a
+tick, a watchdog *detaches* the actor that is running: its handler keeps the thread, and another thread continues the
+loop. Go's scheduler treats a blocked thread alike. Each actor still handles one message at a time, in order.
+"""
+
+import queue
+import socket
+import sys
+import threading
+import time
+from collections import deque
+from collections.abc import Callable, Iterable
+from concurrent.futures import Future
+from dataclasses import dataclass
+from functools import partial
+from typing import Any, Final, Never, ParamSpec, TypeVar
+
+from actors.clock import now
+from actors.core_inbox import CoreInbox
+from actors.intake import Intake
+from actors.logical_clock import LogicalClock
+from actors.runtime import Mailbox, Receives, ThreadRuntime
+from messages.address import Address
+from messages.ids import Instant
+
+P = ParamSpec("P")
+M = TypeVar("M")
+T = TypeVar("T")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class WatchdogLimits:
+    """The watchdog's interval, and the limits beyond which a detached actor counts as stuck, in seconds."""
+
+    tick_s: float = 0.025
+    blocked_s: float = 2.0
+    """Maximum time for which a handler may use no CPU. It is measured on Linux only."""
+    message_s: float = 60.0
+    """Maximum time that a message may take, including its wait for the actor. This also bounds the actor's backlog."""
+
+
+class _Detached(BaseException):
+    """Unwinds the loop on a thread whose handler has returned after another thread took the loop over."""
+
+
+class _CpuMeter:
+    """Measures a thread's CPU time from now on. Where threads have no CPU clock, it measures the elapsed time."""
+
+    def __init__(self, thread: int) -> None:
+        self._clock: Final = time.pthread_getcpuclockid(thread) if sys.platform == "linux" else time.CLOCK_MONOTONIC
+        self._first_s = self._last_s = time.clock_gettime(self._clock)
+
+    def sample(self) -> float | None:
+        """Return the total in seconds, or None if the thread has used no CPU since the previous sample."""
+        before_s, self._last_s = self._last_s, time.clock_gettime(self._clock)
+        return None if self._last_s == before_s else self._last_s - self._first_s
+
+
+class DetachableActor:
+    """An actor on the core loop that the watchdog may leave running on its thread. Its messages then wait in order."""
+
+    def __init__(self, name: str, inbox: CoreInbox) -> None:
+        self.name: Final = name
+        self.handle: Callable[[Any], object]
+        self.is_detached = False
+        """True from the handover until the loop has seen the handler return. The actor's ports are in use meanwhile."""
+        self.cpu_s: float | None = None
+        """At the last tick, the handler's CPU time since the handover: 0 if inline, and None if idle or blocked."""
+        self._inbox: Final = inbox
+        self._inline: Final[list[None]] = []
+        """Holds a token while the handler runs on the loop. The atomic `pop` decides between it and the watchdog."""
+        self._lock: Final = threading.Lock()
+        self._backlog: Final[deque[tuple[Instant, object]]] = deque()
+        self._is_behind = False
+        """True from the handover until the backlog is empty."""
+        self._thread: int | None = None
+        """The thread of the detached handler, until that returns."""
+        self._since: Instant | None = None
+        """The time since which the current message has waited or run; None if it has not left the loop."""
+        self._awaits_loop = False
+        self._meter: _CpuMeter
+        self._blocked_ticks = 0
+
+    def tell(self, message: object, /) -> None:
+        """Queue `message` in the core loop's shared FIFO."""
+        self._inbox.queue(partial(self._receive, message))
+
+    # --- on the loop, or on the handler's thread -----------------------------------------------------------------
+
+    def _receive(self, message: object) -> None:
+        """Handle `message` inline, or queue it behind the actor's earlier messages."""
+        if self._is_behind:
+            self._backlog.append((now(), message))
+            return
+        self._run(message)
+
+    def _run(self, message: object) -> None:
+        self._inline.append(None)
+        self.handle(message)
+        try:
+            self._inline.pop()
+        except IndexError:
+            with self._lock:
+                self._thread = None
+            self._inbox.queue(self._rejoin)
+            raise _Detached from None
+
+    def _rejoin(self) -> None:
+        """Return the actor to the loop. The network is read first, or a long backlog would keep all clients waiting."""
+        self.is_detached = False
+        self._inbox.poll()
+        self._inbox.queue(self._catch_up)
+
+    def _catch_up(self) -> None:
+        if self._backlog:
+            self._since, message = self._backlog.popleft()
+            self._run(message)
+            self._inbox.queue(self._catch_up)
+        else:
+            self._is_behind, self._since = False, None
+
+    def call_on_loop(self, do: Callable[[], T]) -> T:
+        """Return the result of `do`, which may use the loop's state. For ports that the actor's handler calls."""
+        with self._lock:
+            is_inline = self._take_token()
+            self._awaits_loop = self._thread == threading.get_ident()
+        if self._awaits_loop:
+            result: Future[T] = Future()
+            self._inbox.queue(partial(_complete, result, do))
+            try:
+                return result.result()
+            finally:
+                self._awaits_loop = False
+        try:
+            return do()
+        finally:
+            if is_inline:
+                self._inline.append(None)
+
+    def _take_token(self) -> bool:
+        try:
+            self._inline.pop()
+        except IndexError:
+            return False
+        return True
+
+    # --- on the watchdog's thread --------------------------------------------------------------------------------
+
+    def detach(self, thread: int) -> bool:
+        """Take the actor off the loop if its handler is running inline, on `thread`; return False if it is not."""
+        with self._lock:
+            if not self._take_token():
+                return False
+            self.is_detached = self._is_behind = True
+            self._thread, self._meter, self._blocked_ticks = thread, _CpuMeter(thread), 0
+            self._since = self._since or now()
+            return True
+
+    def check(self, limits: WatchdogLimits) -> str:
+        """Sample a detached handler's progress, once per tick. Return the reason if it is stuck, or else "".
+
+        Blocked time is counted in ticks, so that a pause of the whole process does not count.
+        """
+        with self._lock:
+            if self._thread is None or self._since is None or self._awaits_loop:
+                self.cpu_s = 0.0 if self._inline else None
+                return ""
+            self.cpu_s = self._meter.sample()
+            self._blocked_ticks = self._blocked_ticks + 1 if self.cpu_s is None else 0
+            if self._blocked_ticks * limits.tick_s >= limits.blocked_s:
+                return f"the {self.name} has been blocked for {limits.blocked_s:g} s"
+            if now() - self._since >= limits.message_s:
+                return f"the {self.name} has not finished a message within {limits.message_s:g} s"
+            return ""
+
+
+def _complete(result: Future[T], do: Callable[[], T]) -> None:
+    try:
+        result.set_result(do())
+    except Exception as error:  # noqa: BLE001  # it is raised in the handler that waits
+        result.set_exception(error)
+
+
+class WatchedActor:
+    """An actor with a thread of its own, for which the watchdog tells a long handler from a blocked one."""
+
+    def __init__(self) -> None:
+        self.handle: Callable[[Any], object]
+        self.cpu_s: float | None = None
+        """The CPU time that the running handler has been seen to use; None if it used none during the last tick."""
+        self._thread = 0
+        self._steps = 0
+        """Number of handlers begun plus handlers ended, so it is odd while one runs."""
+        self._sampled_steps = 0
+        self._meter: _CpuMeter
+
+    def receive(self, message: object, /) -> None:
+        """Handle `message` on the actor's thread."""
+        self._thread = threading.get_ident()
+        self._steps += 1
+        try:
+            self.handle(message)
+        finally:
+            self._steps += 1
+
+    def check(self) -> None:
+        """Sample the running handler's progress, once per tick."""
+        before, self._sampled_steps = self._sampled_steps, self._steps
+        self.cpu_s = None
+        if before == self._sampled_steps and before % 2:
+            self.cpu_s = self._meter.sample()
+        elif self._sampled_steps % 2:
+            self._meter = _CpuMeter(self._thread)
+
+
+class HandoverRuntime(ThreadRuntime):
+    """A threaded runtime in which the actors named in `detachable` cannot delay the others on the core loop.
+
+    The progress of the actors named in `watched`, which have threads of their own, is only reported.
+
+    The "core thread" is whichever thread runs the loop. Only one does at a time, so the loop's state needs no locks.
+
+    While a detached actor is stuck, the loop stops too: the node sends no heartbeats, votes or acknowledgements, as if
+    it had crashed, so the others elect a leader that can serve. It continues when the handler returns.
+    """
+
+    def __init__(
+        self,
+        *,
+        bound: socket.socket,
+        clock: LogicalClock,
+        fail_stop: Callable[[BaseException], None],
+        intake: Intake | None = None,
+        detachable: Iterable[str] = (),
+        watched: Iterable[str] = (),
+        limits: WatchdogLimits = WatchdogLimits(),  # immutable
+    ) -> None:
+        super().__init__(bound=bound, clock=clock, fail_stop=fail_stop, intake=intake)
+        self.detachable: Final = {name: DetachableActor(name, self._core_inbox) for name in detachable}
+        self.watched: Final = {name: WatchedActor() for name in watched}
+        self.stuck = ""
+        """The reason why the loop is stopped; empty while no actor is stuck."""
+        self.on_stuck: Callable[[str], None] = lambda _: None
+        """Callback for each change of `stuck`, on the watchdog's thread."""
+        self.on_tick: Callable[[], None] = lambda: None
+        """Callback for each tick, on the watchdog's thread, after it has sampled the actors' `cpu_s`."""
+        self._limits: Final = limits
+        self._core: Callable[[Any], object]
+        self._turns: Final[queue.SimpleQueue[None]] = queue.SimpleQueue()
+        """The standby thread that gets an item from here runs the loop."""
+        self._standby: Final = tuple(
+            threading.Thread(target=self._guarded, args=(self._stand_by,), name=f"core {number}", daemon=True)
+            for number in range(len(self.detachable) + 1)
+        )
+        self._loop_thread = 0
+        self._may_run: Final = threading.Event()
+        self._is_stopped = False
+
+    def spawn(self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs) -> Address[M]:
+        """Create an actor with a thread of its own, which is watched if its name is listed."""
+        built = actor(*args, **kwargs)
+        if (watched := self.watched.get(name)) is not None:
+            watched.handle = built.on_receive
+            built.on_receive = watched.receive  # type: ignore[method-assign]  # pykka calls it on the instance
+        return super().spawn(name, lambda: built)
+
+    def spawn_beside(
+        self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
+    ) -> Address[M]:
+        """Create an actor on the core loop, which may be detached if its name is listed."""
+        if name not in self.detachable:
+            return super().spawn_beside(name, actor, *args, **kwargs)
+        self.detachable[name].handle = actor(*args, **kwargs).on_receive
+        return self.detachable[name]
+
+    def spawn_core(
+        self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
+    ) -> Address[M]:
+        """Create the core actor. It has no thread of its own, but runs on whichever has the loop."""
+        del name
+        self._core = actor(*args, **kwargs).on_receive
+        return Mailbox(self._core_inbox)
+
+    def run(self) -> None:
+        """Start the actors' threads, the watchdog, and a thread for the loop and for each detachable actor."""
+        super().run()
+        for thread in self._standby:
+            thread.start()
+        threading.Thread(target=self._guarded, args=(self._watch,), name="watchdog", daemon=True).start()
+        self._turns.put(None)
+
+    def stop(self) -> None:
+        """Stop all threads, and wait for running handlers. For tests; a real node just exits."""
+        super().stop()
+        self._is_stopped = True
+        self._may_run.set()
+        self.on_core(_leave_loop)
+        for _ in self._standby:
+            self._turns.put(None)
+        for thread in self._standby:
+            thread.join()
+
+    def _guarded(self, run: Callable[[], None]) -> None:
+        try:
+            run()
+        except BaseException as error:  # noqa: BLE001  # it stops the node
+            self._fail_stop(error)
+
+    def _stand_by(self) -> None:
+        get, core = self._core_inbox.get, self._core
+        while True:
+            self._turns.get()
+            if self._is_stopped:
+                return
+            self._loop_thread = threading.get_ident()
+            try:
+                while True:
+                    core(get().message)
+            except _Detached:
+                continue
+
+    def _watch(self) -> None:
+        """Run the watchdog. It waits for the first network read: a node must load its data before it campaigns."""
+        reads = 0
+        actors = tuple(self.detachable.values())
+        while not self._is_stopped:
+            time.sleep(self._limits.tick_s)
+            before, reads = reads, self._core_inbox.reads
+            if reads == before > 0 and any(actor.detach(self._loop_thread) for actor in actors):
+                self._turns.put(None)
+            self._set_stuck(max([actor.check(self._limits) for actor in actors], default=""))
+            for watched in self.watched.values():
+                watched.check()
+            self.on_tick()
+
+    def _set_stuck(self, reason: str) -> None:
+        if bool(reason) == bool(self.stuck):
+            return
+        if reason:
+            self._may_run.clear()
+            self.on_core(self._may_run.wait)
+        else:
+            self._may_run.set()
+        self.stuck = reason
+        self.on_stuck(reason)
+
+
+def _leave_loop() -> Never:
+    raise _Detached

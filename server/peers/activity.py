@@ -1,0 +1,79 @@
+"""Evidence for the gateway and for Consensus that a delay is due to work, and not to a failure."""
+
+from collections.abc import Callable, Mapping
+from typing import Final
+
+from messages.consensus import ExpectPauses
+from messages.gateway import Working
+from messages.ids import Instant, NodeId
+from server.peers.relay import ReachabilityReport
+
+WINDOW_TICKS: Final = 8
+WORKING_TICKS_MIN: Final = 2
+"""A node is working if an actor was busy at this many of the last `WINDOW_TICKS` ticks of the watchdog."""
+
+LARGE_WORK_CPU_S: Final = 0.15
+"""CPU time from which one handler's work is large: its data is then big enough for C calls that hold the GIL long."""
+
+LARGE_WORK_LASTS_S: Final = 3.0
+"""Seconds after large work during which pauses are expected; its entry is replicated and written meanwhile."""
+
+
+class Activity:
+    """Tracks the work of this node and of its peers, and notifies the gateway and Consensus of it.
+
+    Nothing is sent without a known leader, so requests still time out during an outage. `linked` returns for each peer
+    whether it is connected. `tick` is called on the watchdog's thread; other threads only set and read single values.
+    """
+
+    def __init__(self, me: NodeId, linked: Callable[[], Mapping[NodeId, bool]]) -> None:
+        self._me: Final = me
+        self._linked: Final = linked
+        self.tell_gateway: Callable[[Working], None] = lambda _: None
+        self.tell_consensus: Callable[[ExpectPauses], None] = lambda _: None
+        self.leader: NodeId | None = None
+        """The leader according to Consensus. The gateway learns it through the store, which may be busy."""
+        self.is_working = False
+        """True if this node worked during the last window; reachability reports carry it to the peers."""
+        self.may_pause = False
+        """True if this node has done large work recently; reachability reports carry that too."""
+        self._large_until = self._peer_large_until = Instant(0.0)
+        self._leader_is_working = self._expects_pauses = False
+        self._ticks = self._working_ticks = 0
+
+    def reported(self, report: ReachabilityReport, at: Instant) -> None:
+        """Record a peer's report. It counts only if the peer receives this node's messages."""
+        if self._me not in report.hears.get(report.node, ()):
+            return
+        if report.node == self.leader and (report.is_working or report.may_pause):
+            self._leader_is_working = True
+        if report.may_pause and self.leader in {self._me, report.node}:
+            self._peer_large_until = Instant(at + LARGE_WORK_LASTS_S)
+
+    def tick(self, cpu_s: float | None, at: Instant) -> None:
+        """Count a sample of the watchdog: the CPU time of the longest running handler, or None if none is running."""
+        self._ticks += 1
+        if cpu_s is not None:
+            self._working_ticks += 1
+            if cpu_s >= LARGE_WORK_CPU_S:
+                self._large_until = Instant(at + LARGE_WORK_LASTS_S)
+        self.may_pause = at < self._large_until
+        expects_pauses = (self.may_pause or at < self._peer_large_until) and self._has_linked_leader
+        if expects_pauses != self._expects_pauses:
+            self._expects_pauses = expects_pauses
+            self.tell_consensus(ExpectPauses(is_on=expects_pauses))
+        if self._ticks == WINDOW_TICKS:
+            self._end_window(at)
+
+    @property
+    def _has_linked_leader(self) -> bool:
+        """True if this node leads or is connected to the leader. A pause closes no connection, but a crash does."""
+        leader = self.leader
+        return leader is not None and (leader == self._me or self._linked().get(leader, False))
+
+    def _end_window(self, at: Instant) -> None:
+        self.is_working = self._working_ticks >= WORKING_TICKS_MIN
+        if self.leader is not None and (self.is_working or self._leader_is_working):
+            self.tell_gateway(Working(at=at))
+        self._ticks = self._working_ticks = 0
+        self._leader_is_working = False

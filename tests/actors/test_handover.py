@@ -1,0 +1,228 @@
+"""The handover of the core loop: a slow actor delays no other, keeps its order, and stops the loop if it is stuck."""
+
+import queue
+import sys
+import threading
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+
+import pytest
+
+from actors.actor import Actor
+from actors.handover import HandoverRuntime, WatchdogLimits
+from actors.logical_clock import LogicalClock
+from actors.udp import bound_socket
+from messages.socket_reader import Datagrams
+
+HANG_S = 60.0
+"""A timeout that only ends a hang."""
+
+NEVER_STUCK = WatchdogLimits(tick_s=0.001, blocked_s=1e9, message_s=1e9)
+on_linux = pytest.mark.skipif(sys.platform != "linux", reason="needs the CPU clocks of threads")
+
+
+class Calling(Actor):
+    """An actor that calls each message."""
+
+    def on_receive(self, message: Callable[[], object]) -> None:
+        message()
+
+
+class Reader:
+    """An actor that reports each datagram."""
+
+    def __init__(self, seen: queue.SimpleQueue[object]) -> None:
+        self._seen = seen
+
+    def on_receive(self, message: Datagrams) -> None:
+        for payload in message.payloads:
+            self._seen.put(payload)
+
+
+class Stage:
+    """A running node with a core, two detachable actors and a watched one, which report to `seen`."""
+
+    def __init__(self, limits: WatchdogLimits) -> None:
+        self.bound = bound_socket()
+        self.seen: queue.SimpleQueue[object] = queue.SimpleQueue()
+        self.release = threading.Event()
+        self.runtime = runtime = HandoverRuntime(
+            bound=self.bound,
+            clock=LogicalClock(),
+            fail_stop=self.seen.put,
+            detachable=("store", "gateway"),
+            watched=("log",),
+            limits=limits,
+        )
+        runtime.on_stuck = self.seen.put
+        self.core = runtime.spawn_core("core", Calling)
+        self.store = runtime.spawn_beside("store", Calling)
+        self.gateway = runtime.spawn_beside("gateway", Calling)
+        self.log = runtime.spawn("log", Calling)
+        runtime.spawn_reader("reader", Reader, self.seen)
+        runtime.run()
+        self.check_network()
+
+    def say(self, what: object) -> Callable[[], None]:
+        return lambda: self.seen.put(what)
+
+    def next(self, count: int = 1) -> list[object]:
+        return [self.seen.get(timeout=HANG_S) for _ in range(count)]
+
+    def check_network(self) -> None:
+        self.bound.sendto(b"ping", self.bound.getsockname())
+        assert self.next() == [b"ping"]
+
+    def block(self) -> None:
+        self.seen.put("begun")
+        self.release.wait(HANG_S)
+
+    def spin(self) -> None:
+        self.seen.put("begun")
+        while not self.release.is_set():
+            pass
+
+    def tick_until(self, holds: Callable[[], bool]) -> None:
+        done = threading.Event()
+        self.runtime.on_tick = lambda: done.set() if holds() else None
+        assert done.wait(HANG_S)
+
+    def ticks(self, count: int) -> None:
+        left = iter(range(count))
+        self.tick_until(lambda: next(left, None) is None)
+
+
+Start = Callable[[WatchdogLimits], Stage]
+
+
+@pytest.fixture
+def start() -> Iterator[Start]:
+    stages: list[Stage] = []
+
+    def run(limits: WatchdogLimits) -> Stage:
+        stages.append(Stage(limits))
+        return stages[-1]
+
+    yield run
+    for stage in stages:
+        stage.release.set()
+        stage.runtime.stop()
+        stage.bound.close()
+
+
+def test_handlers_share_one_thread_until_the_watchdog_steps_in(start: Start) -> None:
+    stage = start(replace(NEVER_STUCK, tick_s=HANG_S))
+    for actor in (stage.core, stage.store, stage.gateway):
+        actor.tell(lambda: stage.seen.put(threading.get_ident()))
+    assert len(set(stage.next(3))) == 1
+
+
+def test_the_core_and_the_network_are_served_while_both_actors_are_busy(start: Start) -> None:
+    stage = start(NEVER_STUCK)
+    for actor in (stage.store, stage.gateway):
+        actor.tell(stage.block)
+        actor.tell(stage.say("later"))
+    stage.core.tell(stage.say("core"))
+    assert stage.next(3) == ["begun", "begun", "core"]
+    stage.check_network()
+    assert all(actor.is_detached for actor in stage.runtime.detachable.values())
+    stage.release.set()
+    assert stage.next(2) == ["later", "later"]
+
+
+def test_an_actor_handles_one_message_at_a_time_and_in_order_across_handovers(start: Start) -> None:
+    stage = start(NEVER_STUCK)
+
+    def slow(number: int) -> Callable[[], None]:
+        def handle() -> None:
+            served = threading.Event()
+            stage.core.tell(served.set)
+            stage.store.tell(stage.say(-number))
+            assert served.wait(HANG_S), "only a handover lets the core run"
+            stage.seen.put(number)
+
+        return handle
+
+    def tell_all() -> None:
+        for number in range(1, 21):
+            stage.store.tell(slow(number))
+
+    stage.core.tell(tell_all)
+    assert stage.next(40) == [*range(1, 21), *range(-1, -21, -1)]
+
+
+def test_an_endless_series_of_short_handlers_does_not_keep_the_network_unread(start: Start) -> None:
+    stage = start(NEVER_STUCK)
+
+    def again() -> None:
+        sum(range(1000))
+        if not stage.release.is_set():
+            stage.store.tell(again)
+
+    stage.store.tell(again)
+    stage.store.tell(stage.say("begun"))
+    assert stage.next() == ["begun"]
+    stage.check_network()
+
+
+def test_a_detached_handler_can_call_on_the_loop_and_gets_its_exception(start: Start) -> None:
+    stage = start(NEVER_STUCK)
+    gateway = stage.runtime.detachable["gateway"]
+
+    def handle() -> None:
+        stage.block()
+        stage.seen.put(gateway.call_on_loop(threading.get_ident))
+        gateway.call_on_loop(lambda: 1 / 0)
+
+    stage.gateway.tell(handle)
+    stage.core.tell(lambda: stage.seen.put(threading.get_ident()))
+    _, loop = stage.next(2)
+    stage.release.set()
+    thread, failure = stage.next(2)
+    assert thread == loop
+    assert isinstance(failure, ZeroDivisionError)
+
+
+def test_a_handler_keeps_the_loop_during_a_call_on_it(start: Start) -> None:
+    stage = start(replace(NEVER_STUCK, tick_s=0.005))
+    gateway = stage.runtime.detachable["gateway"]
+
+    def pinned() -> None:
+        before = gateway.is_detached
+        stage.ticks(5)
+        stage.seen.put(gateway.is_detached == before)
+
+    stage.gateway.tell(lambda: gateway.call_on_loop(pinned))
+    assert stage.next() == [True]
+
+
+@pytest.mark.parametrize(
+    ("handler", "limits", "reason"),
+    [
+        pytest.param(Stage.block, replace(NEVER_STUCK, blocked_s=0.01), "has been blocked for 0.01 s", marks=on_linux),
+        (Stage.spin, replace(NEVER_STUCK, message_s=0.01), "has not finished a message within 0.01 s"),
+    ],
+)
+def test_a_stuck_actor_stops_the_core_until_its_handler_returns(
+    start: Start, handler: Callable[[Stage], None], limits: WatchdogLimits, reason: str
+) -> None:
+    stage = start(limits)
+    stage.store.tell(lambda: handler(stage))
+    assert stage.next(2) == ["begun", f"the store {reason}"]
+    stage.core.tell(stage.say("core"))
+    stage.ticks(10)
+    assert stage.seen.empty()
+    stage.release.set()
+    assert set(stage.next(2)) == {"", "core"}
+
+
+@on_linux
+def test_the_watchdog_tells_a_working_thread_from_a_blocked_one(start: Start) -> None:
+    stage = start(NEVER_STUCK)
+    log, store, gateway = stage.runtime.watched["log"], *stage.runtime.detachable.values()
+    stage.store.tell(stage.spin)
+    stage.gateway.tell(stage.block)
+    stage.log.tell(stage.spin)
+    stage.tick_until(lambda: bool(store.cpu_s and log.cpu_s) and gateway.is_detached and gateway.cpu_s is None)
+    stage.release.set()
+    stage.tick_until(lambda: store.cpu_s is None and log.cpu_s is None)

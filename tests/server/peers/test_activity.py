@@ -1,0 +1,73 @@
+"""Which work of a node or of its peers is reported to the gateway and to Consensus."""
+
+import pytest
+
+from messages.consensus import ExpectPauses
+from messages.gateway import Working
+from messages.ids import Instant, NodeId
+from server.peers.activity import LARGE_WORK_CPU_S, LARGE_WORK_LASTS_S, WINDOW_TICKS, Activity
+from server.peers.relay import ReachabilityReport
+
+ME, LEADER, OTHER = NodeId("0001"), NodeId("0002"), NodeId("0003")
+START = Instant(100.0)
+ON, OFF = ExpectPauses(is_on=True), ExpectPauses(is_on=False)
+
+
+class Node:
+    """An `Activity` and the notices that it has sent."""
+
+    def __init__(self, leader: NodeId | None = LEADER) -> None:
+        self.linked = {LEADER: True, OTHER: True}
+        self.sent: list[object] = []
+        self.activity = Activity(ME, lambda: self.linked)
+        self.activity.leader = leader
+        self.activity.tell_gateway = self.activity.tell_consensus = self.sent.append
+
+    def window(self, cpu_s: float | None = None, at: float = START) -> list[object]:
+        self.sent.clear()
+        for _ in range(WINDOW_TICKS):
+            self.activity.tick(cpu_s, Instant(at))
+        return self.sent
+
+    def hears(self, node: NodeId, *, may_pause: bool = False, hears: tuple[NodeId, ...] = (ME,)) -> None:
+        report = ReachabilityReport(node=node, hears={node: hears}, is_working=True, may_pause=may_pause)
+        self.activity.reported(report, START)
+
+
+def test_own_work_extends_deadlines_while_it_lasts_and_only_with_a_leader() -> None:
+    node = Node()
+    assert node.window(0.0) == [Working(at=START)]
+    assert node.window() == []
+    assert Node(leader=None).window(LARGE_WORK_CPU_S) == []
+
+
+@pytest.mark.parametrize(
+    ("peer", "hears", "counts"), [(LEADER, (ME,), True), (LEADER, (), False), (OTHER, (ME,), False)]
+)
+def test_only_the_work_of_a_leader_that_hears_this_node_counts(
+    peer: NodeId, hears: tuple[NodeId, ...], *, counts: bool
+) -> None:
+    node = Node()
+    node.hears(peer, may_pause=True, hears=hears)
+    assert node.window() == ([ON, Working(at=START)] if counts else [])
+
+
+def test_pauses_are_expected_for_a_while_after_large_work() -> None:
+    node = Node()
+    assert ON in node.window(LARGE_WORK_CPU_S)
+    assert node.window(at=START + LARGE_WORK_LASTS_S - 0.1) == []
+    assert node.window(at=START + LARGE_WORK_LASTS_S) == [OFF]
+
+
+def test_a_leader_expects_pauses_of_any_follower() -> None:
+    node = Node(leader=ME)
+    node.hears(OTHER, may_pause=True)
+    assert node.window() == [ON]
+
+
+def test_a_crash_of_the_leader_is_not_taken_for_a_pause() -> None:
+    node = Node()
+    node.hears(LEADER, may_pause=True)
+    node.window()
+    node.linked[LEADER] = False
+    assert node.window() == [OFF]
