@@ -20,6 +20,19 @@ class Watched(Message):
     number: str
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Transaction(Message):
+    """Calls that execute atomically, provided that none of the watched keys has changed.
+
+    A command that touches no data was already handled by the client's node; its encoded reply replaces the call.
+    """
+
+    watched: tuple[Watched, ...]
+    calls: "tuple[Call | str, ...]"
+    is_pipeline: bool | UnsetType = UNSET
+    """True if the calls are only a pipeline: the leader may stop after any of them, and reply to those that it ran."""
+
+
 @with_dataclass_fields
 class Call(Struct, frozen=True, kw_only=True):
     """One command: the selected database, the RESP version for the reply, and the command name with its arguments.
@@ -30,7 +43,7 @@ class Call(Struct, frozen=True, kw_only=True):
     db: int
     protocol: Literal[2, 3]
     arguments: tuple[str, ...]
-    transaction: "Transaction | None" = None
+    transaction: Transaction | None = None
     """The queued commands that EXEC executes."""
     may_be_old: bool | UnsetType = UNSET
     """True if the receiving node may reply from its own applied state (a stale read), as after READONLY."""
@@ -53,16 +66,3 @@ class Call(Struct, frozen=True, kw_only=True):
                 for argument in each.arguments if isinstance(each, Call) else (each,):
                     characters += len(argument) + 1
         return characters
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Transaction(Message):
-    """Calls that execute atomically, provided that none of the watched keys has changed.
-
-    A command that touches no data was already handled by the client's node; its encoded reply replaces the call.
-    """
-
-    watched: tuple[Watched, ...]
-    calls: tuple[Call | str, ...]
-    is_pipeline: bool | UnsetType = UNSET
-    """True if the calls are only a pipeline: the leader may stop after any of them, and reply to those that it ran."""

@@ -36,6 +36,4 @@ class Message:
 
 def with_dataclass_fields(struct: type[_S]) -> type[_S]:
     """Register the fields of a frozen struct with `dataclasses`, so that `replace`, `fields` and `asdict` accept it."""
-    # Without a docstring, as under -OO, dataclass() builds one from the signature, which fails on forward references.
-    struct.__doc__ = struct.__doc__ or struct.__name__
     return dataclass(frozen=True, kw_only=True, init=False, repr=False, eq=False, match_args=False)(struct)
