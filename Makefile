@@ -1,4 +1,4 @@
-# Everything runs in .venv, which is made from requirements.lock when it is missing, half made, broken or older than that.
+# Everything runs in .venv, which is built from requirements.lock when it is missing, incomplete, broken or outdated.
 # PYTHON names the Python to make it with; otherwise the first on PATH that is new enough is taken.
 PYTHON ?=
 IN_ENVIRONMENT := .venv/bin/python
@@ -15,7 +15,7 @@ SOAK_MUTANT_SEEDS ?= 2000
 .PHONY: help demo story check test soak types lint unit pythons explore mutants bench \
 	environment lock clean remake
 
-help: ## list what can be made
+help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):[^#]*## /\1\t/p' Makefile | awk -F '\t' '{ printf "  make %-18s %s\n", $$1, $$2 }'
 
 demo: story ## the same as `make story`
@@ -44,13 +44,13 @@ lint: environment ## ruff: rules, and format
 unit: environment ## pytest, on every core
 	$(PYTEST)
 
-pythons: environment ## what depends on the interpreter, with each other Python from 3.11 to 3.14 that is here
+pythons: environment ## the interpreter-dependent tests, on every other installed Python from 3.11 to 3.14
 	@tools/try-pythons
 
 explore: environment ## a thousand random scenarios in virtual time, on every core
 	@$(IN_ENVIRONMENT) -m simulator explore
 
-mutants: environment ## classic Raft bugs, put into copies of the code: which are found? runs/mutants.md says (takes long)
+mutants: environment ## inject known bugs into copies of the code, and report in runs/mutants.md which are caught (slow)
 	@mkdir -p runs && $(IN_ENVIRONMENT) -m tests.mutants --afresh --out runs/mutants.md
 
 bench: environment ## list the benchmarks; `make bench-NAME` or `python -m benchmarks NAME` runs one
@@ -59,12 +59,12 @@ bench: environment ## list the benchmarks; `make bench-NAME` or `python -m bench
 bench-%: environment
 	@$(IN_ENVIRONMENT) -m benchmarks $*
 
-environment: .venv/.complete ## .venv, with all that is pinned
+environment: .venv/.complete ## create .venv with the pinned dependencies
 
 .venv/.complete: requirements.lock tools/make-environment $(shell $(IN_ENVIRONMENT) -c 1 2>/dev/null || echo remake)
 	@tools/make-environment $(PYTHON)
 
-lock: ## requirements.lock anew, with the newest versions that pyproject.toml allows
+lock: ## regenerate requirements.lock with the newest versions that pyproject.toml allows
 	@scratch=$$(mktemp -d) && trap 'rm -rf "$$scratch"' EXIT && \
 	$(or $(PYTHON),python3) -m venv "$$scratch" && \
 	"$$scratch/bin/python" -m pip install --quiet --disable-pip-version-check $(LOCK_MAKER) && \

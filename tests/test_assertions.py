@@ -122,7 +122,9 @@ def test_telling_a_type_and_raising_are_no_complaint(line: str) -> None:
 
 
 def test_the_product_depends_on_no_docstring() -> None:
-    assert [complaint for source in having(*LEFT_OUT) for complaint in looks_at_what_is_left_out(source)] == []
+    """Benchmarks are not shipped, and use their docstrings only as the description in `--help`."""
+    shipped = [source for source in having(*LEFT_OUT) if source.package != "benchmarks"]
+    assert [complaint for source in shipped for complaint in looks_at_what_is_left_out(source)] == []
 
 
 @pytest.mark.parametrize(

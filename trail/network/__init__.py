@@ -1,5 +1,4 @@
-"""The network's own trail: what passed between replicas and clients under the simulator, whoever the replicas are.
+"""The network trail: the traffic between replicas and clients under the simulator, for any replica program.
 
-`events` is its format, once for those who write it and those who read it; `docs/trail.md` tells people. This package
-knows no replica.
+`events` defines the format for writer and reader; `docs/trail.md` documents it. This package imports no replica code.
 """

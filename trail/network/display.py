@@ -1,4 +1,4 @@
-"""Any datagram as one line of JSON: the object that it is, or else what it was, for people."""
+"""Conversion of any datagram, valid or not, to one line of JSON for the network trail."""
 
 from __future__ import annotations
 
@@ -9,14 +9,14 @@ import msgspec
 
 _WHOLE_BYTES_MAX: Final = 4096
 _TEXT_KEPT: Final = 200
-"""Of each text in a longer one, so many characters are kept."""
+"""Maximum characters kept of each string in a datagram longer than `_WHOLE_BYTES_MAX`."""
 
 _decode: Final = msgspec.json.Decoder().decode
 _encode: Final = msgspec.json.Encoder().encode
 
 
 def as_json(payload: bytes) -> msgspec.Raw:
-    """What a datagram says: its own JSON value, in one line; a text where it is none; base64 where it is no text."""
+    """Return the datagram as one line of JSON: itself if valid, else a JSON string, or base64 if it is not UTF-8."""
     try:
         text = payload.decode()
     except UnicodeDecodeError:
@@ -31,12 +31,14 @@ def as_json(payload: bytes) -> msgspec.Raw:
 
 
 def unicode(text: str) -> str:
-    """The text as it is; of a file name that is none, bytes as their numbers (`\\udce9`)."""
+    """Escape lone surrogates, such as those of an undecodable file name (`\\udce9`), so that the text can be
+    encoded.
+    """
     return text.encode(errors="backslashreplace").decode()
 
 
 def _cut(value: object) -> object:
-    """The same with its long texts cut, each with its length behind it."""
+    """Truncate the long strings in a JSON value, and append the original length to each."""
     match value:
         case str() if len(value) > _TEXT_KEPT:
             return f"{value[:_TEXT_KEPT]}… ({len(value)} characters)"

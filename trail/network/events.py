@@ -1,27 +1,27 @@
-"""What a network's trail holds: an event a line, as JSON. Times `at` are seconds on the machine's monotonic clock."""
+"""The format of the network trail: one JSON event per line. `at` is in seconds of the machine's monotonic clock."""
 
 from typing import Final, Literal, TypeAlias
 
 import msgspec
 
 FORMAT: Final = 1
-"""The version that is written, and the newest that is read. Every earlier one is read for ever."""
+"""The format version that is written. All earlier versions stay readable."""
 
 FILE: Final = "network.jsonl"
 PRINTED: Final = ".printed.txt"
-"""How the file ends that has what a replica printed; its name begins with that of the replica."""
+"""Suffix of the file with a replica's stdout and stderr; the file name begins with the replica's ID."""
 
 Fate: TypeAlias = Literal["delivered", "under way", "dropped", "cut off", "to nobody", "before hello"]
-"""What became of a datagram when it was sent. Of one that is under way, `datagram.arrived` tells when it comes."""
+"""The outcome of sending a datagram. For a delayed one (`under way`), `datagram.arrived` records the arrival."""
 
 
 class _Event(msgspec.Struct, gc=False, tag_field="event"):
     at: float
-    """By the clock of the replicas' trails."""
+    """The time, on the same clock as the replicas' trails."""
 
 
 class RunBegan(_Event, kw_only=True, tag="run.began"):
-    """The first line: what is played. The first request is due `start_wait` seconds later."""
+    """The first line: the run's parameters. The first request is due `start_wait` seconds later."""
 
     format: int
     wall: float
@@ -35,69 +35,69 @@ class RunBegan(_Event, kw_only=True, tag="run.began"):
 
 
 class RequestsBegan(_Event, kw_only=True, tag="requests.began"):
-    """The first request is due now: the simulator's report counts seconds from here."""
+    """The time of the first request, from which the simulator's report counts seconds."""
 
 
 class RunNoted(_Event, kw_only=True, tag="run.noted"):
-    """Something happened to replicas or network, in words for people."""
+    """A journal line: a human-readable description of an injected fault or another change in the run."""
 
     text: str
 
 
 class ReplicaStarted(_Event, kw_only=True, tag="replica.started"):
-    """A process of a replica is started, its `process`-th."""
+    """The start of a replica's process; `process` counts its starts."""
 
     replica: str
     process: int
 
 
 class ReplicaReady(_Event, kw_only=True, tag="replica.ready"):
-    """It has said hello."""
+    """The arrival of a replica's `hello` message."""
 
     replica: str
     process: int
 
 
 class ReplicaEnded(_Event, kw_only=True, tag="replica.ended"):
-    """Its process is gone."""
+    """The end of a replica's process."""
 
     replica: str
     process: int
     how: str
-    """`killed` by an event, `died` by itself, `lost` because others spoke to it before its hello, `ended` with all."""
+    """`killed` by an event, `died` by itself, `lost` if sent messages before its hello, or `ended` with the run."""
     code: int
     last_words: str
 
 
 class LeaderNamed(_Event, kw_only=True, tag="leader.named"):
-    """A replica begins to say of itself that it leads, in a `term` if its messages name one."""
+    """The first message in which a replica names itself as leader, with the `term` if its messages carry one."""
 
     leader: str
     term: int | None
 
 
 class DatagramSent(_Event, kw_only=True, tag="datagram.sent"):
-    """A replica has sent a datagram to another; one for everybody has an event for each receiver."""
+    """A datagram from one replica to another; a broadcast has one event per receiver."""
 
     number: int
-    """Of this copy, from 1."""
+    """The sequence number of this copy, from 1."""
     src: str
     dst: str
     type: str
     fate: Fate
     message: msgspec.Raw
-    """The JSON object as it was sent; long texts in it are cut."""
+    """The JSON object as it was sent, with long strings truncated."""
 
 
 class DatagramArrived(_Event, kw_only=True, tag="datagram.arrived"):
-    """One that was under way has come, perhaps for a second time; its receiver may be gone by now."""
+    """The arrival of a delayed or duplicated datagram; its receiver may have stopped meanwhile."""
 
     number: int
     is_received: bool
 
 
 class RequestSent(_Event, kw_only=True, tag="request.sent"):
-    """A client has asked a replica; `first` is the MID under which it asked for the same thing first."""
+    """A client's request to a replica; for a retry, `first` is the MID of the first attempt."""
 
     replica: str
     first: str
@@ -105,32 +105,32 @@ class RequestSent(_Event, kw_only=True, tag="request.sent"):
 
 
 class RequestAnswered(_Event, kw_only=True, tag="request.answered"):
-    """A replica has answered a client; `verdict` is empty where nothing is wrong with that."""
+    """A replica's reply to a client; `verdict` is empty if the reply is correct."""
 
     replica: str
     verdict: str
-    """`duplicate`, or a sentence that says what is wrong."""
+    """`duplicate`, or a sentence that describes the error."""
     message: msgspec.Raw
 
 
 class DatagramIncorrect(_Event, kw_only=True, tag="datagram.incorrect"):
-    """A replica has sent what the contract does not allow, and what reached nobody."""
+    """A datagram that violates the simulator protocol and was not delivered."""
 
     src: str
     why: str
     message: msgspec.Raw
-    """The JSON value that it was; a text, or `{"base64": ...}`, where it was none."""
+    """The datagram's JSON value; a string or `{"base64": ...}` if it was not JSON."""
 
 
 class DatagramForged(_Event, kw_only=True, tag="datagram.forged"):
-    """A replica is sent a hostile datagram, which no replica wrote."""
+    """A hostile datagram that the simulator generated and sent to a replica."""
 
     dst: str
     message: msgspec.Raw
 
 
 class Judgement(msgspec.Struct, kw_only=True, frozen=True):
-    """One thing that must hold, and of what did not the few events that explain it, in lines for people."""
+    """The result of one check; for a failed check, `explanation` lists the events that led to the failure."""
 
     name: str
     held: bool
@@ -139,7 +139,7 @@ class Judgement(msgspec.Struct, kw_only=True, frozen=True):
 
 
 class RunJudged(msgspec.Struct, kw_only=True, tag_field="event", tag="run.judged"):
-    """What the simulator found: the last line. It has no time."""
+    """The last line: the simulator's verdict. It has no time."""
 
     passed: bool
     checks: tuple[Judgement, ...]

@@ -1,4 +1,4 @@
-"""Reading the network's own trail: its events in order, as many as can be read."""
+"""The reader of the network trail, which yields its events in order."""
 
 from __future__ import annotations
 
@@ -14,20 +14,20 @@ _decode: Final = msgspec.json.Decoder(Event).decode
 
 
 class CaptureError(Exception):
-    """There is nothing to be read; the text says why in one sentence."""
+    """An unreadable network trail; the message names the cause."""
 
 
 class Line(NamedTuple):
-    """An event, and the line that it stands in."""
+    """An event with its line number."""
 
     number: int
     event: Event
 
 
 def lines_of(directory: Path) -> Iterator[Line]:
-    """The events of the run whose trails are in `directory`; raises CaptureError, or OSError.
+    """Yield the events of the run whose trails are in `directory`; raises CaptureError or OSError.
 
-    A last line that is cut off is left out: the simulator was killed. Any other that is no event ends in CaptureError.
+    A truncated last line is skipped, since the simulator may have been killed. Any other invalid line is an error.
     """
     path = directory / FILE
     with path.open("rb") as file:
@@ -37,7 +37,7 @@ def lines_of(directory: Path) -> Iterator[Line]:
             except (msgspec.DecodeError, ValueError, RecursionError) as error:
                 if not line.endswith(b"\n"):
                     return
-                raise CaptureError(f"{path}:{number}: this line is no event of a network: {error}.") from None
+                raise CaptureError(f"{path}:{number}: not a valid network event: {error}.") from None
             if number == 1:
                 _check(path, event)
             yield Line(number, event)
@@ -45,6 +45,6 @@ def lines_of(directory: Path) -> Iterator[Line]:
 
 def _check(path: Path, event: Event) -> None:
     if not isinstance(event, RunBegan):
-        raise CaptureError(f"{path}: the file does not begin with what is played.")
+        raise CaptureError(f"{path}: the first line is not a run.began event.")
     if event.format > FORMAT:
         raise CaptureError(f"{path}: the network's trail is of format {event.format}; this program reads {FORMAT}.")

@@ -32,7 +32,7 @@ def test_a_last_line_that_is_cut_off_is_left_out(tmp_path):
     [
         (BEGAN + NOTED[:-9] + b"\n" + NOTED, f"{FILE}:2: this line is no event"),
         (BEGAN + b'{"event":"run.danced","at":1}\n', f"{FILE}:2: this line is no event"),
-        (NOTED, "does not begin with what is played"),
+        (NOTED, "is not a run.began event"),
         (BEGAN.replace(b'"format":1', b'"format":2'), "is of format 2; this program reads 1."),
     ],
 )

@@ -18,16 +18,16 @@ from simulator.scenarios.events import Heal, Resume
 _SHARE: Final = 0.012
 _LIFETIME_S: Final = 6.0
 _REPLICAS: Final = 3
-"""The minimum of a configuration. Only the founders among them are started."""
+"""The fewest replicas that a scenario may configure; only its initial members are started."""
 
 
 def is_small_cluster(seed: int) -> bool:
-    """Whether the scenario of a seed is one of these; the generator is separate, so other seeds are unaffected."""
+    """Return True if the seed gets a small cluster. A separate generator decides, so other seeds are unaffected."""
     return Random(f"{seed}/is small cluster").random() < _SHARE
 
 
 def small_cluster(seed: int, *, start_wait: float, end_wait: float, max_packets: int, tests: Tests) -> Config:
-    """The scenario of such a seed. Many have only writes, because a read also tells Consensus the time."""
+    """Generate a small-cluster scenario. Many have only writes, because a read also gives Consensus the time."""
     rng = Random(f"{seed}/small cluster")
     hardware = machines(rng)
     mix = one_of(rng, {0.0: 3, 0.1: 1, 0.5: 1})

@@ -24,12 +24,12 @@ _ENVIRONMENT: Final = {
 
 
 def has_wrong_clocks(seed: int) -> bool:
-    """Whether the scenario of a seed is one of these, if it is for Redis clients and no other situation."""
+    """Return True if the seed gets wrong clocks, provided that it is a Redis scenario with no other situation."""
     return Random(f"{seed}/has wrong clocks 26").random() < _SHARE
 
 
 def wrong_clocks(seed: int, common: Config) -> Config:
-    """The scenario of such a seed; it takes from `common` what all scenarios share."""
+    """Generate a scenario with wrong clocks, on top of the shared settings in `common`."""
     rng = Random(f"{seed}/wrong clocks")
     replicas = one_of(rng, {3: 6, 4: 1, 5: 3})
     return replace(
