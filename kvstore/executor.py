@@ -26,7 +26,7 @@ from messages.call import Call, Transaction
 from messages.leadership import Usable
 from messages.sizes import PART_BYTES_MAX
 from messages.snapshot import Change
-from messages.versions import FIRST
+from messages.versions import EDITS, FIRST
 
 _NOT_ALLOWED: Final = "ERR This Redis command is not allowed from script"
 _READ_ONLY: Final = "ERR Write commands are not allowed from read-only scripts."
@@ -171,6 +171,16 @@ class BatchExecutor:
         """
         return self._state.changes
 
+    def for_log(self) -> tuple[tuple[Change, ...], int]:
+        """Return the changes for the log entry, and the data version that they require.
+
+        Large strings are changed by edits if all members support them.
+        """
+        edits = self._state.edits() if self._usable.version >= EDITS else None
+        if not edits:
+            return self.changes, self.needs
+        return tuple((name, edits.get(name, content)) for name, content in self.changes), max(self.needs, EDITS)
+
     @property
     def bytes(self) -> int:
         """The size of the changes in a message between nodes, in bytes."""
@@ -190,7 +200,7 @@ class BatchExecutor:
     def type_of(self, db: int, key: str) -> str | None:
         """Return the current type of a key, as the code used in records; None if the key does not exist."""
         self._state.use(db, 2)
-        value = self._state.value(key)
+        value = self._state.header(key)
         return value and value.type
 
     def execute(self, call: Call) -> str:

@@ -10,7 +10,10 @@ from typing import Final
 FIRST: Final = 9
 """The data version assumed for a cluster whose log records none, and for a node that reports none."""
 
-NEWEST: Final = 10
+EDITS: Final = 11
+"""The data version from which an entry may change a large string by an edit (`kvstore.keyspace.edits`)."""
+
+NEWEST: Final = 11
 """The newest data version that this release supports. Version 10 records the cluster's version in the log."""
 
 GUARD: Final = "!"

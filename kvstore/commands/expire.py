@@ -42,6 +42,7 @@ def expire(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     value = context.value(key)
     if value is None or not _meets_conditions(value, end, conditions):
         return ":0\r\n", UNCHANGED
+    context.mark_edited(key, value)
     return ":1\r\n", (context.put_value(key, value, expires_at_ms=end),)
 
 
@@ -50,6 +51,7 @@ def persist(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     value = context.value(arguments[1])
     if value is None or value.expires_at_ms is None:
         return ":0\r\n", UNCHANGED
+    context.mark_edited(arguments[1], value)
     return ":1\r\n", (context.put_value(arguments[1], value, expires_at_ms=None),)
 
 
@@ -141,7 +143,7 @@ def _meets_conditions(value: Value, end: int, conditions: frozenset[str]) -> boo
 
 
 def _expiry_ms(context: ExecutionContext, key: str) -> int:
-    value = context.value(key)
+    value = context.header(key)
     if value is None:
         return _NO_KEY
     return _NO_TTL if value.expires_at_ms is None else value.expires_at_ms

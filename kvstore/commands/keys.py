@@ -83,13 +83,15 @@ def randomkey(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 
 def object_encoding(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """OBJECT ENCODING key: the encoding that Redis would report if the value had just been set."""
-    value = context.value(arguments[2])
+    key = arguments[2]
+    value = context.header(key)
     if value is None:
         return replies.null(context.protocol), UNCHANGED
     if value.type == STRING:
-        return replies.bulk(_string_encoding(value.data)), UNCHANGED
+        text, offset = context.string_in_place(key)
+        return replies.bulk(_string_encoding(text[offset : offset + _EMBSTR_BYTES_MAX + 1])), UNCHANGED
     small, is_small, large = _ENCODINGS[value.type]
-    return replies.bulk(small if is_small(context.collection(value.data)) else large), UNCHANGED
+    return replies.bulk(small if is_small(collections.for_read(context, key, value.type)) else large), UNCHANGED
 
 
 def dbsize(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:  # noqa: ARG001 - handler signature

@@ -1,8 +1,6 @@
 """List commands. The blocking variants are in `blocking.py`.
 
-Each element is a record whose name is a position that sorts in list order. A position is 16 hexadecimal digits; one
-that must fit between two neighbours gets four more digits, or eight, and so on. Such an extension never ends in `0000`,
-so there is always a free position before, after and between any elements.
+Each element is a record whose name is a position that sorts in list order: see `kvstore.keyspace.list_positions`.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -17,16 +15,13 @@ from kvstore.execution.key_specs import DELETE, INSERT, INSPECT, MOVE, POP, POP_
 from kvstore.execution.ranges import index_range
 from kvstore.execution.spec import UNCHANGED, Command, Outcome
 from kvstore.keyspace.collection_view import CollectionView
+from kvstore.keyspace.list_positions import FIRST_POSITION, insertion, step_position
 from kvstore.keyspace.records import LIST
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
 from kvstore.resp.text import INTEGER_MAX, ascii_lower, integer
 from messages.snapshot import Change
 
-_POSITION_DIGITS: Final = 16
-_EXTENSION_DIGITS: Final = 4
-FIRST_POSITION: Final = f"{1 << 63:016x}"
-"""The position of the first element of a new list: the middle of the range, so that both ends can grow."""
 _SEARCH_BATCH: Final = 500
 ENDS: Final = ("left", "right")
 _ZERO_RANK: Final = (
@@ -123,21 +118,10 @@ def linsert(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     if collection.value is None:
         return ":0\r\n", UNCHANGED
     members, is_before = collection.members, ascii_lower(where) == "before"
-    number, name = next(_find(members, pivot, is_reversed=False, scan_limit=members.count), (-1, ""))
+    number, _ = next(_find(members, pivot, is_reversed=False, scan_limit=members.count), (-1, ""))
     if number < 0:
         return ":-1\r\n", UNCHANGED
-    other = (
-        _position_at(members, number - 1)
-        if is_before and number
-        else None
-        if is_before
-        else _position_at(members, number + 1)
-    )
-    if other is None:
-        new = step_position(name, -1 if is_before else 1)
-    else:
-        new = position_between(*sorted((name, other)), leaves_room_above=is_before)
-    return replies.integer(members.count + 1), collection.change({new: word})
+    return replies.integer(members.count + 1), collection.change(insertion(members, number + (not is_before), word))
 
 
 def lrem(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
@@ -189,16 +173,6 @@ def lpos(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     return replies.array([replies.integer(at) for at in islice(some, count or None)]), UNCHANGED
 
 
-def step_position(name: str, by: int) -> str:
-    """Return the 16-digit position that lies `by` steps from `name`, ignoring any extension."""
-    return f"{int(name[:_POSITION_DIGITS], 16) + by:016x}"
-
-
-def position_between(low: str, high: str, *, leaves_room_above: bool) -> str:
-    """Return a position between two neighbours, close to one of them to leave space for more inserts near the other."""
-    return _position_after(low, high) if leaves_room_above else _position_before(low, high)
-
-
 def pop_elements(collection: CollectionHandle, count: int, *, is_left: bool) -> tuple[list[str], Sequence[Change]]:
     """Return up to `count` elements from one end, outermost first, and the changes that remove them."""
     names = _end_positions(collection.members, count, is_left=is_left)
@@ -212,36 +186,6 @@ def parse_directions(words: Sequence[str]) -> tuple[bool, bool]:
     if any(ascii_lower(word) not in ENDS for word in words):
         raise CommandError(SYNTAX)
     return ascii_lower(words[0]) == "left", ascii_lower(words[1]) == "left"
-
-
-def _position_after(low: str, high: str) -> str:
-    """Return the nearest free position after `low` that is still before `high`."""
-    if len(low) == _POSITION_DIGITS:
-        after = step_position(low, 1)
-    else:
-        after = (
-            low if low.endswith("ffff") else f"{low[:-_EXTENSION_DIGITS]}{int(low[-_EXTENSION_DIGITS:], 16) + 1:04x}"
-        )
-    if low < after < high:
-        return after
-    while low + "0001" >= high:
-        low += "0000"
-    return low + "0001"
-
-
-def _position_before(low: str, high: str) -> str:
-    """Return the nearest free position before `high` that is still after `low`."""
-    before = (
-        step_position(high, -1)
-        if len(high) == _POSITION_DIGITS
-        else f"{high[:-_EXTENSION_DIGITS]}{int(high[-_EXTENSION_DIGITS:], 16) - 1:04x}"
-    )
-    if low < before and (len(high) == _POSITION_DIGITS or not before.endswith("0000")):
-        return before
-    before += "ffff"
-    while before <= low:
-        before += "ffff"
-    return before
 
 
 def _elements(collection: CollectionView, names: Iterable[str]) -> Iterator[str]:

@@ -31,7 +31,7 @@ def set_(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     _, key, text, *rest = arguments
     options = expire.parse_options(tuple(rest), _SET_OPTIONS)
     deadline = expire.parse_expiry(context, options.unit, options.amount, "set") if options.unit else None
-    old = context.string_value(key) if "get" in options.words else context.value(key)
+    old = context.string_value(key) if "get" in options.words else context.header(key)
     if "keepttl" in options.words and old is not None:
         deadline = old.expires_at_ms
     done = ("nx" if old is not None else "xx") not in options.words
@@ -51,7 +51,8 @@ def mget(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 
 def strlen(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """STRLEN key."""
-    return replies.integer(len(context.string(arguments[1]) or "")), UNCHANGED
+    text, offset = context.string_in_place(arguments[1])
+    return replies.integer(len(text) - offset), UNCHANGED
 
 
 def incr(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
@@ -128,6 +129,8 @@ def getex(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
         changes = (context.put(key, value.data, expires_at_ms=end),)
     elif "persist" in options.words and value.expires_at_ms is not None:
         changes = (context.put(key, value.data),)
+    if changes:
+        context.mark_edited(key, value)
     return replies.bulk(value.data), changes
 
 
@@ -147,6 +150,7 @@ def append(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     _, key, text = arguments
     value = context.string_value(key)
     whole_text = text if value is None else value.data + text
+    context.mark_edited(key, value)
     return replies.integer(len(whole_text)), (
         context.put(key, whole_text, expires_at_ms=value and value.expires_at_ms),
     )
@@ -155,11 +159,11 @@ def append(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 def getrange(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """GETRANGE key start end, and SUBSTR. Both offsets are inclusive; negative ones count from the end."""
     start, end = parse_integer(arguments[2]), parse_integer(arguments[3])
-    text = context.string(arguments[1]) or ""
+    text, offset = context.string_in_place(arguments[1])
     if start < 0 and end < 0 and start > end:
         return replies.bulk(""), UNCHANGED
-    first, last = (max(at + len(text), 0) if at < 0 else at for at in (start, end))
-    return replies.bulk(text[first : last + 1]), UNCHANGED
+    first, last = (max(at + len(text) - offset, 0) if at < 0 else at for at in (start, end))
+    return replies.bulk(text[offset + first : offset + last + 1]), UNCHANGED
 
 
 def setrange(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
@@ -174,6 +178,7 @@ def setrange(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
         return replies.integer(len(old)), UNCHANGED
     context.check_length(start + len(text))
     new = old[:start].ljust(start, "\0") + text + old[start + len(text) :]
+    context.mark_edited(key, value, (start, start + len(text)))
     return replies.integer(len(new)), (context.put(key, new, expires_at_ms=value and value.expires_at_ms),)
 
 

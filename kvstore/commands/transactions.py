@@ -22,7 +22,7 @@ def watch(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 
 
 def _version(context: ExecutionContext, key: str) -> str:
-    value = context.value(key)
+    value = context.header(key)
     return _NO_VERSION if value is None else value.number
 
 

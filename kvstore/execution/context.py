@@ -12,6 +12,7 @@ from kvstore.execution.errors import WRITE_TOO_LARGE, WRONG_TYPE, CommandError, 
 from kvstore.execution.notifications import EVENTS, expired
 from kvstore.keyspace import records
 from kvstore.keyspace.collection_view import CollectionView
+from kvstore.keyspace.edits import EDITED_BYTES_MIN, Range, edit_between
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.records import (
     GENERATION,
@@ -83,6 +84,8 @@ class ExecutionContext:
         self.is_rule: Callable[[str], bool]
         """A predicate that is true for the names of commands and `@categories` that an ACL rule may use."""
         self._changes: dict[str, str | None] = {}
+        self._edited: Final[dict[str, list[Range]]] = {}
+        """The record names of the large strings that were changed in place, with the ranges that were overwritten."""
         self._undo_log: Final[list[_UndoEntry]] = []
         """The undo log of the current request."""
         self.bytes = 0
@@ -132,6 +135,15 @@ class ExecutionContext:
             return tuple(sorted(self._changes.items(), key=lambda change: change[0].startswith(MESSAGE)))
         return tuple(self._changes.items())
 
+    def edits(self) -> dict[str, str]:
+        """Return the edits that can replace whole records in `changes`, by record name."""
+        found = {}
+        for name, written in self._edited.items():
+            old, new = self._keyspace.content(name), self._changes.get(name)
+            if old and new and (edit := edit_between(old, new, written)):
+                found[name] = edit
+        return found
+
     def publish(self, messages: Iterable[tuple[str, str]]) -> None:
         """Add (channel, message) pairs to the log entry, for delivery to subscribers on all nodes."""
         for channel, text in messages:
@@ -164,12 +176,31 @@ class ExecutionContext:
 
     def string(self, key: str) -> str | None:
         """Return a key's string value, or None if the key does not exist. Another type raises `WRONGTYPE`."""
-        parts = self._parts(self._prefix + key)
-        if parts is None:
+        content = self._live(self._prefix + key)
+        if content is None:
             return None
-        if parts[0][0] != STRING:
+        if content[0] != STRING:
             raise CommandError(WRONG_TYPE)
-        return parts[2]
+        return content.split(":", 2)[2]
+
+    def string_in_place(self, key: str) -> tuple[str, int]:
+        """Return a text that ends with a key's string value, and the value's offset in it. This copies nothing.
+
+        A missing key counts as empty; another type raises `WRONGTYPE`.
+        """
+        content = self._live(self._prefix + key)
+        if content is None:
+            return "", 0
+        if content[0] != STRING:
+            raise CommandError(WRONG_TYPE)
+        return content, records.data_start(content)
+
+    def header(self, key: str) -> Value | None:
+        """Return a key's decoded record without its data, which may be large; None if the key does not exist."""
+        content = self._live(self._prefix + key)
+        if content is None:
+            return None
+        return Value(content[0], records.version_in(content), records.expiry_of(content), "")
 
     def string_value(self, key: str) -> Value | None:
         """Return a string key's decoded record, or None if the key does not exist. Another type raises `WRONGTYPE`."""
@@ -180,10 +211,10 @@ class ExecutionContext:
 
     def value(self, key: str) -> Value | None:
         """Return the decoded record of a key of any type, or None if the key does not exist."""
-        parts = self._parts(self._prefix + key)
-        if parts is None:
+        content = self._live(self._prefix + key)
+        if content is None:
             return None
-        head, deadline, data = parts
+        head, deadline, data = content.split(":", 2)
         return Value(head[0], head[1:], int(deadline) if deadline else None, data)
 
     def collection(self, collection_id: str) -> CollectionView:
@@ -199,18 +230,15 @@ class ExecutionContext:
 
     def type_of(self, key: str) -> str | None:
         """Return a key's type as `TYPE` names it, or None if the key does not exist."""
-        parts = self._parts(self._prefix + key)
-        return None if parts is None else TYPES[parts[0][0]]
+        content = self._live(self._prefix + key)
+        return None if content is None else TYPES[content[0]]
 
     def has(self, key: str) -> bool:
         """Return True if the key exists and has not expired."""
-        return self._parts(self._prefix + key) is not None
+        return self._live(self._prefix + key) is not None
 
-    def _parts(self, name: str) -> list[str] | None:
-        """Split a key's record into type and version, expiry time, and data; delete the key if it has expired.
-
-        Nearly every command takes this path, so it splits the record only once.
-        """
+    def _live(self, name: str) -> str | None:
+        """Return a key's record, or None; delete the key if it has expired. Nearly every command takes this path."""
         content = self._changes.get(name, _UNCHANGED)
         if content == _UNCHANGED:
             content = self._committed.get(name)
@@ -218,14 +246,14 @@ class ExecutionContext:
             return None
         if len(content) > BYTES_PER_UNIT:
             WORK.units += len(content) // BYTES_PER_UNIT
-        parts = content.split(":", 2)
-        if parts[1] and int(parts[1]) <= self.now_ms:
+        at = content.index(":") + 1
+        if content[at] != ":" and int(content[at : content.index(":", at)]) <= self.now_ms:
             self.change([(name, None)])
             if self.events:
                 self.publish(expired((name,), self.events))
             self._expired_count += 1
             return None
-        return parts
+        return content
 
     def count(self) -> int:
         """Count the keys in the selected database, including expired keys that have not been deleted yet."""
@@ -278,9 +306,9 @@ class ExecutionContext:
         before = self._expired_count
         for name in names:
             WORK.units += 1
-            parts = self._parts(name)
-            if parts is not None:
-                yield name[len(self._prefix) :], TYPES[parts[0][0]]
+            content = self._live(name)
+            if content is not None:
+                yield name[len(self._prefix) :], TYPES[content[0]]
             else:
                 self._check_expired_limit(before)
 
@@ -305,6 +333,11 @@ class ExecutionContext:
         RENAME do.
         """
         return self.put(key, value.data, expires_at_ms=expires_at_ms, type_=value.type)
+
+    def mark_edited(self, key: str, value: Value | None, *written: Range) -> None:
+        """Note that a command keeps a key's `value` but for its TTL, the ranges `written`, and an appended part."""
+        if value is not None and len(value.data) >= EDITED_BYTES_MIN:
+            self._edited.setdefault(self._prefix + key, []).extend(written)
 
     def new_collection_id(self, type_: str) -> str:
         """Allocate a collection ID that was never used. For sorted sets and lists it starts with the type code."""

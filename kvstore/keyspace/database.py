@@ -7,6 +7,7 @@ from zlib import crc32
 
 from kvstore.keyspace import records, scan_cursor
 from kvstore.keyspace.collection_table import CollectionTable
+from kvstore.keyspace.edits import apply_edit
 from kvstore.keyspace.expiry_index import ExpiryIndex
 from kvstore.keyspace.lazy_free import SortedDrain
 
@@ -46,7 +47,7 @@ class Database:
         return self._shards[crc32(name.encode("latin-1")) >> _SHIFT].get(name)
 
     def put(self, name: str, content: str | None) -> None:
-        """Set or remove a key's record, and update the expiry index and the collections' reference counts."""
+        """Set, edit or remove a key's record, and update the expiry index and the collections' reference counts."""
         place = crc32(name.encode("latin-1")) >> _SHIFT
         shard = self._shards[place]
         old = shard.pop(name, None) if content is None else shard.get(name)
@@ -58,6 +59,8 @@ class Database:
             if old[0] != records.STRING:
                 self.collections.release(records.collection_id_of(old))
         if content is not None:
+            if content[0] == records.EDIT:
+                content = apply_edit(old, content)
             if shard is _NO_SHARD:
                 shard = self._new_shard(place)
             shard[name] = content

@@ -47,6 +47,8 @@ HASH: Final = "h"
 SET: Final = "u"
 SORTED_SET: Final = "z"
 LIST: Final = "l"
+EDIT: Final = "e"
+"""The first character of an edit, which a log entry may hold instead of a string's record: see `edits.py`."""
 TYPES: Final = {STRING: "string", HASH: "hash", SET: "set", SORTED_SET: "zset", LIST: "list"}
 """The type names that `TYPE` replies with, by type code."""
 
@@ -91,6 +93,16 @@ def member_of(name: str) -> tuple[str, str]:
 def collection_id_of(content: str) -> str:
     """Return the collection ID from the record of a key that is not a string."""
     return content[content.rindex(":") + 1 :]
+
+
+def version_in(content: str) -> str:
+    """Return the version from a key's record."""
+    return content[1 : content.index(":")]
+
+
+def data_start(content: str) -> int:
+    """Return the offset at which the data begins in a key's record."""
+    return content.index(":", content.index(":") + 1) + 1
 
 
 def expiry_of(content: str) -> int | None:

@@ -56,6 +56,9 @@ write.
 GARBAGE_BYTES: Final = 1_000_000
 """Size of the garbage from which it is freed at a steady rate, instead of only in proportion to the writes."""
 
+SNAPSHOT_EDITED_BYTES: Final = 32_000_000
+"""Size of the edited strings that triggers a snapshot. It fits several of the largest, or each edit would write one."""
+
 
 class Store(Actor):
     """The actor that owns the applied state and, on the leader, the requests of the current term (`LeaderState`).
@@ -195,10 +198,11 @@ class Store(Actor):
             frees
             or is_snapshot_due(records.changed_entries, records.changed_bytes, self._settings)
             or records.changed_records >= SNAPSHOT_RECORDS
+            or records.edited_bytes >= SNAPSHOT_EDITED_BYTES
         ):
             self._is_freeing_due = False
             garbage_records = GARBAGE_STEP_RECORDS if frees else GARBAGE_RECORDS_MIN
-            size, changes = records.changed_bytes, records.take_changes(garbage_records)
+            size, changes = records.changed_bytes + records.edited_bytes, records.take_changes(garbage_records)
             self._snapshot_writer.add(SaveSnapshot(last_included_index=records.last_applied, changes=changes), size)
             self._alarm.ring_by(self._snapshot_writer.next_at)
 

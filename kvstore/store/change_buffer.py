@@ -9,9 +9,10 @@ from kvstore.commands.changes import CHANGED_CHARACTERS_MAX, CHANGED_ENTRIES_MAX
 from kvstore.keyspace import records
 from kvstore.keyspace.collection import COLLECTION_BYTES, MEMBER_BYTES
 from kvstore.keyspace.keyspace import Keyspace
-from kvstore.keyspace.records import GENERATION, KEY, MEMBER, STRING, TYPES
+from kvstore.keyspace.records import EDIT, GENERATION, KEY, MEMBER, STRING, TYPES
 from kvstore.resp import replies
 from kvstore.resp.replies import Protocol
+from kvstore.store.revisions import Revision, Revisions
 from messages.ids import LogIndex, Term
 from messages.snapshot import Change
 from messages.store import Follow
@@ -35,6 +36,8 @@ class Expanded(NamedTuple):
     added_characters: int = 0
     unlisted: tuple[str, ...] = ()
     """Record names of renamed collections that are too large to be listed in `changes`."""
+    edited: tuple[tuple[str, str, str], ...] = ()
+    """For each edit in `changes`: the record's name, its content before the entry, and the edit."""
 
 
 class _Entry(NamedTuple):
@@ -42,6 +45,8 @@ class _Entry(NamedTuple):
     characters: int
     term: Term
     unlisted: tuple[str, ...]
+    revisions: dict[str, Revision] | None
+    """The results of the edits in `changes`, by record name."""
 
 
 class Found(NamedTuple):
@@ -59,6 +64,7 @@ class ChangeBuffer:
     def __init__(self) -> None:
         self.last = LogIndex(0)
         self._entries: Final[deque[_Entry]] = deque()
+        self._revisions: Final = Revisions()
         self._characters = 0
         self._term_before = Term(0)
         """The term of the entry before `first`."""
@@ -74,11 +80,16 @@ class ChangeBuffer:
         characters: int,
         term: Term = Term(0),  # noqa: B008 - an integer
         unlisted: tuple[str, ...] = (),
+        edited: tuple[tuple[str, str, str], ...] = (),
     ) -> None:
         """Append the next committed entry, and drop the oldest ones that exceed the limits."""
         self.last = LogIndex(self.last + 1)
         characters += CHANGE_BYTES * len(changes)
-        self._entries.append(_Entry(changes, characters, term, unlisted))
+        revisions = None
+        if edited:
+            revisions = {name: self._revisions.add(name, old, edit) for name, old, edit in edited}
+            characters += sum(len(each.base) for each in revisions.values() if each.length == 1)
+        self._entries.append(_Entry(changes, characters, term, unlisted, revisions))
         self._characters += characters
         while len(self._entries) > CHANGED_ENTRIES_MAX or (
             self._characters > CHANGED_CHARACTERS_MAX and len(self._entries) > 1
@@ -86,10 +97,13 @@ class ChangeBuffer:
             dropped = self._entries.popleft()
             self._characters -= dropped.characters
             self._term_before = dropped.term
+            for name, revision in dropped.revisions.items() if dropped.revisions else ():
+                self._revisions.drop(name, revision)
 
     def skip(self, last: LogIndex, term: Term = Term(0)) -> None:  # noqa: B008 - an integer
         """Drop all entries: a snapshot has replaced those up to `last`, whose term is `term`."""
         self._entries.clear()
+        self._revisions.clear()
         self._characters = 0
         self._term_before = term
         self.last = last
@@ -113,7 +127,7 @@ class ChangeBuffer:
         unlisted: list[str] = []
         last, characters, scanned = since, 0, 0
         for index, entry in self._after(since):
-            found = [*_items(index, entry.changes, follow)]
+            found = [*_items(index, _without_edits(entry, follow), follow)]
             items += found
             if entry.unlisted:
                 unlisted += (name for name in entry.unlisted if _is_followed(name, follow))
@@ -133,9 +147,13 @@ def expand(changes: tuple[Change, ...], before: Keyspace) -> Expanded:
     removals: list[Change] = []
     members: list[Change] = []
     unlisted: list[str] = []
+    edited: list[tuple[str, str, str]] = []
     room, room_bytes = RENAMED_MEMBERS_MAX, _RENAMED_BYTES_MAX
     for name, content in changes:
         if not content or content[0] == STRING or not name.startswith(KEY):
+            continue
+        if content[0] == EDIT:
+            edited.append((name, before.content(name) or "", content))
             continue
         owner, old = records.collection_id_of(content), before.content(name)
         if old is not None and old[0] != STRING:
@@ -155,7 +173,16 @@ def expand(changes: tuple[Change, ...], before: Keyspace) -> Expanded:
         changed = {name for name, _ in changes}
         members = [member for member in members if member[0] not in changed]
     added = sum(len(name) + len(content or "") + MEMBER_BYTES for name, content in members) if members else 0
-    return Expanded((*removals, *members, *changes) if removals or members else changes, added, tuple(unlisted))
+    complete = (*removals, *members, *changes) if removals or members else changes
+    return Expanded(complete, added, tuple(unlisted), tuple(edited))
+
+
+def _without_edits(entry: _Entry, follow: Follow) -> tuple[Change, ...]:
+    """Return an entry's changes, with whole records in place of the edits of the keys that a request follows."""
+    if entry.revisions is None:
+        return entry.changes
+    whole = {name: revision.content() for name, revision in entry.revisions.items() if _is_followed(name, follow)}
+    return tuple((name, whole.get(name, content)) for name, content in entry.changes)
 
 
 def _is_followed(name: str, follow: Follow) -> bool:

@@ -63,7 +63,8 @@ class ChangeFeed:
             self._activate(tuple(self._idle))
         elif self._idle:
             self._activate_affected(expanded.changes)
-        self._buffer.add(expanded.changes, characters + expanded.added_characters, entry.term, expanded.unlisted)
+        characters += expanded.added_characters
+        self._buffer.add(expanded.changes, characters, entry.term, expanded.unlisted, expanded.edited)
         if entry.configuration is not UNSET:
             self._configured = self._buffer.last
 

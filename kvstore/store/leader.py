@@ -375,8 +375,9 @@ class LeaderState:
         answers = logged_replies(done)
         self._in_flight = (LogIndex(after + 1), done)
         overdue = self._expiry.deletions(self._now[1], batch) if batch.bytes < BATCH_BYTES else ()
-        made = entries.Batch(changes=overdue + batch.changes + self._expiry.notifications(overdue), answers=answers)
-        self._consensus.tell(Propose(term=self.term, after=after, batch=made, needs=batch.needs, at=self._now[0]))
+        changes, needs = batch.for_log()
+        made = entries.Batch(changes=overdue + changes + self._expiry.notifications(overdue), answers=answers)
+        self._consensus.tell(Propose(term=self.term, after=after, batch=made, needs=needs, at=self._now[0]))
 
     def _confirm(self, done: list[Executed], batch: BatchExecutor) -> None:
         """Request confirmation that this node was still the leader when these requests arrived, before replying (Raft

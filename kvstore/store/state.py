@@ -7,7 +7,7 @@ from msgspec import UNSET
 
 from actors.snapshot import configuration_record, term_record, terms_in
 from kvstore.keyspace.keyspace import Keyspace
-from kvstore.keyspace.records import MESSAGE
+from kvstore.keyspace.records import EDIT, KEY, MESSAGE
 from messages.entry import Entry
 from messages.ids import LogIndex, Term
 from messages.snapshot import Change, Record
@@ -47,6 +47,8 @@ class AppliedState:
         self._changed_terms: list[Record] = []
         self._changed_members: tuple[Record, ...] = ()
         self.changed_bytes = 0
+        self.edited_bytes = 0
+        """The size of the strings that only edits have changed. A snapshot writes them whole."""
 
     @property
     def changed_entries(self) -> int:
@@ -71,6 +73,8 @@ class AppliedState:
         changes = entry.batch.changes
         self.keyspace.apply(changes)
         for name, content in changes:
+            if content and content[0] == EDIT and name not in self._changed and name.startswith(KEY):
+                self.edited_bytes += len(self.keyspace.content(name) or "")
             self._changed[name] = content is not None
             self.changed_bytes += len(name) + len(content or "") + _FRAME_CHARACTERS
 

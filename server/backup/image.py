@@ -5,16 +5,19 @@ Access is read-only, so the replica may keep running; its write-ahead log grows 
 
 import sqlite3
 import time
-from collections.abc import Iterable, Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
+from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 from typing import Final
 
 from msgspec import UNSET
 
 from actors.snapshot import CONFIGURATION, configuration_in, term_record
+from kvstore.keyspace.edits import apply_edit
+from kvstore.keyspace.records import EDIT, KEY
 from messages.entry import Entry
 from messages.ids import LogIndex, NodeId, Term
 from messages.members import Configuration
@@ -118,7 +121,11 @@ def _image(
     entries = _entries(connection, directory, state.snapshot_index, last)
     configuration = None
     if version in VERSIONS_OF_CLUSTERS:
-        changes, term, configuration = _changes(entries, state)
+        try:
+            with closing(entries):
+                changes, term, configuration = _changes(entries, state, partial(_stored, connection))
+        except ValueError as error:
+            raise BackupError(f"{directory} is damaged: {error}.") from None
         configuration = configuration or _configuration(connection, directory)
         rows = _rows(connection, directory, state, changes)
     else:
@@ -141,7 +148,9 @@ def _configuration(connection: sqlite3.Connection, directory: Path) -> Configura
         raise BackupError(f"{directory} is damaged: the membership record is invalid.") from None
 
 
-def _entries(connection: sqlite3.Connection, directory: Path, after: LogIndex, last: LogIndex) -> Iterator[Entry]:
+def _entries(
+    connection: sqlite3.Connection, directory: Path, after: LogIndex, last: LogIndex
+) -> Generator[Entry, None, None]:
     """Yield the entries from `after + 1` to `last` in order; raises BackupError for a missing or corrupt one."""
     index = after
     for row in entry_rows(connection, after + 1, last):
@@ -154,10 +163,18 @@ def _entries(connection: sqlite3.Connection, directory: Path, after: LogIndex, l
         raise BackupError(f"{directory} is damaged: entry {index + 1} is missing.")
 
 
-def _changes(entries: Iterable[Entry], state: State) -> tuple[dict[str, str | None], Term, Configuration | None]:
+def _stored(connection: sqlite3.Connection, name: str) -> str | None:
+    """Read the content of one record of the snapshot. `_rows` verifies its checksum later."""
+    row: tuple[bytes] | None = connection.execute(_CONTENT, (name,)).fetchone()
+    return None if row is None else _bytes_of(row[0]).decode("latin-1")
+
+
+def _changes(
+    entries: Iterable[Entry], state: State, stored: Callable[[str], str | None]
+) -> tuple[dict[str, str | None], Term, Configuration | None]:
     """Return the record changes since the snapshot, the last term, and the latest configuration.
 
-    The changes fit in memory, because snapshots are frequent.
+    The changes fit in memory, because snapshots are frequent. `stored` reads the record that an edit applies to.
     """
     changes: dict[str, str | None] = {CONFIGURATION: None}  # a restored cluster has its own membership
     configuration = None
@@ -167,7 +184,11 @@ def _changes(entries: Iterable[Entry], state: State) -> tuple[dict[str, str | No
             term = entry.term
             changes.update((term_record(LogIndex(index), term),))
         if entry.batch is not UNSET:
-            changes.update(entry.batch.changes)
+            for name, content in entry.batch.changes:
+                if content and content[0] == EDIT and name.startswith(KEY):
+                    changes[name] = apply_edit(changes[name] if name in changes else stored(name), content)
+                else:
+                    changes[name] = content
         if isinstance(entry.configuration, Configuration):
             configuration = entry.configuration
     return changes, term, configuration

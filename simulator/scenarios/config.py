@@ -84,6 +84,8 @@ class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
     """Percentage of non-transactional writes that are Lua scripts."""
     expiry: float = 0.0
     """Percentage of requests that use expiring keys."""
+    edits: float = 0.0
+    """Percentage of the writes to expiring keys that only append to the value or change its TTL, beyond the usual."""
     members: float = 0.0
     """Percentage of the requests not on expiring keys that use hashes and sets."""
     ranked: float = 0.0

@@ -93,6 +93,7 @@ _REDIS_RANGES: Final[dict[str, tuple[float, float]]] = {
     "breaks": (0, 100),
     "slow": (0, 100),
     "dates_apart_s": (0, 1_000_000_000),
+    "edits": (0, 100),
     "wrong_clocks_s": (0, 1_000_000_000),
 }
 _CAPTION_MAX: Final = 200

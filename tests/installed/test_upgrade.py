@@ -125,7 +125,7 @@ def test_up_and_down_again_under_load_and_no_more_once_something_new_is_used(
         second.wait()
         begin(second, older)
         assert second.wait() == 2
-        assert "has tables of version 10, and this program knows only versions 1 to 9" in second.output
+        assert f"has tables of version {NEWEST}, and this program knows only versions 1 to 9" in second.output
 
 
 def test_the_older_release_reads_nothing_that_says_a_version(older: Environment) -> None:

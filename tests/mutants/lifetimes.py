@@ -53,6 +53,33 @@ LIFETIMES: Final = (
         situation="expiry",
     ),
     Mutant(
+        name="edit-keeps-the-old-expiry",
+        file="kvstore/keyspace/edits.py",
+        right="    parts = [_head(edit)]\n",
+        wrong='    parts = [STRING + version_in(edit) + old[old.index(":") : old_at]]\n',
+        bug="Applying an edit changes a string's data and version, but not its expiry time.",
+        shows="PEXPIRE or PERSIST on a large string is acknowledged and has no effect.",
+        situation="large_strings",
+    ),
+    Mutant(
+        name="edit-missing-from-snapshot",
+        file="kvstore/store/state.py",
+        right='                self.edited_bytes += len(self.keyspace.content(name) or "")\n',
+        wrong='                self.edited_bytes += len(self.keyspace.content(name) or "")\n                continue\n',
+        bug="A string that only edits have changed is not written by the next snapshot.",
+        shows="A node that restarts or installs the snapshot has the old string.",
+        situation="large_strings",
+    ),
+    Mutant(
+        name="edit-without-raising-the-version",
+        file="kvstore/executor.py",
+        right="for name, content in self.changes), max(self.needs, EDITS)\n",
+        wrong="for name, content in self.changes), self.needs\n",
+        bug="An entry holds an edit although the cluster's data version was not raised.",
+        shows="An older release could be started on data that it misreads.",
+        situation="large_strings",
+    ),
+    Mutant(
         name="persist-says-so-only",
         file=_LIFETIMES,
         right='    return ":1\\r\\n", (context.put_value(arguments[1], value, expires_at_ms=None),)\n',
@@ -81,7 +108,7 @@ LIFETIMES: Final = (
     Mutant(
         name="overdue-keys-are-read",
         file="kvstore/execution/context.py",
-        right="        if parts[1] and int(parts[1]) <= self.now_ms:\n",
+        right='        if content[at] != ":" and int(content[at : content.index(":", at)]) <= self.now_ms:\n',
         wrong="        if False:\n",
         bug="A key is read until somebody has cleaned up, though its time is over.",
         shows="A client reads what should have been gone for most of a second.",
@@ -127,11 +154,13 @@ LIFETIMES: Final = (
         file="kvstore/store/leader.py",
         right="""\
 self._expiry.deletions(self._now[1], batch) if batch.bytes < BATCH_BYTES else ()
-        made = entries.Batch(changes=overdue + batch.changes + self._expiry.notifications(overdue), answers=answers)
+        changes, needs = batch.for_log()
+        made = entries.Batch(changes=overdue + changes + self._expiry.notifications(overdue), answers=answers)
 """,
         wrong="""\
 self._expiry.deletions(self._now[1]) if batch.bytes < BATCH_BYTES else ()
-        made = entries.Batch(changes=batch.changes + overdue + self._expiry.notifications(overdue), answers=answers)
+        changes, needs = batch.for_log()
+        made = entries.Batch(changes=changes + overdue + self._expiry.notifications(overdue), answers=answers)
 """,
         bug="What a client sets anew is removed with the key of that name whose time was over.",
         shows="A key was set, and is gone at once.",

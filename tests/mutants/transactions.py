@@ -55,7 +55,7 @@ TRANSACTIONS: Final = (
     Mutant(
         name="half-a-transaction",
         file="kvstore/store/leader.py",
-        right="changes=overdue + batch.changes + self._expiry.notifications(overdue), answers=answers)\n",
+        right="changes=overdue + changes + self._expiry.notifications(overdue), answers=answers)\n",
         wrong="changes=batch.changes[: 2 * len(batch.changes) // 3], answers=answers)\n",
         bug="An entry holds only the first of the changes that were worked out together.",
         shows="A transaction counts two things up, and only one of them is more.",

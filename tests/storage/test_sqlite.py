@@ -275,7 +275,9 @@ def test_the_directory_of_another_cluster_is_refused(place: Path) -> None:
 @pytest.mark.parametrize("version", [0, NEWEST + 1])
 def test_another_version_is_refused(place: Path, version: int) -> None:
     altered(kept(place), f"PRAGMA user_version = {version}")
-    with pytest.raises(StorageError, match=rf"tables of version {version}, and .* knows only versions 1 to 10: use "):
+    with pytest.raises(
+        StorageError, match=rf"tables of version {version}, and .* knows only versions 1 to {NEWEST}: use "
+    ):
         opened(place)
 
 

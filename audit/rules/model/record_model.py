@@ -6,8 +6,12 @@ garbage and are not checked.
 
 The key record of a collection (its content starts with `h`, `u`, `z` or `l`) ends with a collection id, under which its
 elements are stored (`m/DATABASE.GENERATION/ID/MEMBER`). Elements whose id no key refers to are not checked either.
+
+An entry may change a large string by an edit (`eVERSION:EXPIRY:BASE:OFFSET+LENGTH,...:TEXTS`), so the latest content of
+each large string is kept.
 """
 
+import re
 from array import array
 from bisect import bisect_right
 from collections import Counter
@@ -25,6 +29,10 @@ MESSAGE: Final = "p/"
 
 _COLLECTION_TYPES: Final = ("h", "u", "z", "l")
 _GONE: Final = 0
+_EDIT: Final = "e"
+_EDIT_FORMAT: Final = re.compile(r"e(?P<head>\d+:\d*:)(?P<base>\d+):(?P<ranges>(?:\d{1,9}\+\d{1,9}(?:,|(?=:)))*):")
+_EDITED_MIN: Final = 32 * 1024
+"""Minimum length of a record that an edit may change."""
 
 
 class RecordModel:
@@ -37,6 +45,7 @@ class RecordModel:
         self._generations: Final[dict[str, tuple[array[int], list[str]]]] = {}
         self._changed: Final[list[tuple[int, str]]] = []
         self._owners: Final = CollectionIds()
+        self._large: Final[dict[str, str]] = {}
 
     def begin(self, base: int, records: Mapping[str, str | None]) -> None:
         """Reset the model to the records of a snapshot whose last included index is `base`."""
@@ -44,14 +53,17 @@ class RecordModel:
         self._generations.clear()
         self._changed.clear()
         self._owners.clear()
+        self._large.clear()
         self.commit(base, records.items())
 
     def commit(self, index: int, changes: Iterable[tuple[str, str | None]]) -> None:
         """Apply the record changes of the committed entry at `index`."""
-        for name, content in changes:
+        for name, logged in changes:
             if name.startswith(MESSAGE):
                 continue
+            content = logged
             if name.startswith(KEY):
+                content = self._whole(name, logged)
                 self._owners.note(name, content)
             indexes, hashes = self._written.setdefault(name, (array("q"), array("q")))
             indexes.append(index)
@@ -62,6 +74,15 @@ class RecordModel:
                 since.append(index)
                 generations.append(content or "0")
         self._owners.commit(index)
+
+    def _whole(self, name: str, content: str | None) -> str | None:
+        """Return a key's record after a change. An edit without a base is returned as it is: no snapshot has that."""
+        old = self._large.pop(name, None)
+        if content is not None and old is not None and content.startswith(_EDIT):
+            content = _edited(old, content)
+        if content is not None and len(content) >= _EDITED_MIN:
+            self._large[name] = content
+        return content
 
     def has(self, name: str, content: str | None, index: int) -> bool:
         """Return True if a snapshot up to `index` may have `content` for the record `name`; None means deleted."""
@@ -137,6 +158,19 @@ class CollectionIds:
     def has_key(self, owner: str, index: int) -> bool:
         """Return True if a key record referred to the collection id `owner` after the entry at `index` was applied."""
         return bool(bisect_right(self._changed.get(owner, ()), index) % 2)
+
+
+def _edited(record: str, edit: str) -> str:
+    """Return a string's record after an edit; or the edit itself, if it is malformed or for another version."""
+    found = _EDIT_FORMAT.match(edit)
+    if found is None or not record.startswith(f"s{found['base']}:"):
+        return edit
+    text, at = record.split(":", 2)[2], found.end()
+    for each in filter(None, found["ranges"].split(",")):
+        offset, length = map(int, each.split("+"))
+        text = text[:offset] + edit[at : at + length] + text[offset + length :]
+        at += length
+    return f"s{found['head']}{text}"
 
 
 def _hash(content: str | None) -> int:

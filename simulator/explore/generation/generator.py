@@ -26,6 +26,7 @@ from simulator.explore.generation.situations.early_elections import early_electi
 from simulator.explore.generation.situations.flapping_leaders import flapping_leaders
 from simulator.explore.generation.situations.focused import FOCUSED, focus, focused
 from simulator.explore.generation.situations.lagging_followers import lagging_followers
+from simulator.explore.generation.situations.large_strings import has_large_strings, large_strings
 from simulator.explore.generation.situations.late_messages import has_late_messages, late_messages
 from simulator.explore.generation.situations.lost_disks import lost_disks
 from simulator.explore.generation.situations.paused_leader import paused_leader
@@ -98,7 +99,8 @@ def generate_scenario(seed: int, *, amnesia: bool = False) -> Config:
         )
         return with_read_mode(seed, small)
     if changes_members(seed) and not amnesia:
-        return with_read_mode(seed, members_scenario(seed, _replica_scenario))
+        common = members_scenario(seed, _replica_scenario)
+        return large_strings(seed, common) if has_large_strings(seed) else with_read_mode(seed, common)
     if serves_redis(seed) and not amnesia:
         common = redis_scenario(seed, _replica_scenario)
         if has_late_messages(seed):
@@ -133,7 +135,7 @@ def situation(seed: int) -> str | None:
     if is_small_cluster(seed):
         return "small_clusters"
     if changes_members(seed):
-        return "members"
+        return "large_strings" if has_large_strings(seed) else "members"
     if serves_redis(seed):
         if has_late_messages(seed):
             return "latecomers"
@@ -162,7 +164,7 @@ _RARE: Final[Mapping[str, tuple[float, SituationGenerator]]] = {
 }
 """Rare situations by name: the share of scenarios that consist of each, and its generator."""
 
-SITUATIONS: Final = frozenset({*_RARE, *FOCUSED, "small_clusters", "latecomers", "wrong_clocks"})
+SITUATIONS: Final = frozenset({*_RARE, *FOCUSED, "small_clusters", "latecomers", "wrong_clocks", "large_strings"})
 
 
 def _repeats(rng: Random) -> float:

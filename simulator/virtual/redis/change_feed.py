@@ -70,7 +70,7 @@ def _said(log: Sequence[Entry]) -> Iterator[Heard]:
         for name, content in () if entry.batch is UNSET else entry.batch.changes:
             if name.startswith("k/0."):
                 key, owner = name.split("/", 2)[2], owners.pop(name, None)
-                if content is not None and not content.startswith("s"):
+                if content is not None and not content.startswith(("s", "e")):
                     owners[name] = content.rpartition(":")[2]
                     if owner not in {None, owners[name]}:
                         yield index, key, False

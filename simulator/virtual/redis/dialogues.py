@@ -58,7 +58,9 @@ class Dialogues:
     def _at_once(self, kind: Kind) -> Dialogue:
         random_commands = self._random_commands
         if self._happens(self._options.expiry):
-            return once((random_commands.read_expiring() if kind == "get" else random_commands.write_expiring(),))
+            is_edit = kind == "put" and self._happens(self._options.edits)
+            write = random_commands.edit_expiring if is_edit else random_commands.write_expiring
+            return once((random_commands.read_expiring() if kind == "get" else write(),))
         if self._happens(self._options.members):
             is_watching = kind == "put" and self._happens(self._options.transactions / 2)
             return self._change_if_the_same() if is_watching else once(self._a_few(self._random_hashes_and_sets, kind))

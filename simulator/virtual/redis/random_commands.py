@@ -95,5 +95,16 @@ class RandomCommands:
         }
         return self._one_of(commands)
 
+    def edit_expiring(self) -> Command:
+        """Return a random command that appends to an expiring key or changes its TTL, but keeps its value."""
+        key = self._rng.choice(EXPIRING_KEYS)
+        commands: dict[Command, int] = {
+            ("APPEND", key, self.text()): 2,
+            ("APPEND", key, f"+{next(self._texts)}"): 4,
+            ("PEXPIRE", key, str(LONGEST_MS)): 2,
+            ("PERSIST", key): 2,
+        }
+        return self._one_of(commands)
+
     def _one_of(self, commands: dict[Command, int]) -> Command:
         return self._rng.choices(tuple(commands), tuple(commands.values()))[0]

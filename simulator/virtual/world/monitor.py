@@ -17,9 +17,10 @@ from audit.rules.model.processes import ObservedProcesses
 from messages.consensus import Restored, RestoredChunk
 from messages.entry import Entry
 from messages.ids import LogIndex, NodeId, Term
-from messages.members import Configuration, Founded
+from messages.members import Configuration, Founded, version_of
 from messages.snapshot import Change, Record
 from messages.state_machine import Apply, TakeChunk
+from messages.versions import EDITS, FIRST
 from messages.wire import (
     AppendAccepted,
     AppendEntries,
@@ -34,7 +35,7 @@ from messages.wire import (
     VoteReply,
 )
 from simulator.run.run import Run
-from simulator.virtual.world.records import Records
+from simulator.virtual.world.records import IN_VERSION, Records, has_edits
 from simulator.virtual.world.reply_check import ReplyCheck
 from simulator.virtual.world.result import Checker, Finding
 
@@ -192,6 +193,10 @@ class InvariantMonitor:
         elif isinstance(message, TakeChunk) and message.chunk.done:
             self._rules.state_taken(self.replicas[node.name], message.chunk.last_included_index, self.step)
 
+    @property
+    def _data_version(self) -> int:
+        return FIRST if self.configuration is None else version_of(self.configuration)
+
     def _commit(self, batch: Apply) -> None:
         known = len(self.entries)
         for index, entry in enumerate(batch.entries, start=batch.first):
@@ -202,6 +207,10 @@ class InvariantMonitor:
                 self._answers.committed(self.now, index, entry)
                 if self.records is not None and entry.batch is not UNSET:
                     self.records.apply(entry.batch.changes)
+                    if has_edits(entry.batch.changes) and self._data_version < EDITS:
+                        self.report(
+                            IN_VERSION, f"entry {index} holds an edit at version {self._data_version}", "answers"
+                        )
                 known = index
 
     # --- the network -------------------------------------------------------------------------------------------

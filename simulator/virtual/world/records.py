@@ -7,10 +7,13 @@ from typing import Final, NamedTuple
 
 from messages.snapshot import Change
 
+IN_VERSION: Final = "an entry holds only what the cluster's data version allows"
+
 _KEY: Final = "k/"
 _MEMBER: Final = "m/"
 _GENERATION: Final = "g/"
 _MESSAGE: Final = "p/"
+_EDIT: Final = "e"
 _OWNING: Final = ("h", "u", "z", "l")
 """Type prefixes of the records of hashes, sets, sorted sets and lists; such a record ends with its collection id."""
 
@@ -24,6 +27,21 @@ class StoredValue(NamedTuple):
     """The expiry time as stored; empty if the key has no TTL."""
     text: str
     members: dict[str, str]
+
+
+def has_edits(changes: Iterable[Change]) -> bool:
+    """Return True if any change is an edit of a string, rather than a whole record."""
+    return any(content and content.startswith(_EDIT) and name.startswith(_KEY) for name, content in changes)
+
+
+def _edited(record: str, edit: str) -> str:
+    """Return a string's record after an edit, `eVERSION:EXPIRY:BASE:OFFSET+LENGTH,...:TEXTS`."""
+    version, deadline, _, ranges, texts = edit.removeprefix(_EDIT).split(":", 4)
+    text = record.split(":", 2)[2]
+    for each in filter(None, ranges.split(",")):
+        offset, length = map(int, each.split("+"))
+        text, texts = text[:offset] + texts[:length] + text[offset + length :], texts[length:]
+    return f"s{version}:{deadline}:{text}"
 
 
 class Records:
@@ -42,6 +60,8 @@ class Records:
                 continue
             if content is None:
                 self._records.pop(name, None)
+            elif name.startswith(_KEY) and content.startswith(_EDIT):
+                self._records[name] = _edited(self._records.get(name, "::"), content)
             else:
                 self._records[name] = content
                 if name.startswith(_GENERATION):

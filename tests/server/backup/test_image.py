@@ -93,3 +93,17 @@ def test_nothing_damaged_is_passed_on(storage, damage, fault, tmp_path) -> None:
     storage._connection.execute(damage)
     with pytest.raises(BackupError, match=fault):
         seen(tmp_path)
+
+
+def test_edits_are_applied_to_the_snapshot_and_to_earlier_entries(storage, tmp_path) -> None:
+    key, other = "k/0.0/\xf6", "k/0.0/other"
+    storage.save_snapshot(6, ((key, f"s3::{LONG}"),), 1)
+    storage.append((entry(2, **{key: "e7::3:2000+1:a", other: "s7::b"}),))
+    storage.append((entry(2, **{key: "e8:99:7:0+1:c", other: "e8::7:1+1:d"}),))
+    storage.sync()
+    records = seen(tmp_path)
+    assert (records[key], records[other]) == (f"s8:99:c{LONG[1:]}a", "s8::bd")
+    storage.append((entry(2, **{key: "e9::3::"}),))
+    storage.sync()
+    with pytest.raises(BackupError, match="is damaged: the edit of version 3"):
+        seen(tmp_path)

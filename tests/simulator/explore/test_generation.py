@@ -144,6 +144,7 @@ def test_some_scenarios_are_made_of_one_rare_situation() -> None:
     assert found.pop("latecomers") > 0
     assert found.pop("small_clusters") > 0
     assert found.pop("wrong_clocks") > 0
+    assert found.pop("large_strings") > 0
     assert all(found.pop(name) > 0 for name in FOCUSED)
     assert set(found) == {None, "feud", "naps", "laggards", "usurpers", "ballots", "strangers", "redis", "members"}
     assert all(count > SEEDS / 35 for count in found.values())

@@ -1,0 +1,119 @@
+"""Large strings are changed by edits, which every reader of the log turns into the same whole records."""
+
+from random import Random
+
+import pytest
+
+from audit.rules.model.record_model import RecordModel
+from kvstore.executor import BatchExecutor
+from kvstore.keyspace.edits import EDITED_BYTES_MIN, apply_edit
+from kvstore.keyspace.keyspace import Keyspace
+from kvstore.store import revisions
+from kvstore.store.change_buffer import ChangeBuffer, expand
+from kvstore.store.state import AppliedState
+from messages.batch import Batch
+from messages.entry import Entry
+from messages.leadership import Usable
+from messages.store import Follow
+from messages.versions import EDITS, FIRST
+from simulator.virtual.world.records import Records
+from tests.kvstore.alone import call
+
+LARGE = "0123456:,\xff" * 4000
+NAME = "k/0.0/k"
+
+
+def executed(keyspace: Keyspace, index: int, *commands: tuple[str, ...], version: int = EDITS) -> BatchExecutor:
+    batch = BatchExecutor(keyspace, index=index, now_ms=1000, usable=Usable(version=version))
+    for words in commands:
+        batch.execute(call(*words))
+    return batch
+
+
+def holding(text: str) -> Keyspace:
+    keyspace = Keyspace()
+    keyspace.apply([(NAME, f"s1:5000:{text}")])
+    return keyspace
+
+
+@pytest.mark.parametrize(
+    ("command", "edit"),
+    [
+        (("APPEND", "k", "end"), "e2:5000:1:40000+3:end"),
+        (("SETRANGE", "k", "5", "hi"), "e2:5000:1:5+2:hi"),
+        (("SETRANGE", "k", "39999", "hi"), "e2:5000:1:39999+2:hi"),
+        (("SETRANGE", "k", "40002", "hi"), "e2:5000:1:40000+4:\0\0hi"),
+        (("EXPIRE", "k", "9"), "e2:10000:1::"),
+        (("PERSIST", "k"), "e2::1::"),
+        (("GETEX", "k", "PX", "9"), "e2:1009:1::"),
+    ],
+)
+def test_only_the_difference_is_logged_if_the_string_is_large_and_all_nodes_support_it(command, edit) -> None:
+    assert executed(holding(LARGE), 2, command).for_log() == (((NAME, edit),), EDITS)
+    for batch in (
+        executed(holding(LARGE), 2, command, version=EDITS - 1),
+        executed(holding(LARGE[: EDITED_BYTES_MIN - 1]), 2, command),
+    ):
+        assert batch.for_log() == (batch.changes, FIRST)
+
+
+def test_an_edit_of_another_version_is_refused() -> None:
+    for old in (None, "s2::text", "h1::1.0"):
+        with pytest.raises(ValueError, match="version 1 of a string does not match"):
+            apply_edit(old, "e3::1::")
+
+
+def random_command(rng: Random) -> tuple[str, ...]:
+    key, text = rng.choice("kl"), rng.choice(("", "a", ":,+\xe9" * 3))
+    commands = {
+        ("APPEND", key, text): 10,
+        ("SETRANGE", key, str(rng.choice((0, 2, 39_990, 40_000)) + rng.randrange(20)), text): 10,
+        ("EXPIRE", key, str(rng.randrange(30))): 3,
+        ("PERSIST", key): 2,
+        ("SET", key, rng.choice((LARGE, LARGE[::-1], LARGE + "x", "small"))): 2,
+        ("RENAME", "k", "l"): 0.3,
+        ("DEL", key): 0.3,
+        ("SADD", key, "member"): 0.3,
+        ("FLUSHALL",): 0.2,
+        ("EVAL", "redis.call('setrange', KEYS[1], 7, 'undone') error('stop')", "1", key): 0.5,
+    }
+    return rng.choices(list(commands), list(commands.values()))[0]
+
+
+def test_all_readers_get_the_same_from_edits_as_from_whole_records(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(revisions, "CHAIN_EDITS_MAX", 5)
+    rng, state, whole, snapshot = Random(1), AppliedState(), Keyspace(), {}
+    simulated, audited, feed, whole_feed = Records(), RecordModel(), ChangeBuffer(), ChangeBuffer()
+    edits = 0
+    for index in range(1, 301):
+        batch = executed(state.keyspace, index, *(random_command(rng) for _ in range(rng.randint(1, 4))))
+        logged, needs = batch.for_log()
+        edits += needs == EDITS
+        expanded = expand(logged, state.keyspace)
+        feed.add(expanded.changes, 0, edited=expanded.edited)
+        whole_feed.add(expand(batch.changes, whole).changes, 0)
+        state.apply(Entry(term=1, batch=Batch(changes=logged, answers=())))
+        whole.apply(batch.changes)
+        simulated.apply(logged)
+        audited.commit(index, logged)
+        records = dict(whole.records())
+        assert dict(state.keyspace.records()) == simulated.all == records
+        assert state.keyspace.bytes == whole.bytes
+        assert all(audited.has(name, content, index) for name, content in records.items())
+        if index % 7 == 0:
+            snapshot.update(state.take_changes())
+            assert records.items() <= snapshot.items()
+    assert edits > 100
+    follow = Follow(connection=1, number=1, since=0, prefix="", db=0, protocol=2, waits=False)
+    for since in range(0, 300, 10):
+        assert feed.read(since, follow) == whole_feed.read(since, follow)
+
+
+def test_a_snapshot_counts_an_edited_string_once() -> None:
+    state = AppliedState()
+    state.add([(NAME, f"s0::{LARGE}")])
+    for index in range(1, 4):
+        logged, _ = executed(state.keyspace, index, ("APPEND", "k", "x")).for_log()
+        state.apply(Entry(term=1, batch=Batch(changes=logged, answers=())))
+    assert state.edited_bytes == len(f"s1::{LARGE}x")
+    assert state.changed_bytes < 300
