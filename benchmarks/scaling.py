@@ -1,0 +1,165 @@
+"""Growth of each command's CPU time with the size of its key and the number of keys, compared with Redis.
+
+Every command that touches data runs in this process at n and at 10 n. Its time includes execution, applying the entry,
+and the bookkeeping for the change feed and the next snapshot; it excludes the network and the disk.
+
+A command may grow 3 times more than Redis' documented complexity says, which covers a logarithm and cache misses. The
+exit code is 1 if one grows more, unless docs/performance.md lists it with a reason.
+"""
+
+import gc
+import sys
+import time
+from collections.abc import Iterable, Iterator
+from typing import Final
+
+from benchmarks.support.command_cases import CASES, SCRIPT, STRING_BYTES_PER_MEMBER, Case, key, member, words_of
+from benchmarks.support.command_line import benchmark_parser
+from kvstore.executor import BatchExecutor
+from kvstore.keyspace.records import GENERATION, KEY, STRING, collection_id_of
+from kvstore.store.change_buffer import expand
+from kvstore.store.state import AppliedState
+from messages.batch import Batch
+from messages.call import Call
+from messages.entry import Entry
+from messages.ids import Term
+from messages.leadership import Usable
+from messages.snapshot import Change
+from messages.versions import NEWEST
+
+FACTOR: Final = 10
+TOLERANCE: Final = 3.0
+SMALL: Final = 10
+"""The size of the dimension that is not being varied."""
+KEYS_PER_MEMBER: Final = 4
+RUNS: Final = range(3, 20)
+MEASURED_S: Final = 0.002
+"""A case is repeated `RUNS` times, until it has taken this long in total; its shortest time counts."""
+
+_FILLED_BY: Final = {
+    "string": "SET string {text} EX 99999",
+    "number": "SET number 1",
+    "hash": "HSET hash {fields}",
+    "set": "SADD set {members}",
+    "zset": "ZADD zset {scored}",
+    "list": "RPUSH list {members}",
+}
+
+
+class Dataset:
+    """An applied state with `keys` small keys, and a string and collections of `size`, which cases leave unchanged."""
+
+    def __init__(self, *, size: int, keys: int) -> None:
+        self._size: Final = size
+        self._keys: Final = keys
+        self._fill()
+
+    def _fill(self) -> None:
+        self._state = AppliedState()
+        self._run(("SCRIPT", "LOAD", SCRIPT))
+        self._run(("MSET", *(word for number in range(self._keys) for word in (key(number), "v"))))
+        for name in (*_FILLED_BY, "lex"):
+            self._fill_key(name)
+
+    def _fill_key(self, name: str) -> None:
+        if name == "lex":
+            self._run(("ZADD", name, *(word for number in range(self._size) for word in ("0", member(number)))))
+        else:
+            self._run(words_of(_FILLED_BY[name], self._size))
+
+    def _run(self, words: tuple[str, ...]) -> tuple[float, list[Change]]:
+        """Run a command; return its CPU seconds, and the previous content of the records that it changed."""
+        state, call = self._state, Call(db=0, protocol=2, arguments=words)
+        began = time.process_time()
+        batch = BatchExecutor(state.keyspace, index=state.last_applied + 1, now_ms=1, usable=Usable(version=NEWEST))
+        reply = batch.execute(call)
+        changes, _ = batch.for_log()
+        spent = time.process_time() - began
+        if reply.startswith("-"):
+            raise AssertionError(f"{' '.join(words[:4])[:60]}: {reply}")
+        before = [(name, state.keyspace.content(name)) for name, _ in changes]
+        began = time.process_time()
+        expand(changes, state.keyspace)
+        state.apply(Entry(term=Term(1), batch=Batch(changes=changes, answers=())))
+        state.take_changes()
+        return spent + time.process_time() - began, before
+
+    def _undo(self, before: list[Change]) -> None:
+        """Restore the records; a flushed database or a deleted collection has to be filled again."""
+        if any(name.startswith(GENERATION) for name, _ in before):
+            self._fill()
+            return
+        keyspace = self._state.keyspace
+        lost = dict(self._lost_collections(before))
+        owners = tuple(f"/{collection_id_of(content)}/" for content in lost.values())
+        keyspace.apply(
+            (name, None if name in lost else content)
+            for name, content in before
+            if not any(owner in name for owner in owners)
+        )
+        for name in lost:
+            self._fill_key(name.rpartition("/")[2])
+        while keyspace.take_garbage(100 * self._size):
+            pass
+
+    def _lost_collections(self, before: list[Change]) -> Iterator[tuple[str, str]]:
+        collections = self._state.keyspace.database(0).collections
+        for name, content in before:
+            was_collection = name.startswith(KEY) and not (content or STRING).startswith(STRING)
+            if content and was_collection and collections.of(collection_id_of(content)) is None:
+                yield name, content
+
+    def seconds(self, case: Case) -> float:
+        """Return the shortest CPU time of a case."""
+        words, times = words_of(case.line, self._size), list[float]()
+        while len(times) < RUNS.start or (len(times) < RUNS.stop and sum(times) < MEASURED_S):
+            spent, before = self._run(words)
+            times.append(spent)
+            self._undo(before)
+        return min(times)
+
+
+def verdict(case: Case, by_size: float, by_keys: float) -> str:
+    """Judge the factors by which a case's time grew: `ok`, `WORSE`, or the case's excuse."""
+    size = max(case.size, bool(case.excuse))
+    if by_size > TOLERANCE * FACTOR**size or by_keys > TOLERANCE * FACTOR**case.keys:
+        return "WORSE"
+    return f"listed: {case.excuse}" if by_size > TOLERANCE * FACTOR**case.size else "ok"
+
+
+def measure(cases: Iterable[Case], n: int) -> int:
+    """Print a line for each case, and return the number of those that are worse than documented."""
+    datasets = [
+        *(Dataset(size=size, keys=SMALL) for size in (n, FACTOR * n)),
+        *(Dataset(size=SMALL, keys=KEYS_PER_MEMBER * keys) for keys in (n, FACTOR * n)),
+    ]
+    print(f"{n:,} members, {n * STRING_BYTES_PER_MEMBER:,} bytes or {n * KEYS_PER_MEMBER:,} keys, and ten times that")
+    print(f"{'':48}{'us at n':>9}{'size x10':>10}{'Redis':>7}{'keys x10':>10}{'Redis':>7}")
+    worse = 0
+    for case in cases:
+        small, large, few, many = (dataset.seconds(case) for dataset in datasets)
+        found = verdict(case, large / small, many / few)
+        worse += found == "WORSE"
+        growth = f"{large / small:10.1f}{FACTOR**case.size:7}{many / few:10.1f}{FACTOR**case.keys:7}"
+        print(f"{case.line:48}{small * 1e6:9.0f}{growth}  {found}", flush=True)
+    return worse
+
+
+def main() -> int:
+    """Run the benchmark and return the exit code."""
+    parser = benchmark_parser("scaling", __doc__)
+    parser.add_argument("names", nargs="*", metavar="COMMAND", help="measure only these commands (default: all)")
+    parser.add_argument("-n", type=int, default=10_000, help="members of the smaller collections (default: 10000)")
+    options = parser.parse_args()
+    names = {name.upper() for name in options.names}
+    cases = [case for case in CASES if not names or case.line.split()[0] in names]
+    if not cases or options.n < SMALL:
+        parser.error(f"expected commands that touch data, and an n of at least {SMALL}")
+    gc.disable()  # a node, too, never collects its old objects
+    worse = measure(cases, options.n)
+    print(f"{worse} of {len(cases)} cases grow faster than Redis documents, without a listed reason.")
+    return 1 if worse else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

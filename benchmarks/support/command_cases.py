@@ -1,0 +1,118 @@
+"""A case for every command that touches data, with the complexity that Redis documents; and its placeholders.
+
+A case is a command on the keys `string`, `number`, `hash`, `set`, `zset`, `lex` (equal scores) and `list`. A word in
+braces is a placeholder: see `words_of`.
+"""
+
+import hashlib
+from collections.abc import Callable, Iterable
+from typing import Final, NamedTuple
+
+SCRIPT: Final = "return redis.call('sintercard', 1, KEYS[1])"
+STRING_BYTES_PER_MEMBER: Final = 16
+"""The length of the large string relative to the size of the collections: 8 MB for 500,000 members."""
+
+
+class Case(NamedTuple):
+    """A command line, and the exponents with which Redis' time grows with the size of a key and the number of keys."""
+
+    line: str
+    size: int = 0
+    keys: int = 0
+    excuse: str = ""
+    """Why the command may take time linear in the size of its key, although Redis' does not. The docs list these."""
+
+
+def member(number: int) -> str:
+    """Return the name of a member of the large collections."""
+    return f"m{number:07}"
+
+
+def key(number: int) -> str:
+    """Return the name of a small key."""
+    return f"key:{number:07}"
+
+
+def words_of(line: str, size: int) -> tuple[str, ...]:
+    """Split a command line into words, and fill in its placeholders for collections of `size` members."""
+    most = range(size - 1)  # a command with 500,000 pairs would have too many arguments
+    placeholders: dict[str, Callable[[], Iterable[str]]] = {
+        "{size}": lambda: [str(size)],
+        "{half}": lambda: [str(size // 2 - 2)],
+        "{middle}": lambda: [member(size // 2)],
+        "[{middle}": lambda: [f"[{member(size // 2)}"],
+        "{text}": lambda: ["x" * (size * STRING_BYTES_PER_MEMBER)],
+        "{script}": lambda: [SCRIPT],
+        "{sha}": lambda: [hashlib.sha1(SCRIPT.encode(), usedforsecurity=False).hexdigest()],
+        "{members}": lambda: map(member, range(size)),
+        "{half-members}": lambda: map(member, range(0, size - 2, 2)),
+        "{fields}": lambda: (word for number in most for word in (member(number), "v")),
+        "{scored}": lambda: (word for number in most for word in (str(number * 7919 % size), member(number))),
+        "{keys}": lambda: map(key, range(size)),
+        "{other-keys}": lambda: map(key, range(size, 2 * size)),
+        "{pairs}": lambda: (word for number in most for word in (key(number), "v")),
+        "{other-pairs}": lambda: (word for number in most for word in (key(size + number), "v")),
+    }
+    return tuple(word for each in line.split() for word in (placeholders[each]() if "{" in each else (each,)))
+
+
+def _cases(lines: str, size: int = 0, keys: int = 0, excuse: str = "") -> list[Case]:
+    return [Case(line.strip(), size, keys, excuse) for line in lines.replace("\n", ";").split(";") if line.strip()]
+
+
+_CONSTANT: Final = """
+    DECR number; DECRBY number 2; INCR number; INCRBY number 2; INCRBYFLOAT number 1; STRLEN string; SETNX string v
+    GETRANGE string 5 9; SUBSTR string 5 9; MSETNX string v; SET string v NX; SET string v; SET hash v
+    SETEX string 900 v; PSETEX string 900000 v; MSET string v
+    HDEL hash {middle}; HEXISTS hash {middle}; HGET hash {middle}; HINCRBY hash new 1; HINCRBYFLOAT hash new 1
+    HLEN hash; HMGET hash {middle}; HMSET hash new v; HRANDFIELD hash; HSCAN hash 0; HSET hash new v
+    HSETNX hash new v; HSTRLEN hash {middle}
+    BLMOVE list list LEFT RIGHT 1; BLMPOP 1 1 list LEFT; BLPOP list 1; BRPOP list 1; BRPOPLPUSH list list 1
+    LINDEX list -1; LLEN list; LMOVE list list LEFT RIGHT; LMPOP 1 list LEFT; LPOP list; LPUSH list v; LPUSHX list v
+    LRANGE list 0 9; LSET list 0 v; LTRIM list 1 -1; RPOP list; RPOPLPUSH list list; RPUSH list v; RPUSHX list v
+    LINSERT list AFTER m0000001 v
+    SADD set new; SCARD set; SISMEMBER set {middle}; SMISMEMBER set {middle}; SMOVE set new {middle}; SPOP set
+    SRANDMEMBER set; SREM set {middle}; SSCAN set 0; SINTER set none
+    BZMPOP 1 1 zset MIN; BZPOPMAX zset 1; BZPOPMIN zset 1; ZADD zset 7 new; ZCARD zset; ZCOUNT zset -inf +inf
+    ZINCRBY zset 1 {middle}; ZLEXCOUNT lex [{middle} +; ZMPOP 1 zset MIN; ZMSCORE zset {middle}; ZPOPMAX zset
+    ZPOPMIN zset; ZRANDMEMBER zset; ZRANGE zset {half} {half}; ZRANGEBYLEX lex [{middle} + LIMIT 0 5
+    ZRANGEBYSCORE zset {half} +inf LIMIT 0 5; ZRANGESTORE new zset 0 5; ZRANK zset {middle}; ZREM zset {middle}
+    ZREMRANGEBYLEX lex [{middle} [{middle}; ZREMRANGEBYRANK zset {half} {half}; ZREMRANGEBYSCORE zset {half} {half}
+    ZREVRANGE zset 0 5; ZREVRANGEBYLEX lex [{middle} - LIMIT 0 5; ZREVRANGEBYSCORE zset {half} 0 LIMIT 0 5
+    ZREVRANK zset {middle}; ZSCAN zset 0; ZSCORE zset {middle}
+    EXISTS string; EXPIRE hash 900; EXPIRETIME string; OBJECT ENCODING string; OBJECT ENCODING hash
+    PEXPIRETIME string; PTTL string; RANDOMKEY; RENAME hash new; RENAMENX hash new; SCAN 0; TOUCH string; TTL string
+    TYPE string; UNLINK hash; DEL string; DBSIZE; TIME; WATCH string; PUBLISH channel v
+    ACL SETUSER ann on; ACL GETUSER default; ACL LIST; ACL USERS; ACL DELUSER ann
+    CONFIG SET notify-keyspace-events g; SCRIPT EXISTS {sha}; SCRIPT FLUSH; SCRIPT LOAD {script}
+"""
+_LINEAR: Final = """
+    GET string; GETDEL string; GETEX string EX 900; GETSET string {text}; MGET string; SET string {text}
+    MGET {keys}; MSET {pairs}; MSETNX {other-pairs}; DEL {keys}; EXISTS {keys}; WATCH {keys}
+    HGETALL hash; HKEYS hash; HVALS hash; HSET new {fields}; HDEL hash {half-members}; HMGET hash {members}
+    HRANDFIELD hash {half}
+    LINDEX list {half}; LINSERT list BEFORE {middle} v; LPOS list {middle}; LRANGE list 0 -1; LREM list 0 {middle}
+    LPOP list {half}; LTRIM list 0 {half}; RPUSH list {members}
+    SADD new {members}; SREM set {half-members}; SDIFF set none; SDIFF set {members}; SDIFFSTORE new set none
+    SINTER set set; SINTERCARD 2 set set; SINTERSTORE new set set; SMEMBERS set; SPOP set {half}
+    SRANDMEMBER set {half}; SUNION set set; SUNIONSTORE new set set
+    ZADD new {scored}; ZDIFF 2 zset none; ZDIFFSTORE new 2 zset none; ZINTER 2 zset set; ZINTERCARD 2 zset set
+    ZINTERSTORE new 2 zset set; ZPOPMIN zset {half}; ZRANGE zset 0 -1 WITHSCORES; ZRANGESTORE new zset 0 -1
+    ZREMRANGEBYRANK zset 0 {half}; ZUNION 2 zset set; ZUNIONSTORE new 2 zset set
+    COPY hash new; COPY string new; DEL hash
+    EVAL {script} 1 set; EVAL_RO {script} 1 set; EVALSHA {sha} 1 set; EVALSHA_RO {sha} 1 set
+"""
+_EDITING: Final = """
+    APPEND string v; SETRANGE string 5 v; EXPIRE string 900; PEXPIRE string 900000; EXPIREAT string 4102444800
+    PEXPIREAT string 4102444800000; PERSIST string
+"""
+CASES: Final = (
+    *_cases(_CONSTANT),
+    *_cases(_LINEAR, size=1),
+    *_cases("KEYS *", keys=1),
+    *_cases("FLUSHDB; FLUSHALL", size=1, keys=1),
+    *_cases(_EDITING, excuse="copies the string in memory"),
+    *_cases("RENAME string new; RENAMENX string new", excuse="logs the string under its new name"),
+    *_cases("ZLEXCOUNT zset [{middle} +", excuse="compares every member if the scores differ"),
+)
+"""A command that returns a string counts as linear in its length, although Redis documents O(1)."""

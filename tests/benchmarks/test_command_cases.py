@@ -1,0 +1,36 @@
+"""The scaling and large-commands benchmarks cover the table of commands, with cases that succeed."""
+
+from benchmarks.large_commands import names_in, plan
+from benchmarks.scaling import Dataset, verdict
+from benchmarks.support.command_cases import CASES, Case
+from benchmarks.support.nodes import ROOT
+from kvstore.commands.table import COMMANDS
+
+ALL = [each for command in COMMANDS.values() for each in command.subcommands or (command,)]
+CHANGE_THE_CLUSTER = {f"raft|{name}" for name in ("invite", "promote", "remove", "transfer", "upgrade")}
+
+
+def test_every_command_that_touches_data_has_a_scaling_case() -> None:
+    assert names_in([case.line for case in CASES]) == {each.name for each in ALL if each.run is not None}
+
+
+def test_every_command_is_among_the_large_commands() -> None:
+    assert names_in([step for group in plan() for step in group]) == {each.name for each in ALL} - CHANGE_THE_CLUSTER
+
+
+def test_no_scaling_case_gets_an_error() -> None:
+    dataset = Dataset(size=10, keys=10)
+    for case in CASES:
+        assert dataset.seconds(case) >= 0
+
+
+def test_growth_beyond_the_documented_complexity_needs_an_excuse() -> None:
+    assert verdict(Case("GET"), 2, 1) == verdict(Case("GET", size=1), 15, 1) == "ok"
+    assert verdict(Case("GET"), 8, 1) == verdict(Case("GET", size=1), 1, 8) == "WORSE"
+    assert verdict(Case("GET", excuse="why"), 8, 1) == "listed: why"
+    assert verdict(Case("GET", excuse="why"), 80, 1) == "WORSE"
+
+
+def test_the_docs_list_every_command_with_an_excuse() -> None:
+    text = (ROOT / "docs" / "performance.md").read_text(encoding="utf-8")
+    assert not [case.line for case in CASES if case.excuse and f"`{case.line.split()[0]}`" not in text]
