@@ -132,16 +132,15 @@ def _rename_changes(context: ExecutionContext, value: Value, key: str, new: str)
 
 def _copy_options(context: ExecutionContext, options: list[str]) -> tuple[int, bool]:
     db, replace = context.db, False
-    while options:
-        match ascii_lower(options[0]):
+    words = iter(options)
+    for word in words:
+        match ascii_lower(word):
             case "replace":
                 replace = True
-                options = options[1:]
-            case "db" if len(options) > 1:
-                db = parse_integer(options[1])
+            case "db" if (number := next(words, None)) is not None:
+                db = parse_integer(number)
                 if not 0 <= db < DATABASES:
                     raise CommandError("ERR DB index is out of range")
-                options = options[2:]
             case _:
                 raise CommandError(SYNTAX)
     return db, replace

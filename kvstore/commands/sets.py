@@ -99,7 +99,7 @@ def _union(sets: list[CollectionView]) -> Iterable[str]:
 
 def _difference(sets: list[CollectionView]) -> Iterator[str]:
     first, *others = sets
-    return (member for member in first if all(other.get(member) is None for other in others))
+    return collections.difference(first, others)
 
 
 def _read_sets(context: ExecutionContext, keys: Iterable[str]) -> list[CollectionView]:

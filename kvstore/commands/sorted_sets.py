@@ -4,7 +4,9 @@
 """
 
 import math
+from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from itertools import takewhile
 from typing import Final, NamedTuple, TypeAlias
 
 from kvstore.commands import random_members, scan
@@ -17,7 +19,7 @@ from kvstore.execution.ranges import RangeSelector
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.records import SET, SORTED_SET
-from kvstore.keyspace.sorted_index import SCORE_LENGTH, SortedIndex, encode_score
+from kvstore.keyspace.sorted_index import SCORE_LENGTH, SortedIndex, encode_score, sorted_in_runs
 from kvstore.resp import replies
 from kvstore.resp.replies import Protocol
 from kvstore.resp.text import ascii_lower, integer
@@ -83,8 +85,9 @@ def zadd(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """ZADD key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]; ZINCRBY key increment member."""
     name, key, *words = arguments
     options = {"incr"} if ascii_lower(name) == "zincrby" else set[str]()
-    while words and ascii_lower(words[0]) in _ZADD_OPTIONS:
-        options.add(ascii_lower(words.pop(0)))
+    flags = list(takewhile(_ZADD_OPTIONS.__contains__, map(ascii_lower, words)))
+    options.update(flags)
+    del words[: len(flags)]
     _check_zadd_options(options, len(words))
     pairs = [(scores.parse_score(words[at]), words[at + 1]) for at in range(0, len(words), 2)]
     collection = collections.for_update(context, key, SORTED_SET)
@@ -220,7 +223,8 @@ def combine(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     name = ascii_lower(arguments[0])
     parsed = _combine_options(context, name, arguments[1:])
     found = _OPERATIONS[name](parsed)
-    ordered = sorted(found, key=lambda member: encode_score(found[member] + 0.0) + member)
+    ranks = sorted_in_runs(encode_score(score + 0.0) + member for member, score in found.items())
+    ordered = (rank[SCORE_LENGTH:] for rank in ranks)
     if parsed.with_scores:
         return _reply_with_scores(
             ((member, scores.format_score(found[member])) for member in ordered), context.protocol
@@ -396,7 +400,7 @@ def _intersection(parsed: _CombineOptions) -> dict[str, float]:
 
 def _difference(parsed: _CombineOptions) -> dict[str, float]:
     first, *others = parsed.sources
-    remaining = (member for member in first.members if all(other.members.get(member) is None for other in others))
+    remaining = collections.difference(first.members, [other.members for other in others])
     return {member: _zero_if_nan(first.score(member)) for member in remaining}
 
 
@@ -412,22 +416,18 @@ def _combine_options(context: ExecutionContext, name: str, arguments: tuple[str,
         raise CommandError(SYNTAX)
     inputs = [_read_source(context, key) for key in arguments[1 : count + 1]]
     weights, join, with_scores, limit = [1.0] * count, _AGGREGATES["sum"], False, 0
-    words = list(arguments[count + 1 :])
+    words = deque(arguments[count + 1 :])
     takes_numbers = name in {"zunion", "zinter", "zunionstore", "zinterstore"}
     while words:
-        match ascii_lower(words[0]):
-            case "weights" if takes_numbers and len(words) > count:
-                weights = [scores.parse_score(word, "ERR weight value is not a float") for word in words[1 : count + 1]]
-                del words[: count + 1]
-            case "aggregate" if takes_numbers and len(words) > 1 and ascii_lower(words[1]) in _AGGREGATES:
-                join = _AGGREGATES[ascii_lower(words[1])]
-                del words[:2]
+        match ascii_lower(words.popleft()):
+            case "weights" if takes_numbers and len(words) >= count:
+                weights = [scores.parse_score(words.popleft(), "ERR weight value is not a float") for _ in inputs]
+            case "aggregate" if takes_numbers and words and ascii_lower(words[0]) in _AGGREGATES:
+                join = _AGGREGATES[ascii_lower(words.popleft())]
             case "withscores" if name in _OPERATIONS:
                 with_scores = True
-                del words[0]
-            case "limit" if name == "zintercard" and len(words) > 1:
-                limit = _parse_limit(words[1])
-                del words[:2]
+            case "limit" if name == "zintercard" and words:
+                limit = _parse_limit(words.popleft())
             case _:
                 raise CommandError(SYNTAX)
     return _CombineOptions(list(map(_Source, inputs, weights)), join, with_scores, limit)

@@ -1,7 +1,7 @@
 """Helpers shared by the hash, set, sorted set and list commands: look up a key's collection and build its changes."""
 
 from collections.abc import Collection as Collection_
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Final, NamedTuple
 
 from kvstore.execution.context import ExecutionContext
@@ -96,6 +96,13 @@ def remove_members(context: ExecutionContext, key: str, type_: str, names: Itera
     collection = for_update(context, key, type_)
     removed = {name: None for name in names if collection.members.get(name) is not None}
     return replies.integer(len(removed)), collection.change(removed) if removed else UNCHANGED
+
+
+def difference(first: CollectionView, others: list[CollectionView]) -> Iterator[str]:
+    """Yield the members of `first` that are in none of the `others`, in time proportional to the size of all."""
+    large = [other for other in others if other.count >= first.count]
+    excluded = {name for other in others if other.count < first.count for name in other}
+    return (name for name in first if name not in excluded and all(other.get(name) is None for other in large))
 
 
 def parse_mpop(arguments: tuple[str, ...], ends: tuple[str, str]) -> tuple[tuple[str, ...], str, int]:

@@ -88,6 +88,8 @@ class ExecutionContext:
         """The record names of the large strings that were changed in place, with the ranges that were overwritten."""
         self._undo_log: Final[list[_UndoEntry]] = []
         """The undo log of the current request."""
+        self._undoable: Final[set[str]] = set()
+        """Names of large records that have an undo entry since the last savepoint, and so need no second one."""
         self.bytes = 0
         """The size in bytes that the batch's changes take in a message between nodes."""
         self._bytes_before = 0
@@ -110,6 +112,7 @@ class ExecutionContext:
         """Start the next request, with an empty undo log and its own allowance for the size of changes."""
         self._bytes_before = self.bytes
         self._undo_log.clear()
+        self._undoable.clear()
         self.blocked = None
 
     def abandon(self) -> None:
@@ -373,7 +376,7 @@ class ExecutionContext:
         if type(changes) is tuple and len(changes) == 1 and changes[0][0][0] == KEY[0]:
             self._change_key(*changes[0])
             return
-        last = dict(changes)
+        last = {name: content for name, content in changes}  # noqa: C416 - `dict` would hold the GIL throughout
         size = self.bytes
         for name, content in last.items():
             size += change_bytes((name, content))
@@ -400,8 +403,14 @@ class ExecutionContext:
             size -= change_bytes((name, before))
         self._check_change(size)
         self.bytes = size
-        self._undo_log.append((name, before))
         self._changes[name] = content
+        if (
+            isinstance(before, str) and len(before) >= EDITED_BYTES_MIN
+        ):  # or a transaction of APPENDs would keep every version
+            if name in self._undoable:
+                return
+            self._undoable.add(name)
+        self._undo_log.append((name, before))
 
     def _check_change(self, size: int) -> None:
         if size - self._bytes_before > PART_BYTES_MAX:
@@ -409,11 +418,13 @@ class ExecutionContext:
 
     def savepoint(self) -> Savepoint:
         """Return the current position in the undo log, for `rollback_to`."""
+        self._undoable.clear()
         return len(self._undo_log), self.bytes
 
     def rollback_to(self, savepoint: Savepoint) -> None:
         """Undo all changes since the savepoint. Collection IDs and message numbers are not reused."""
         count, self.bytes = savepoint
+        self._undoable.clear()
         while len(self._undo_log) > count:
             self._undo(*self._undo_log.pop())
         self.use(self.db, self.protocol)

@@ -16,6 +16,8 @@ _TOKEN: Final = re.compile(
 )
 _WILDCARD: Final = re.compile(r"[*?\[\]\\]")
 """A character that may not stand for itself."""
+_STEPS_MAX: Final = 2_000_000
+"""Maximum number of character comparisons in one call of a regex, which holds the GIL throughout."""
 
 
 def matcher(pattern: str) -> Callable[[str], bool]:
@@ -24,14 +26,44 @@ def matcher(pattern: str) -> Callable[[str], bool]:
         return lambda _: True
     if (prefix := _literal_prefix(pattern)) == pattern[:-1] and pattern.endswith("*"):
         return lambda text: text.startswith(prefix)
-    parts = [""]
+    parts: list[list[str]] = [[]]
     for token in _TOKEN.finditer(pattern):
         if token[0][0] == "*":
-            parts.append("")
+            parts.append([])
         else:
-            parts[-1] += _one(token)
-    expression = re.compile(_joined(parts), re.DOTALL)
-    return lambda text: expression.fullmatch(text) is not None
+            parts[-1].append(_one(token))
+    length_min, quick_max = sum(map(len, parts)), _STEPS_MAX // (len(pattern) + 1)
+    whole: re.Pattern[str] | None = None
+    separate: list[tuple[re.Pattern[str], int]] = []
+
+    def matches(text: str) -> bool:
+        nonlocal whole
+        if len(text) < length_min:  # so a huge pattern is not even compiled
+            return False
+        if len(text) <= quick_max or len(parts) == 1:
+            whole = whole or re.compile(_joined(["".join(part) for part in parts]), re.DOTALL)
+            return whole.fullmatch(text) is not None
+        if not separate:
+            separate.extend((re.compile("".join(part), re.DOTALL), len(part)) for part in parts)
+        return _matches_in_steps(separate, text)
+
+    return matches
+
+
+def _matches_in_steps(parts: list[tuple[re.Pattern[str], int]], text: str) -> bool:
+    """Match the regexes between the stars, each with the length that it matches, in searches of bounded duration."""
+    (first, at), *middle, (last, last_length) = parts
+    end = len(text) - last_length
+    if first.match(text) is None or last.match(text, end) is None:
+        return False
+    for part, length in middle:
+        step = max(_STEPS_MAX // length, 1)
+        while (found := part.search(text, at, min(at + step + length - 1, end))) is None:
+            at += step
+            if at + length > end:
+                return False
+        at = found.end()
+    return True
 
 
 class _Place(NamedTuple):

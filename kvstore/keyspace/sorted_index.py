@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from bisect import bisect_left, insort
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from heapq import merge
 from itertools import islice
 from struct import Struct
 from typing import Final, TypeAlias
@@ -25,6 +26,8 @@ _SIGN: Final = 1 << 63
 _ALL: Final = (1 << 64) - 1
 _CHUNK_MAX: Final = 1024
 _CHUNK_MIN: Final = 128
+_RUN_MAX: Final = 20_000
+"""Maximum number of strings in one call of `sorted`, which holds the GIL throughout."""
 
 
 class SortedIndex:
@@ -164,6 +167,11 @@ class SortedIndex:
         """Free at least `count` strings, or all that remain. The index must not be queried afterwards."""
         while self._chunks and count > 0:
             count -= len(self._chunks.pop())
+
+
+def sorted_in_runs(texts: Iterator[str]) -> Iterator[str]:
+    """Sort any number of strings without keeping other threads from running."""
+    return merge(*iter(lambda: sorted(islice(texts, _RUN_MAX)), []))
 
 
 def encode_score(score: float) -> str:

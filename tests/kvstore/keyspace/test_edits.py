@@ -5,6 +5,8 @@ from random import Random
 import pytest
 
 from audit.rules.model.record_model import RecordModel
+from kvstore.commands import strings
+from kvstore.execution.context import ExecutionContext
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.edits import EDITED_BYTES_MIN, apply_edit
 from kvstore.keyspace.keyspace import Keyspace
@@ -117,3 +119,22 @@ def test_a_snapshot_counts_an_edited_string_once() -> None:
         state.apply(Entry(term=1, batch=Batch(changes=logged, answers=())))
     assert state.edited_bytes == len(f"s1::{LARGE}x")
     assert state.changed_bytes < 300
+
+
+def test_a_transaction_keeps_few_versions_of_a_large_string_and_can_still_undo_all() -> None:
+    context = ExecutionContext(holding(LARGE), index=2, now_ms=1000)
+
+    def append(times: int) -> None:
+        for _ in range(times):
+            context.change(strings.append(context, ("APPEND", "k", "x"))[1])
+
+    append(50)
+    savepoint = context.savepoint()
+    append(50)
+    assert context.savepoint()[0] == 3
+    context.rollback_to(savepoint)
+    assert context.string("k") == LARGE + "x" * 50
+    context.begin()
+    append(5)
+    context.abandon()
+    assert context.string("k") == LARGE + "x" * 50
