@@ -17,6 +17,7 @@ from kvstore.execution.context import ExecutionContext, ScriptCallsFactory
 from kvstore.execution.errors import OUT_OF_MEMORY, CommandError, TooLargeError, parse_integer, wrong_arity
 from kvstore.execution.notifications import events, messages
 from kvstore.execution.spec import Command
+from kvstore.execution.subscriber_counts import NO_SUBSCRIBERS, REPORT, SubscriberCounts
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.records import DATABASES, KEY_BYTES_MAX
 from kvstore.keyspace.work import BYTES_PER_UNIT, WORK
@@ -143,10 +144,12 @@ class BatchExecutor:
         seed: object = None,
         usable: Usable = Usable(),  # noqa: B008 # immutable
         uncertainty_ms: int = 0,
+        subscribers: SubscriberCounts = NO_SUBSCRIBERS,
     ) -> None:
         self._state = ExecutionContext(keyspace, index=index, now_ms=now_ms, seed=seed, uncertainty_ms=uncertainty_ms)
         self._state.calls = _script_calls_factory(ref(self))
         self._state.is_rule = is_rule
+        self._state.subscribers = subscribers
         self._users = keyspace.users
         self._are_users_changed = False
         """True if the last call may have changed the ACL users."""
@@ -213,6 +216,8 @@ class BatchExecutor:
             self._users, self._are_users_changed = self._state.users(), False
         if call.arguments == DIGEST_CALL.arguments:
             return digest_reply(self._users)
+        if call.arguments[0] == REPORT:
+            return self._state.subscribers.take(call.arguments)
         try:
             self._rights = permissions_of(call.user or DEFAULT, self._users) if self._users or call.user else None
             if call.transaction is not None:

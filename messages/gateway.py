@@ -136,9 +136,17 @@ class Working(Message):
     at: Instant
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PeerFeatures(Message):
+    """The features of all members, from their handshakes. Until this notice comes, all features are assumed."""
+
+    count_subscribers: bool
+
+
 GatewayMessage: TypeAlias = (
     Traffic
     | ConfirmUsers
+    | PeerFeatures
     | Serving
     | LeaderHeard
     | Settled

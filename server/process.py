@@ -191,6 +191,7 @@ class NodeProcess:
         self._wire_watchdog(runtime, intake)
         self.audit.info("node.started", version=VERSION, port=self._options.address.port)
         self._info.serving.to_store.tell(Identified(cluster=self._identity.cluster))
+        intake.admission.features.tell_gateway = self._info.serving.to_gateway.tell
         intake.timekeeper.update()  # before any request can arrive
         resources.tune_gc()
         sys.setswitchinterval(GIL_SWITCH_S)
@@ -235,6 +236,7 @@ class NodeProcess:
                 self.removed()
             return
         self._network.configure(configuration)
+        self._network.admission.features.retain([member.node for member in configuration.members])
         self._info.identity = self._network.registry.identity
 
     def join(self, joiner: JoinRequest) -> HelloReply:

@@ -55,7 +55,7 @@ DIFFERENCES: Final = {
         "`WATCH` compares states: it misses a key that is created and deleted again before `EXEC`.",
         "`EXEC` fails as a whole and changes nothing if a command has an internal error.",
         "`SUBSCRIBE` and its variants are not allowed in transactions.",
-        "`PUBLISH` and `PUBSUB` count only this node's subscribers. In transactions and scripts, `PUBLISH` returns 0.",
+        "`PUBLISH` and `PUBSUB` count the subscribers of all nodes, and need a leader.",
         "In RESP3, a message follows the reply to the command that published it, as in Redis 7.2.",
         "There are no key-miss or new-key notifications.",
     ),

@@ -46,6 +46,7 @@ _FROM_OUTSIDE: Final = frozenset(
         "Upgrade",
         "TimeOfDay",
         "Identified",
+        "PeerFeatures",
         "Traffic",
     }
 )

@@ -1,7 +1,7 @@
 """Connection, pub/sub and server commands.
 
-Only `CONFIG SET` and `PUBLISH` have handlers here, because they go through the log. Rows without a handler are handled
-locally by the node that the client is connected to.
+Only `CONFIG SET`, `PUBLISH` and `PUBSUB` have handlers here, because they need the leader. Rows without a handler are
+handled locally by the node that the client is connected to.
 """
 
 from typing import Final
@@ -10,8 +10,9 @@ from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import CommandError, wrong_arity
 from kvstore.execution.notifications import EVENTS, normalize_flags
 from kvstore.execution.spec import UNCHANGED, Command, Outcome
+from kvstore.execution.subscriber_counts import pubsub_reply
 from kvstore.keyspace.records import SETTING
-from kvstore.resp.replies import OK
+from kvstore.resp.replies import OK, integer
 from kvstore.resp.text import ascii_lower
 from messages.call import OLD_MAX_S
 
@@ -40,11 +41,16 @@ def config_set(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome
 def publish(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """PUBLISH channel message: append the message to the log, so that every node gets it once and in the same order.
 
-    The client's own node replaces the reply with its number of subscribers.
+    The reply is the number of matching subscriptions on all nodes.
     """
     _, channel, text = arguments
     context.publish([(channel, text)])
-    return ":0\r\n", UNCHANGED
+    return integer(context.subscribers.receivers(channel)), UNCHANGED
+
+
+def pubsub(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+    """PUBSUB CHANNELS [pattern], PUBSUB NUMPAT and PUBSUB NUMSUB [channel ...], for all nodes."""
+    return pubsub_reply(context.subscribers, arguments), UNCHANGED
 
 
 _NO_AUTH: Final = "noscript loading stale fast no_auth allow_busy"
@@ -89,15 +95,15 @@ _SUBSCRIBE: Final = "pubsub noscript loading stale"
 _PUBSUB_FLAGS: Final = "pubsub loading stale"
 
 _PUBSUB: Final = (
-    Command("pubsub|channels", -2, _PUBSUB_FLAGS, "2.8.0", "List the channels with subscribers on this node"),
-    Command("pubsub|numpat", 2, _PUBSUB_FLAGS, "2.8.0", "Count the subscribed patterns on this node"),
-    Command("pubsub|numsub", -2, _PUBSUB_FLAGS, "2.8.0", "Count the subscribers of channels on this node"),
+    Command("pubsub|channels", -2, _PUBSUB_FLAGS, "2.8.0", "List the channels with subscribers", pubsub),
+    Command("pubsub|numpat", 2, _PUBSUB_FLAGS, "2.8.0", "Count the subscribed patterns", pubsub),
+    Command("pubsub|numsub", -2, _PUBSUB_FLAGS, "2.8.0", "Count the subscribers of channels", pubsub),
 )
 
 PUBSUB: Final = (
     Command("psubscribe", -2, _SUBSCRIBE, "2.0.0", "Subscribe to channel patterns"),
     Command("publish", 3, f"{_PUBSUB_FLAGS} fast", "2.0.0", "Publish a message to a channel", publish, may_write=True),
-    Command("pubsub", -2, "", "2.8.0", "Inspect this node's subscriptions", subcommands=_PUBSUB),
+    Command("pubsub", -2, "", "2.8.0", "Inspect the subscriptions of all nodes", subcommands=_PUBSUB),
     Command("punsubscribe", -1, _SUBSCRIBE, "2.0.0", "Unsubscribe from channel patterns"),
     Command("subscribe", -2, _SUBSCRIBE, "2.0.0", "Subscribe to channels"),
     Command("unsubscribe", -1, _SUBSCRIBE, "2.0.0", "Unsubscribe from channels"),

@@ -10,6 +10,7 @@ from msgspec import UNSET, UnsetType
 from kvstore.execution.blocking import BlockedCommand
 from kvstore.execution.errors import WRITE_TOO_LARGE, WRONG_TYPE, CommandError, TooLargeError
 from kvstore.execution.notifications import EVENTS, expired
+from kvstore.execution.subscriber_counts import NO_SUBSCRIBERS
 from kvstore.keyspace import records
 from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.edits import EDITED_BYTES_MIN, Range, edit_between
@@ -94,6 +95,7 @@ class ExecutionContext:
         """The size in bytes that the batch's changes take in a message between nodes."""
         self._bytes_before = 0
         self._messages = 0
+        self.subscribers = NO_SUBSCRIBERS
         self.events = keyspace.settings.get(EVENTS, "")
         """The current `notify-keyspace-events` flags; empty if notifications are off."""
         self._collection_ids = 0

@@ -9,6 +9,7 @@ from structlog.typing import FilteringBoundLogger
 from actors.actor import Actor
 from actors.alarm import Alarm
 from actors.ports import Datagrams, Timer
+from kvstore.execution.subscriber_counts import REPORT_INTERVAL_S
 from kvstore.gateway.auth_delay import AuthDelay
 from kvstore.gateway.logins import LoginConfirmation
 from kvstore.gateway.pending import (
@@ -25,6 +26,7 @@ from kvstore.gateway.ports import Connections
 from kvstore.gateway.stale_reads import GATEWAY_CONNECTION, StaleReads
 from kvstore.gateway.stats import ClientStats
 from kvstore.gateway.subscribers import ZERO_REPLY, Subscribers
+from kvstore.gateway.subscription_reports import SubscriptionReports
 from kvstore.resp import replies
 from kvstore.resp.text import ascii_lower
 from kvstore.session.activity import SessionClock
@@ -41,6 +43,7 @@ from messages.gateway import (
     Followed,
     GatewayMessage,
     LeaderHeard,
+    PeerFeatures,
     Published,
     Received,
     Seen,
@@ -128,6 +131,8 @@ class Gateway(Actor):
         self._stale_reads: Final = StaleReads()
         self.stats: Final = ClientStats(self._sessions, self._pending, self._stale_reads)
         self._subscribers: Final = Subscribers(store, self._sessions, wait_scale)
+        self._subscriptions: Final = self._subscribers.subscriptions
+        self._reports: Final = SubscriptionReports(process, self._subscriptions)
         self._term = Term(0)
         self._leader: NodeId | None = None
         self._accepted = 0
@@ -158,7 +163,7 @@ class Gateway(Actor):
                 self._settled(message)
             case Seen():
                 self._seen(message)
-            case Followed() | CommitIndexNeeded() | Published():
+            case Followed() | CommitIndexNeeded() | Published() | PeerFeatures():
                 self._feed(message)
             case UsersChanged() | ConfirmUsers() | Skipped():
                 self._users(message)
@@ -206,7 +211,7 @@ class Gateway(Actor):
             initial_window=1,
             batch_max=BATCH_COMMANDS_MAX,
             clock=self._session_clock,
-            subscriptions=self._subscribers.subscriptions,
+            subscriptions=self._subscriptions,
             confirms_login=self._confirms_logins,
         )
 
@@ -241,6 +246,7 @@ class Gateway(Actor):
         self._stale_reads.forget(connection)
         self._logins.forget(connection)
         self._subscribers.end(connection)
+        self._reports.forget(connection)
         self._pending.leave(connection, self._now, self._due)
 
     def _advance(self, touched: Iterable[int]) -> None:
@@ -255,12 +261,16 @@ class Gateway(Actor):
         for connection in touched:
             if (session := self._sessions.get(connection)) is None:
                 continue
-            if session.has_more and connection not in self._stale_reads.reading_locally:
+            is_held = connection in self._subscriptions.unconfirmed
+            if session.has_more and not is_held and connection not in self._stale_reads.reading_locally:
                 self._start_requests(connection, session, asked_at)
             if (pending := session.gate.pending) is not None:
                 self._logins.wait(connection, self._now, self._due, is_diagnostic=pending.is_diagnostic)
             if session.has_failed_auth:
                 self._auth_delay.wait(connection, self._now)
+            elif connection in self._subscriptions.unconfirmed:
+                self._reports.hold(connection, Instant(asked_at + self.reply_timeout_s))
+                self._connections.set_paused(connection, session.should_pause_reading)
             else:
                 self._send(connection, session)
 
@@ -320,11 +330,13 @@ class Gateway(Actor):
             self._pending.unsent.extend(requests)
         self._advance(touched)
 
-    def _feed(self, message: Followed | CommitIndexNeeded | Published | Skipped) -> None:
-        """Deliver changes or pub/sub messages, or request the commit index that the change feed needs."""
+    def _feed(self, message: Followed | CommitIndexNeeded | Published | Skipped | PeerFeatures) -> None:
+        """Deliver changes or pub/sub messages, request the commit index for the change feed, or switch reporting."""
         if isinstance(message, CommitIndexNeeded):
             self._pending.unsent.extend(self._subscribers.need_commit_index(message, self._now))
             self._advance(())
+        elif isinstance(message, PeerFeatures):
+            self._advance(self._reports.enable(is_enabled=message.count_subscribers))
         else:
             self._advance(self._subscribers.told(message))
 
@@ -349,6 +361,8 @@ class Gateway(Actor):
             )
             self._mark_completed(request)
             touched[request.connection] = None
+        elif request.connection == GATEWAY_CONNECTION:
+            touched.update(dict.fromkeys(self._reports.on_reply(request, text)))
         request.abandon()
 
     def _reply_error(self, request: PendingRequest, error: str, touched: dict[int, None]) -> None:
@@ -406,6 +420,8 @@ class Gateway(Actor):
     def _forward(self) -> None:
         """Forward all unsent requests to the leader, in order, and set the timer while anything is pending."""
         waiting = self._pending.unsent
+        if self._reports.is_active or self._subscriptions.changed:
+            self._report_subscriptions()
         if self._leader is not None and (request := self._logins.begin(self._now)) is not None:
             waiting.append(request)
         while waiting and self._leader is not None:
@@ -419,6 +435,13 @@ class Gateway(Actor):
             or self._subscribers.has_pending
         ):
             self._alarm.ring_by(Instant(self._now + TICK_S))
+
+    def _report_subscriptions(self) -> None:
+        """Send the reports that are due, ahead of the requests that may count them, and each in its own message."""
+        for report in self._reports.take(self._now, has_leader=self._leader is not None):
+            self._pending.unsent.appendleft(report)
+            self._send_to_leader(*self._pending.send(1))
+        self._alarm.ring_by(Instant(self._now + (TICK_S if self._subscriptions.unconfirmed else REPORT_INTERVAL_S / 2)))
 
     def _send_to_leader(
         self, first: int, requests: Iterable[PendingRequest], waiting: tuple[LogIndex, ...] | UnsetType = UNSET
@@ -490,6 +513,7 @@ class Gateway(Actor):
         """
         touched: dict[int, None] = {}
         again = []
+        self._reports.restart()
         sent = self._pending.begin_term()
         for request in sent:
             if request.is_done and request.is_awaited:
@@ -543,6 +567,7 @@ class Gateway(Actor):
                     request, lost_reply_error(request) if request.is_done else unknown_outcome_error(request), touched
                 )
         touched.update(dict.fromkeys(self._auth_delay.expired(self._now, self._sessions)))
+        touched.update(dict.fromkeys(self._reports.overdue(due_by)))
         for request in self._pending.drop_unsent(due_by):
             self._reply_error(request, NOT_EXECUTED, touched)
         self._confirm_users()

@@ -160,9 +160,9 @@ class Subscribers:
 
     def with_receiver_count(self, call: Call) -> str:
         """Return the client's reply to a call that the leader answered with 0: for PUBLISH, the number of local
-        receivers.
+        receivers if subscriptions are not reported to the leader.
         """
-        if ascii_lower(call.arguments[0]) != "publish":
+        if self.subscriptions.are_reported or ascii_lower(call.arguments[0]) != "publish":
             return ZERO_REPLY
         return replies.integer(self.subscriptions.receivers(call.arguments[1]))
 

@@ -8,6 +8,7 @@ from kvstore.execution.errors import CommandError
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
 from kvstore.resp.text import ascii_lower
+from kvstore.session import pubsub
 from kvstore.session.connection import Connection
 from kvstore.session.local_commands import LOCAL_HANDLERS
 from messages.call import Call, Transaction, Watched
@@ -97,11 +98,12 @@ def build_exec_call(connection: Connection) -> tuple[Call, Connection]:
 
 def _queued_call(connection: Connection, after: Connection, arguments: tuple[str, ...]) -> Call | str:
     command = find(arguments)
-    if command.run is not None:
+    counts_locally = command.name in pubsub.COUNTING and not connection.subscriptions.are_reported
+    if command.run is not None and not counts_locally:
         return Call(db=after.db, protocol=after.protocol, arguments=arguments)
     try:
         connection.check(command, arguments)  # permissions may have changed since it was queued
-        return LOCAL_HANDLERS[command.name](after, arguments)
+        return (pubsub.count_locally if counts_locally else LOCAL_HANDLERS[command.name])(after, arguments)
     except CommandError as refusal:
         return replies.error(str(refusal))
 

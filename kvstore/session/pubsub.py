@@ -3,6 +3,7 @@
 from typing import Final
 
 from kvstore.execution.errors import CommandError, wrong_arity
+from kvstore.execution.subscriber_counts import pubsub_reply
 from kvstore.resp import replies
 from kvstore.resp.text import ascii_lower
 from kvstore.session.connection import Connection
@@ -12,6 +13,9 @@ ALLOWED: Final = frozenset({"subscribe", "unsubscribe", "psubscribe", "punsubscr
 
 AFTER_EARLIER_REPLIES: Final = ALLOWED - {"ping", "quit", "reset"}
 """Commands that start only after all earlier requests have their replies, so that no message overtakes a reply."""
+
+COUNTING: Final = frozenset({"pubsub|channels", "pubsub|numpat", "pubsub|numsub"})
+"""Commands that the leader executes, unless a node of an older release makes each node count its own subscribers."""
 
 
 def check(connection: Connection, name: str) -> None:
@@ -70,20 +74,6 @@ def ping(connection: Connection, arguments: tuple[str, ...]) -> str:
     return replies.bulk(arguments[1]) if len(arguments) == 2 else "+PONG\r\n"
 
 
-def channels(connection: Connection, arguments: tuple[str, ...]) -> str:
-    """Handle PUBSUB CHANNELS [pattern]."""
-    if len(arguments) > 3:
-        raise CommandError("ERR unknown subcommand or wrong number of arguments for 'CHANNELS'. Try PUBSUB HELP.")
-    found = connection.subscriptions.channels(arguments[2] if len(arguments) == 3 else "*")
-    return replies.array([replies.bulk(channel) for channel in found])
-
-
-def numsub(connection: Connection, arguments: tuple[str, ...]) -> str:
-    """Handle PUBSUB NUMSUB [channel ...]."""
-    counted = ((replies.bulk(each), replies.integer(connection.subscriptions.count(each))) for each in arguments[2:])
-    return replies.array([word for pair in counted for word in pair])
-
-
-def numpat(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - handler signature
-    """Handle PUBSUB NUMPAT: reply with the number of subscribed patterns."""
-    return replies.integer(connection.subscriptions.patterns)
+def count_locally(connection: Connection, arguments: tuple[str, ...]) -> str:
+    """Handle PUBSUB CHANNELS, NUMPAT and NUMSUB from this node's subscriptions."""
+    return pubsub_reply(connection.subscriptions, arguments)

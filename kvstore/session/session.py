@@ -180,6 +180,7 @@ class Session:
         if not self._connection.subscription_count:
             return False
         self._connection.is_closing = True
+        self._connection.subscriptions.forget(self._connection.id)
         return True
 
     @property
@@ -325,6 +326,8 @@ class Session:
             return self._begin_transaction(number)
         elif command.name == "changes":
             return self._begin_changes(number, arguments)
+        elif not connection.subscriptions.are_reported and command.name in pubsub.COUNTING:
+            self.answer(number, pubsub.count_locally(connection, arguments))
         elif command.run is None:
             self.answer(number, LOCAL_HANDLERS[command.name](connection, arguments))
             connection.is_confirmed = connection.is_confirmed or self.gate.is_current(self._position)

@@ -38,6 +38,16 @@ class Subscriptions:
         self._index: Final = PatternIndex()
         self._names: Final[dict[tuple[int, str], dict[str, None]]] = {}
         """The channels or patterns, by connection and kind."""
+        self.are_reported = False
+        """True if the leader is told these counts and answers for the cluster; otherwise each node counts its own."""
+        self.changed: Final[dict[str, None]] = {}
+        """The kinds and names, concatenated, whose counts have changed since `take_counts`."""
+        self.unconfirmed: Final[set[int]] = set()
+        """The connections that have changed their subscriptions, and whose confirmations are not to be sent yet."""
+
+    def __bool__(self) -> bool:
+        """Return True if there is any subscription."""
+        return bool(self._names)
 
     def _of(self, kind: str) -> dict[str, dict[int, None]]:
         return self._patterns if kind == "p" else self._channels
@@ -51,6 +61,7 @@ class Subscriptions:
             self._index.add(name)
         subscribers[connection] = None
         self._names.setdefault((connection, kind), {})[name] = None
+        self._note_change(connection, kind, name)
         return True
 
     def remove(self, connection: int, kind: str, name: str) -> bool:
@@ -65,13 +76,27 @@ class Subscriptions:
             del self._of(kind)[name]
             if kind == "p":
                 self._index.remove(name)
+        self._note_change(connection, kind, name)
         return True
+
+    def _note_change(self, connection: int, kind: str, name: str) -> None:
+        if self.are_reported:
+            self.changed[kind + name] = None
+            self.unconfirmed.add(connection)
+
+    def take_counts(self, *, only_changed: bool) -> list[tuple[str, int]]:
+        """Return subscriber counts, keyed as in `changed`, and clear that."""
+        names = self.changed if only_changed else [kind + name for kind in "sp" for name in self._of(kind)]
+        counts = [(each, len(self._of(each[0]).get(each[1:], ()))) for each in names]
+        self.changed.clear()
+        return counts
 
     def forget(self, connection: int) -> None:
         """Remove all subscriptions of a connection."""
         for kind in "sp":
             for name in self.names(connection, kind):
                 self.remove(connection, kind, name)
+        self.unconfirmed.discard(connection)
 
     def names(self, connection: int, kind: str) -> list[str]:
         """Return the channels that a connection is subscribed to, or its patterns if `kind` is `p`."""

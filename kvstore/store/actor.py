@@ -17,6 +17,7 @@ from kvstore.store.change_buffer import expand
 from kvstore.store.change_feed import ChangeFeed
 from kvstore.store.key_expiry import EXPIRY_BACKLOG_INTERVAL_S, EXPIRY_INTERVAL_S
 from kvstore.store.leader import CLIENT_REPLY_CHARACTERS_MAX, LeaderState
+from kvstore.store.report_wait import ReportWait
 from kvstore.store.snapshot_writer import STEP_S, SnapshotWriter
 from kvstore.store.state import GARBAGE_RECORDS_MIN, GARBAGE_STEP_RECORDS, AppliedState
 from messages.address import Address
@@ -130,6 +131,7 @@ class Store(Actor):
         self._announced_leader: NodeId | None = None
         """The leader that the gateway currently forwards to; None while none is reachable."""
         self._leading: LeaderState | None = None
+        self._report_wait: ReportWait | None = None
         self._announced_users: Mapping[str, str] = self._records.keyspace.users
         self._usable = Usable()
         self._time = TimeOfDay(at=Instant(0.0), unix_ms=0)
@@ -295,6 +297,7 @@ class Store(Actor):
                 wake_by=self._alarm.ring_by,
                 usable=self._usable,
             )
+            self._report_wait = ReportWait(self._settings.heartbeat_ms / 1000) if term > 1 else None
             self._expires_at = self._time.at
             self._alarm.ring_by(self._expires_at)
         if self._announced_term < term:
@@ -314,7 +317,10 @@ class Store(Actor):
             self._feed.identify(message.cluster)
         elif self._leading is not None:
             at = self._asked_at = max(self._asked_at, message.at)
-            self._leading.take(message.forwards, at, self._unix_ms(at), self._time.uncertainty_ms)
+            forwards = message.forwards
+            if self._report_wait is not None:
+                forwards = self._report_wait.admit(forwards, self._records.keyspace)
+            self._leading.take(forwards, at, self._unix_ms(at), self._time.uncertainty_ms)
 
     def _confirmed(self, message: Confirmed) -> None:
         if self._leading is not None and message.term == self._leading.term:
@@ -329,6 +335,7 @@ class Store(Actor):
                 at = self._asked_at = max(self._asked_at, message.at)
                 self._leading.resume(at, self._unix_ms(at), self._time.uncertainty_ms)
             self._expire(self._leading, message.at)
+            self._end_report_wait(message.at)
         if self._records.keyspace.garbage.bytes >= GARBAGE_BYTES:
             self._pace_freeing(message.at)
         if self._snapshot_writer.send_due(message.at):
@@ -341,6 +348,13 @@ class Store(Actor):
             if self._leading is not None:
                 self._leading.propose_empty()
         self._alarm.ring_by(self._frees_at)
+
+    def _end_report_wait(self, at: Instant) -> None:
+        """Execute the requests that have waited for the nodes' subscription reports, if that wait is over."""
+        if self._report_wait is not None and self._report_wait.is_over(at):
+            held, self._report_wait = self._report_wait.held, None
+            if held:
+                self._on_request(Forwarded(forwards=tuple(held), at=at))
 
     def _expire(self, leading: LeaderState, at: Instant) -> None:
         """Run the leader's expiry check if it is due, and schedule the next. A key exists until an entry deletes it."""

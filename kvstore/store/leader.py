@@ -12,6 +12,7 @@ from structlog.typing import FilteringBoundLogger
 from actors.ports import Datagrams
 from kvstore.commands.table import may_change
 from kvstore.execution.blocking import BlockedCommand
+from kvstore.execution.subscriber_counts import SubscriberCounts
 from kvstore.executor import BATCH_WORK, BatchExecutor
 from kvstore.resp.replies import error, null_array
 from kvstore.store.blocked_clients import BlockedClients
@@ -111,6 +112,7 @@ class LeaderState:
         """By client, the number of its requests that are waiting or in the entry in flight."""
         self._blocked: Final = BlockedClients[tuple[str, int]]()
         """The blocked requests, identified by gateway name and sequence number."""
+        self._subscribers: Final = SubscriberCounts()
         self._parked: Final[dict[tuple[str, int], AcceptedRequest]] = {}
         self._ended: Final[dict[tuple[str, int], Call]] = {}
         """The calls of blocked requests that were cancelled and whose cancellation has no reply yet."""
@@ -244,6 +246,7 @@ class LeaderState:
             memory_max=self._memory_max,
             seed=self._now[0],
             usable=self.usable,
+            subscribers=self._subscribers,
         )
 
     def _read(self, requests: list[AcceptedRequest]) -> None:
@@ -397,6 +400,7 @@ class LeaderState:
         delete.
         """
         self._now = (at, unix_ms, uncertainty_ms)
+        self._subscribers.tick(at)
         self._expiry.request_check()
         self._execute_waiting()
         if self._turn_after is None:

@@ -40,6 +40,9 @@ PROTOCOL: Final = (1, 1)
 ATTACHMENTS: Final = "attachments"
 """Feature flag: the node accepts long strings as raw attachments after a message's JSON (`messages.attachments`)."""
 
+SUBSCRIBER_COUNTS: Final = "subscriber-counts"
+"""Feature flag: the node reports its pub/sub subscribers to the leader (`kvstore.execution.subscriber_counts`)."""
+
 MEMBERS: Final = "members"
 """Feature flag: the node reads membership changes from the Raft log (`messages.members`)."""
 

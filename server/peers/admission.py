@@ -30,6 +30,7 @@ from server.net.hello import (
     Welcome,
     protocol_mismatch,
 )
+from server.peers.features import FeatureTracker
 from server.peers.identity import Identity, member_infos
 from server.peers.member_registry import MemberRegistry
 
@@ -118,6 +119,7 @@ class Admission:
         membership_of: Callable[[str], Membership] = lambda _: "member",
     ) -> None:
         self.me: Final = me
+        self.features: Final = FeatureTracker()
         self._registry: Final = registry
         self._join: Final = join
         self._others: Final = others
@@ -150,6 +152,7 @@ class Admission:
             raise ClusterError(objection)
         if self._is_unverified(sender.address, owner):
             return Refusal(reason=self._verifying_reason(sender.address))
+        self.features.met(sender)
         return Welcome(sender=self.me, others=dict(self._others()))
 
     def _is_unverified(self, address: str, owner: str | None) -> bool:

@@ -191,4 +191,5 @@ class Dialer:
         self.learn(reply.sender.node, address)
         self._reported.update(_parse_addresses(reply.others))
         self._peer_infos[reply.sender.node] = reply.sender
+        self._admission.features.met(reply.sender)
         return None if reply.sender.node == node else f"expected node {node}, but found node {reply.sender.node}"

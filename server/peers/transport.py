@@ -31,6 +31,7 @@ from server.net.hello import (
     HEARTBEAT_MS,
     LANES,
     MEMBERS,
+    SUBSCRIBER_COUNTS,
     BackupRequest,
     BootstrapRequest,
     ClusterInfo,
@@ -383,7 +384,7 @@ def _size_if_many_changes(message: Outbound) -> int:
 def _own_peer_info(identity: Identity, address: Address, election_timeout_ms: int, heartbeat_ms: int) -> PeerInfo:
     """Build this process's description of itself for handshakes, with a new random process id."""
     return PeerInfo(
-        features=(ATTACHMENTS, RELAY_FEATURE, MEMBERS),
+        features=(ATTACHMENTS, RELAY_FEATURE, MEMBERS, SUBSCRIBER_COUNTS),
         release=VERSION,
         knows=NEWEST,
         cluster=identity.cluster,

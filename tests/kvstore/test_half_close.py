@@ -23,7 +23,9 @@ def test_the_connection_is_closed_after_the_last_reply() -> None:
 
 
 def test_a_subscriber_is_closed_after_its_confirmation() -> None:
-    assert half_closed(b"SUBSCRIBE c\r\n").door.sent == {1: b"*3\r\n$9\r\nsubscribe\r\n$1\r\nc\r\n:1\r\nclosed"}
+    node = half_closed(b"SUBSCRIBE c\r\n")
+    node.answer(1, "+OK\r\n")  # to the report of the subscription
+    assert node.door.sent == {1: b"*3\r\n$9\r\nsubscribe\r\n$1\r\nc\r\n:1\r\nclosed"}
 
 
 def test_a_blocking_command_that_need_not_wait_gets_its_reply() -> None:

@@ -9,7 +9,7 @@ from kvstore.execution.glob import PatternIndex, matcher
 from kvstore.resp import replies
 from messages.batch import Batch
 from messages.entry import Entry
-from messages.gateway import Connected, Disconnected, Followed, Published, Received, Traffic
+from messages.gateway import Connected, Disconnected, Followed, PeerFeatures, Published, Received, Traffic
 from messages.ids import Instant
 from messages.state_machine import Apply
 from messages.store import Cursor, Follow
@@ -40,6 +40,7 @@ def operations(action, *arguments) -> int:
 def gateway_with(lines, timer=None):
     door = Door()
     gateway = gateway_of(Wire(), timer or FakeTimer(), door)
+    gateway.on_receive(PeerFeatures(count_subscribers=False))  # subscriptions are confirmed without a leader
     for client, line in enumerate(lines, 1):
         events = (Connected(connection=client, address=""), Received(connection=client, data=f"{line}\r\n".encode()))
         gateway.on_receive(Traffic(events=events, at=Instant(0.0)))

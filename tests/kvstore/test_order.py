@@ -148,7 +148,7 @@ def test_who_finds_no_room_in_an_entry_is_served_before_all_others_by_the_next(t
 @pytest.mark.parametrize(
     ("asked", "reply"),
     [
-        (["MULTI", "PUBLISH c x", "EXEC"], b"+OK\r\n+QUEUED\r\n*1\r\n:0\r\n"),
+        (["MULTI", "PUBLISH c x", "EXEC"], b"+OK\r\n+QUEUED\r\n*1\r\n:1\r\n"),
         (["PUBLISH c x"], b":1\r\n"),
         (["EVAL \"redis.call('publish', 'c', 'x') return 7\" 0"], b":7\r\n"),
         (["PUBLISH c x", "BLPOP q 0"], b":1\r\n"),
@@ -158,6 +158,7 @@ def test_a_subscriber_gets_its_own_message_after_the_reply(asked, reply) -> None
     for client in clients()[1:]:
         client.ask("HELLO 3", "SUBSCRIBE c")
         assert client.ask(*asked) == reply + b">3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$1\r\nx\r\n"
+        client.ask("UNSUBSCRIBE")
 
 
 def test_the_age_of_a_connection_follows_the_clock_of_its_node() -> None:

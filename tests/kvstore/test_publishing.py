@@ -3,7 +3,7 @@
 from kvstore.store.state import AppliedState
 from messages.batch import Batch
 from messages.entry import Entry
-from messages.gateway import Connected, Published, Received, Traffic, UsersChanged
+from messages.gateway import Connected, PeerFeatures, Published, Received, Traffic, UsersChanged
 from messages.ids import Instant
 from messages.state_machine import Apply
 from tests.actors.probes import FakeTimer, Wire
@@ -33,6 +33,7 @@ def test_a_store_tells_its_gateway_what_was_said_in_an_entry() -> None:
 def test_only_those_who_listen_are_told() -> None:
     door = Door()
     gateway = gateway_of(Wire(), FakeTimer(), door)
+    gateway.on_receive(PeerFeatures(count_subscribers=False))  # subscriptions are confirmed without a leader
     for client, words in ((1, b"SUBSCRIBE a\r\n"), (2, b"PSUBSCRIBE [ab]\r\n"), (3, b"PING\r\n")):
         events = (Connected(connection=client, address=""), Received(connection=client, data=words))
         gateway.on_receive(Traffic(events=events, at=Instant(0.0)))
@@ -48,6 +49,7 @@ def test_only_those_who_listen_are_told() -> None:
 def test_who_may_not_listen_any_more_has_to_leave() -> None:
     door = Door()
     gateway = gateway_of(Wire(), FakeTimer(), door)
+    gateway.on_receive(PeerFeatures(count_subscribers=False))  # subscriptions are confirmed without a leader
     gateway.on_receive(UsersChanged(users=(("ann", "on nopass ~* &a &b +@all"),)))
     for client, words in ((1, b"SUBSCRIBE a b\r\n"), (2, b"PSUBSCRIBE b\r\n"), (3, b"PING\r\n")):
         events = (Connected(connection=client, address=""), Received(connection=client, data=b"AUTH ann x\r\n" + words))

@@ -13,6 +13,7 @@ from messages.gateway import (
     ConfirmUsers,
     Connected,
     LeaderHeard,
+    PeerFeatures,
     Published,
     Received,
     Seen,
@@ -223,6 +224,7 @@ def test_a_blocked_connection_is_closed_when_a_snapshot_invalidates_its_login() 
 )
 def test_a_waiting_connection_is_closed_when_it_loses_the_right_to_wait(line, users, is_closed) -> None:
     node = Follower(OLD)
+    node.gateway.on_receive(PeerFeatures(count_subscribers=False))  # a subscription is confirmed without the leader
     node.send("AUTH ann old", line)
     node.confirm(OLD)
     node.replies()

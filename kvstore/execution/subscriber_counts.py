@@ -1,0 +1,143 @@
+"""The leader's counts of the pub/sub subscribers of all nodes, and the reports by which the nodes maintain them.
+
+The counts are not in the log: subscriptions end with their connections, and each node reports to a new leader again.
+"""
+
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from typing import Final, Protocol
+
+from kvstore.execution.errors import CommandError
+from kvstore.execution.glob import PatternIndex, matcher
+from kvstore.resp import replies
+from kvstore.resp.text import ascii_lower
+from messages.call import Call
+
+REPORT: Final = "report of subscriptions"
+"""The name of the internal call that carries a report. Clients cannot call it: it has no table row."""
+
+RESEND: Final = replies.simple("RESEND")
+"""The reply to a report of changes if the leader has no counts of that gateway, which must then report them all."""
+
+REPORT_INTERVAL_S: Final = 1.0
+"""Maximum interval between the reports of a gateway that has subscribers, in seconds."""
+
+SILENCE_MAX_S: Final = 3.0
+"""Seconds without a report after which a gateway's subscribers no longer count."""
+
+_STEP_MAX_S: Final = 0.25
+"""Maximum silence that one timer tick adds, in seconds: while the leader is busy, reports may wait in its mailbox."""
+
+
+def report_call(gateway: str, counts: Iterable[tuple[str, int]], *, is_first: bool) -> Call:
+    """Return a report of subscriber counts, by `s` + channel or `p` + pattern. A first report replaces all others."""
+    words = (word for name, count in counts for word in (name, str(count)))
+    return Call(db=0, protocol=2, arguments=(REPORT, gateway, "first" if is_first else "changes", *words))
+
+
+class Counts(Protocol):
+    """The subscriber counts that `PUBSUB` reads."""
+
+    def channels(self, pattern: str) -> list[str]:
+        """Return the channels that match `pattern` and have a subscriber, not counting pattern subscriptions."""
+
+    def count(self, channel: str) -> int:
+        """Return the number of subscribers of a channel, not counting pattern subscriptions."""
+
+    @property
+    def patterns(self) -> int:
+        """Number of distinct patterns that have a subscriber."""
+
+
+def pubsub_reply(counts: Counts, arguments: tuple[str, ...]) -> str:
+    """Return the reply to PUBSUB CHANNELS [pattern], PUBSUB NUMSUB [channel ...] or PUBSUB NUMPAT."""
+    _, subcommand, *names = arguments
+    if ascii_lower(subcommand) == "numpat":
+        return replies.integer(counts.patterns)
+    if ascii_lower(subcommand) == "numsub":
+        pairs = ((replies.bulk(name), replies.integer(counts.count(name))) for name in names)
+        return replies.array([word for pair in pairs for word in pair])
+    if len(names) > 1:
+        raise CommandError("ERR unknown subcommand or wrong number of arguments for 'CHANNELS'. Try PUBSUB HELP.")
+    return replies.array([replies.bulk(channel) for channel in counts.channels(names[0] if names else "*")])
+
+
+@dataclass(slots=True)
+class _Gateway:
+    """The counts that one gateway has reported, and the time since its latest report."""
+
+    counts: dict[str, int] = field(default_factory=dict)
+    silent_s: float = 0.0
+
+
+class SubscriberCounts:
+    """The sums of the counts that the gateways have reported in one term."""
+
+    def __init__(self) -> None:
+        self._gateways: Final[dict[str, _Gateway]] = {}
+        self._channels: Final[dict[str, int]] = {}
+        self._patterns: Final[dict[str, int]] = {}
+        self._index: Final = PatternIndex()
+        self._ticked_at = 0.0
+
+    def take(self, arguments: tuple[str, ...]) -> str:
+        """Apply a call from `report_call`, and return its reply. Counts are absolute, so a repetition is harmless."""
+        _, name, kind, *words = arguments
+        if kind == "first":
+            self._drop(name)
+            self._gateways[name] = _Gateway()
+        gateway = self._gateways.get(name)
+        if gateway is None:
+            return RESEND
+        gateway.silent_s = 0.0
+        for subscribed, count in zip(words[::2], map(int, words[1::2]), strict=True):
+            self._add(subscribed, count - gateway.counts.pop(subscribed, 0))
+            if count:
+                gateway.counts[subscribed] = count
+        return replies.OK
+
+    def tick(self, at: float) -> None:
+        """Advance the time, and drop the counts of gateways that have been silent for too long."""
+        step, self._ticked_at = min(at - self._ticked_at, _STEP_MAX_S), at
+        for name, gateway in tuple(self._gateways.items()):
+            gateway.silent_s += step
+            if gateway.silent_s > SILENCE_MAX_S:
+                self._drop(name)
+
+    def _drop(self, name: str) -> None:
+        for subscribed, count in self._gateways.pop(name, _Gateway()).counts.items():
+            self._add(subscribed, -count)
+
+    def _add(self, subscribed: str, difference: int) -> None:
+        is_pattern, name = subscribed[0] == "p", subscribed[1:]
+        totals = self._patterns if is_pattern else self._channels
+        before = totals.get(name, 0)
+        if before + difference:
+            totals[name] = before + difference
+            if is_pattern and not before:
+                self._index.add(name)
+        elif before:
+            del totals[name]
+            if is_pattern:
+                self._index.remove(name)
+
+    def receivers(self, channel: str) -> int:
+        """Return the number of subscriptions that a message to this channel matches."""
+        return self.count(channel) + sum(self._patterns[pattern] for pattern in self._index.matching(channel))
+
+    def channels(self, pattern: str) -> list[str]:
+        """Return the channels that match `pattern` and have a subscriber, not counting pattern subscriptions."""
+        return list(filter(matcher(pattern), self._channels))
+
+    def count(self, channel: str) -> int:
+        """Return the number of subscribers of a channel, not counting pattern subscriptions."""
+        return self._channels.get(channel, 0)
+
+    @property
+    def patterns(self) -> int:
+        """Number of distinct patterns that have a subscriber."""
+        return len(self._patterns)
+
+
+NO_SUBSCRIBERS: Final = SubscriberCounts()
+"""The counts for an executor that is not the leader's, and so receives no reports."""

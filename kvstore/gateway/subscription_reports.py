@@ -1,0 +1,140 @@
+"""A gateway's reports of its subscriber counts to the leader, which answers `PUBLISH` and `PUBSUB` for the cluster."""
+
+import math
+from collections.abc import Iterable, Iterator
+from typing import Final, NamedTuple
+
+from kvstore.execution.subscriber_counts import REPORT_INTERVAL_S, RESEND, report_call
+from kvstore.gateway.pending import PendingRequest
+from kvstore.gateway.stale_reads import GATEWAY_CONNECTION
+from kvstore.resp.replies import OK
+from kvstore.session.subscriptions import Subscriptions
+from messages.ids import Instant
+
+REPORT_NAMES: Final = 2_000
+REPORT_CHARACTERS: Final = 500_000
+"""Limits of one report: number of names, and size in characters at which no further one is added."""
+
+UNREPORTED_MAX: Final = 10_000
+"""Number of changed names that are kept while there is no leader; beyond it, all counts are reported again."""
+
+_NEVER: Final = Instant(math.inf)
+
+
+class _Wait(NamedTuple):
+    """A connection's wait for the leader's reply to the reports of `round`."""
+
+    round: int
+    until: Instant
+
+
+class SubscriptionReports:
+    """The reports of one gateway: all counts for a new leader, then only changes, and an empty report as a heartbeat.
+
+    Reports travel with the clients' requests, so they are ordered, deduplicated and retried like those. The output of a
+    connection that has changed its subscriptions is held until the leader has replied, so that any later request counts
+    them. At the reply timeout it is sent anyway: the node is then cut off, and none of its subscribers count.
+    """
+
+    def __init__(self, process: str, subscriptions: Subscriptions) -> None:
+        self._process: Final = process
+        self._subscriptions: Final = subscriptions
+        subscriptions.are_reported = True
+        self._waiting: Final[dict[int, _Wait]] = {}
+        self._in_flight: Final[dict[PendingRequest, int]] = {}
+        """The unanswered reports, each with the latest round that its reply completes."""
+        self._round = 0
+        self._is_known = False
+        """True if the reports to this leader have begun, so that only changes need to follow."""
+        self._is_due = False
+        self._sent_at = Instant(0.0)
+        self.is_active = False
+        """True while there are reports to send or to await, now or as heartbeats."""
+
+    def hold(self, connection: int, until: Instant) -> None:
+        """Make a connection with changed subscriptions wait for the next reports, unless it waits already."""
+        if connection not in self._waiting:
+            self._waiting[connection] = _Wait(self._round + 1, until)
+            self._is_due = self.is_active = True
+
+    def forget(self, connection: int) -> None:
+        """Drop a connection that has closed."""
+        self._waiting.pop(connection, None)
+
+    def restart(self) -> None:
+        """Abandon the reports in flight, and report all counts next."""
+        for request in self._in_flight:
+            request.abandon()
+        self._in_flight.clear()
+        self._subscriptions.changed.clear()
+        self._is_known, self._is_due = False, bool(self._subscriptions or self._waiting)
+        self.is_active = self._is_due and self._subscriptions.are_reported
+
+    def enable(self, *, is_enabled: bool) -> list[int]:
+        """Switch between the cluster's counts and this node's; return the connections that no longer wait."""
+        if is_enabled != self._subscriptions.are_reported:
+            self._subscriptions.are_reported = is_enabled
+            self.restart()
+        return [] if is_enabled else self._release(list(self._subscriptions.unconfirmed))
+
+    def take(self, now: Instant, *, has_leader: bool) -> list[PendingRequest]:
+        """Return the reports to send now, in order."""
+        subscriptions = self._subscriptions
+        if not has_leader and len(subscriptions.changed) > UNREPORTED_MAX:
+            self.restart()
+        is_heartbeat_due = not self._in_flight and now >= self._sent_at + REPORT_INTERVAL_S
+        if not has_leader or not (self._is_due or subscriptions.changed or is_heartbeat_due):
+            return []
+        requests = []
+        for chunk in _chunks(subscriptions.take_counts(only_changed=self._is_known)):
+            call = report_call(self._process, chunk, is_first=not self._is_known)
+            requests.append(
+                PendingRequest(connection=GATEWAY_CONNECTION, number=0, call=call, asked_at=now, due=_NEVER)
+            )
+            self._in_flight[requests[-1]], self._is_known = self._round, True
+        self._round += 1
+        self._in_flight[requests[-1]] = self._round
+        self._is_due, self._sent_at, self.is_active = False, now, True
+        return requests
+
+    def on_reply(self, request: PendingRequest, text: str) -> list[int]:
+        """Process the reply to `request` if it is a report; return the connections that no longer wait."""
+        completed = self._in_flight.pop(request, None)
+        if completed is None:
+            return []
+        if text == RESEND:
+            self.restart()
+            return []
+        if text != OK:  # a leader of an older release, whose handshake this node has not seen yet
+            self._is_known = False
+        done = []
+        for connection, wait in self._waiting.items():
+            if wait.round > completed:
+                break
+            done.append(connection)
+        self._release(done)
+        self.is_active = bool(self._subscriptions or self._waiting or self._in_flight)
+        return done
+
+    def overdue(self, now: Instant) -> list[int]:
+        """End the waits that have timed out, and return their connections."""
+        return self._release([connection for connection, wait in self._waiting.items() if wait.until <= now])
+
+    def _release(self, connections: list[int]) -> list[int]:
+        for connection in connections:
+            self._waiting.pop(connection, None)
+        self._subscriptions.unconfirmed.difference_update(connections)
+        return connections
+
+
+def _chunks(counts: Iterable[tuple[str, int]]) -> Iterator[list[tuple[str, int]]]:
+    """Split counts into chunks that each fit into a report; yield at least one, even if it is empty."""
+    chunk: list[tuple[str, int]] = []
+    characters = 0
+    for each in counts:
+        if len(chunk) == REPORT_NAMES or characters >= REPORT_CHARACTERS:
+            yield chunk
+            chunk, characters = [], 0
+        chunk.append(each)
+        characters += len(each[0])
+    yield chunk

@@ -1,0 +1,58 @@
+"""A new leader's wait for the subscription reports of the nodes, before it answers requests that count subscribers."""
+
+from collections.abc import Iterable
+from typing import Final
+
+from kvstore.keyspace.keyspace import Keyspace
+from kvstore.keyspace.records import SCRIPT
+from kvstore.resp.text import ascii_lower
+from messages.call import Call
+from messages.ids import Instant
+from messages.wire import Forward
+
+REPORTS_WAIT_S: Final = 0.3
+"""Seconds that a node has for its first report, after the heartbeat that tells it of the new term."""
+
+_COUNTING: Final = ("publish", "pubsub")
+
+
+class ReportWait:
+    """The requests that are held at the start of a term: those that count subscribers, and later ones of their nodes.
+
+    The wait has a fixed length, because the leader cannot know which nodes have subscribers.
+    """
+
+    def __init__(self, heartbeat_s: float) -> None:
+        self._lasts_s: Final = heartbeat_s + REPORTS_WAIT_S
+        self._until: Instant | None = None
+        self._gateways: Final[set[str]] = set()
+        self.held: Final[list[Forward]] = []
+
+    def admit(self, forwards: Iterable[Forward], keyspace: Keyspace) -> tuple[Forward, ...]:
+        """Return the messages that need not wait, and hold the others."""
+        admitted = []
+        for forward in forwards:
+            if forward.asker in self._gateways or any(_counts(asked.call, keyspace) for asked in forward.asked):
+                self._gateways.add(forward.asker)
+                self.held.append(forward)
+            else:
+                admitted.append(forward)
+        return tuple(admitted)
+
+    def is_over(self, at: Instant) -> bool:
+        """Return True if the wait has ended at the timer tick `at`; the first tick starts it."""
+        if self._until is None:
+            self._until = Instant(at + self._lasts_s)
+        return at >= self._until
+
+
+def _counts(call: Call, keyspace: Keyspace) -> bool:
+    """Return True if a call may count subscribers. A script may if its source names such a command."""
+    if call.transaction is not None:
+        return any(_counts(each, keyspace) for each in call.transaction.calls if isinstance(each, Call))
+    name = ascii_lower(call.arguments[0])
+    if name.startswith("eval") and len(call.arguments) > 1:
+        script = call.arguments[1].lower()
+        source = (keyspace.content(SCRIPT + script) or "").lower() if "sha" in name else script
+        return any(command in source for command in _COUNTING)
+    return name in _COUNTING

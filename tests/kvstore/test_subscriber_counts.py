@@ -1,0 +1,137 @@
+"""PUBLISH and PUBSUB count the subscribers of all nodes."""
+
+import pytest
+
+from kvstore.execution import subscriber_counts
+from kvstore.execution.subscriber_counts import SubscriberCounts, report_call
+from kvstore.gateway import subscription_reports
+from kvstore.gateway.actor import REPLY_TIMEOUT_S
+from kvstore.lua.engine import sha1hex
+from messages.gateway import PeerFeatures
+from tests.kvstore.gateway.test_stale_reads import followers
+from tests.kvstore.stage import Stage
+from tests.kvstore.test_order import Client
+
+SCRIPT = "return redis.call('publish','c','x')"
+NUMSUB = b"*2\r\n$1\r\nc\r\n:%d\r\n"
+
+
+def cluster(seed=0) -> tuple[Stage, Client, Client, Client]:
+    """Return a stage with a client of the leader and one of each follower."""
+    stage = Stage(seed)
+    stage.cluster.run(4.0)
+    return stage, *(Client(stage, name) for name in (stage.leader().name, *followers(stage)))
+
+
+def cut_off(stage, name) -> None:
+    stage.cluster.cut = {pair for other in stage.cluster.nodes for pair in ((name, other), (other, name))}
+
+
+def until_reply(stage, client, line) -> bytes:
+    """Send a request, and stop the time as soon as the client has a reply."""
+    client.ask(line, for_s=0.0001)
+    while not client.heard:
+        stage.cluster.run(0.0005)
+    return client.heard
+
+
+@pytest.fixture
+def reports(monkeypatch) -> list[tuple[str, ...]]:
+    """The reports that leaders have executed, without the name of the call and of the gateway."""
+    taken, take = [], SubscriberCounts.take
+    monkeypatch.setattr(SubscriberCounts, "take", lambda self, words: taken.append(words[2:]) or take(self, words))
+    return taken
+
+
+def test_all_commands_count_the_subscribers_of_all_nodes() -> None:
+    stage, first, second, asker = cluster()
+    first.ask("SUBSCRIBE c d", "PSUBSCRIBE c*")
+    second.ask("SUBSCRIBE c", "PSUBSCRIBE c* x*")
+    assert asker.ask("PUBLISH c x", "PUBSUB NUMSUB c", "PUBSUB NUMPAT") == b":4\r\n" + NUMSUB % 2 + b":2\r\n"
+    assert asker.ask("PUBSUB CHANNELS", "PUBSUB CHANNELS d*") == b"*2\r\n$1\r\nc\r\n$1\r\nd\r\n*1\r\n$1\r\nd\r\n"
+    assert asker.ask("MULTI", "PUBLISH c x", "PUBSUB NUMPAT", "EXEC").endswith(b"*2\r\n:4\r\n:2\r\n")
+    assert asker.ask(f'EVAL "{SCRIPT}" 0', "EVAL \"return redis.call('pubsub','numpat')\" 0") == b":4\r\n:2\r\n"
+    stage.disconnect(second.connection)
+    stage.cluster.run(0.05)
+    assert asker.ask("PUBLISH c x", "PUBSUB NUMPAT") == b":2\r\n:1\r\n"
+
+
+@pytest.mark.parametrize(("line", "count"), [("SUBSCRIBE c", 1), ("UNSUBSCRIBE d", 0)])
+def test_a_confirmation_waits_until_the_leader_counts_the_change(line, count) -> None:
+    stage, _, subscriber, asker = cluster()
+    subscriber.ask("SUBSCRIBE d")
+    stage.cluster.cut = {(subscriber.node.name, stage.leader().name)}
+    assert subscriber.ask(line) == b""
+    stage.cluster.cut = set()
+    while not subscriber.heard:
+        stage.cluster.run(0.0005)
+    assert until_reply(stage, asker, f"PUBLISH {line[-1]} x") == b":%d\r\n" % count
+
+
+def test_a_pipeline_counts_its_own_subscription() -> None:
+    _, _, client, _ = cluster()
+    client.ask("HELLO 3")
+    assert client.ask("SUBSCRIBE c", "PUBSUB NUMSUB c").endswith(NUMSUB % 1)
+
+
+def test_the_subscribers_of_a_node_that_is_cut_off_count_again_when_it_is_back() -> None:
+    stage, asker, subscriber, _ = cluster()
+    subscriber.ask("SUBSCRIBE c", for_s=10.0)
+    assert asker.ask("PUBSUB NUMSUB c") == NUMSUB % 1
+    cut_off(stage, subscriber.node.name)
+    assert subscriber.ask("PSUBSCRIBE c", for_s=REPLY_TIMEOUT_S + 0.2).endswith(b":2\r\n")
+    assert asker.ask("PUBLISH c x") == b":0\r\n"
+    stage.cluster.cut = set()
+    stage.cluster.run(2.0)
+    assert asker.ask("PUBLISH c x") == b":2\r\n"
+
+
+@pytest.mark.parametrize("line", ["PUBLISH c x", f'EVAL "{SCRIPT}" 0', f"EVALSHA {sha1hex(SCRIPT)} 0"])
+@pytest.mark.parametrize("seed", [0, 1])
+def test_the_first_request_to_a_new_leader_counts_the_surviving_nodes(seed, line) -> None:
+    stage, lost, *others = cluster(seed)
+    lost.ask(f'SCRIPT LOAD "{SCRIPT}"')
+    askers = [Client(stage, each.node.name) for each in others]
+    for each in (lost, *others):
+        each.ask("SUBSCRIBE c")
+    cut_off(stage, lost.node.name)
+    for each in askers:
+        each.ask(line, for_s=0.001)
+    stage.cluster.run(3.0)
+    assert [each.heard for each in askers] == [b":2\r\n"] * 2
+
+
+def test_reports_are_bounded_and_incremental_and_end_with_the_last_subscriber(reports, monkeypatch) -> None:
+    monkeypatch.setattr(subscription_reports, "REPORT_NAMES", 2)
+    stage, asker, subscriber, _ = cluster()
+    assert reports == []
+    subscriber.ask("SUBSCRIBE a b c")
+    subscriber.ask("UNSUBSCRIBE b", for_s=1.9)
+    assert reports == [("first", "sa", "1", "sb", "1"), ("changes", "sc", "1"), ("changes", "sb", "0"), ("changes",)]
+    subscriber.ask("UNSUBSCRIBE")
+    reports.clear()
+    stage.cluster.run(5.0)
+    assert (reports, asker.ask("PUBSUB CHANNELS")) == ([], b"*0\r\n")
+
+
+def test_each_node_counts_its_own_while_a_member_is_of_an_older_release(reports) -> None:
+    stage, remote, subscriber, _ = cluster()
+    local = Client(stage, subscriber.node.name)
+    for gateway in stage.gateways.values():
+        gateway.tell(PeerFeatures(count_subscribers=False))
+    assert subscriber.ask("SUBSCRIBE c").endswith(b":1\r\n")
+    for client, count in ((local, 1), (remote, 0)):
+        assert client.ask("PUBLISH c x", "PUBSUB NUMSUB c") == b":%d\r\n" % count + NUMSUB % count
+        assert client.ask("MULTI", "PUBSUB NUMSUB c", "EXEC").endswith(NUMSUB % count)
+    assert reports == []
+    for gateway in stage.gateways.values():
+        gateway.tell(PeerFeatures(count_subscribers=True))
+    stage.cluster.run(0.1)
+    assert remote.ask("PUBLISH c x") == b":1\r\n"
+
+
+def test_a_stall_of_the_leader_does_not_count_as_silence() -> None:
+    counts = SubscriberCounts()
+    counts.take(report_call("p", [("sc", 1)], is_first=True).arguments)
+    counts.tick(10 * subscriber_counts.SILENCE_MAX_S)
+    assert counts.receivers("c") == 1

@@ -1,0 +1,19 @@
+"""The gateway is told when the first member lacks a feature, and when the last such member is upgraded or removed."""
+
+from types import SimpleNamespace
+
+from server.net.hello import SUBSCRIBER_COUNTS
+from server.peers.features import FeatureTracker
+
+
+def test_counts_are_off_until_each_old_member_is_upgraded_or_removed() -> None:
+    tracker, told = FeatureTracker(), []
+    tracker.tell_gateway = lambda message: told.append(message.count_subscribers)
+    tracker.met(SimpleNamespace(node="0003", features=(SUBSCRIBER_COUNTS,)))
+    assert told == []
+    for node in ("0001", "0002"):
+        tracker.met(SimpleNamespace(node=node, features=()))
+    tracker.met(SimpleNamespace(node="0001", features=(SUBSCRIBER_COUNTS,)))
+    assert told == [False]
+    tracker.retain(["0001", "0003"])
+    assert told == [False, True]
