@@ -155,10 +155,11 @@ def test_who_finds_no_room_in_an_entry_is_served_before_all_others_by_the_next(t
     ],
 )
 def test_a_subscriber_gets_its_own_message_after_the_reply(asked, reply) -> None:
-    for client in clients()[1:]:
+    stage, *both = clients()
+    for client in both:
         client.ask("HELLO 3", "SUBSCRIBE c")
         assert client.ask(*asked) == reply + b">3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$1\r\nx\r\n"
-        client.ask("UNSUBSCRIBE")
+        stage.disconnect(client.connection)
 
 
 def test_the_age_of_a_connection_follows_the_clock_of_its_node() -> None:
