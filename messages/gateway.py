@@ -9,6 +9,7 @@ from messages.batch import Answered
 from messages.ids import Instant, LogIndex, NodeId, Term
 from messages.message import Message, with_dataclass_fields
 from messages.timer import Rang
+from messages.topology import TopologyChanged
 from messages.wire import Answers
 
 
@@ -158,5 +159,6 @@ GatewayMessage: TypeAlias = (
     | Skipped
     | UsersChanged
     | Working
+    | TopologyChanged
     | Rang
 )

@@ -32,6 +32,7 @@ from recording import Recorder, source_digest, wire_recorded
 from server import resources
 from server.admin import MembershipAdmin
 from server.backup_service import BackupService
+from server.failover_service import FailoverService
 from server.log import Log
 from server.monitoring.core_query import CoreQuery
 from server.monitoring.disk_usage import DiskUsage
@@ -193,6 +194,14 @@ class NodeProcess:
         self._info.serving.to_store.tell(Identified(cluster=self._identity.cluster))
         intake.admission.features.tell_gateway = self._info.serving.to_gateway.tell
         intake.timekeeper.update()  # before any request can arrive
+        failover = FailoverService(
+            self._options.address,
+            intake,
+            self._info.serving,
+            self._administration.missing,
+            self._options.settings.wait_scale,
+        )
+        failover.start()
         resources.tune_gc()
         sys.setswitchinterval(GIL_SWITCH_S)
         runtime.run()
@@ -205,7 +214,9 @@ class NodeProcess:
         name = signal.Signals(ended).name
         if not self._is_removed:
             self._log.say(LogMessage("info", "node.stopping", f"Received {name}, shutting down.", signal=name))
+        failover.announce_stop()
         self._transfer_leadership()
+        failover.drain()
         self.audit.info("node.stopped", signal=name)
         with self._failing:  # a failure in progress exits first, with its own code
             self._exit(0)

@@ -23,6 +23,7 @@ from messages.sizes import PART_BYTES_MAX
 DIFFERENCES: Final = {
     "Connections and server": (
         "`HELLO` and `INFO` report version 7.2.4, role master and mode standalone on every node, since clients check.",
+        "`SENTINEL`, `CLUSTER` and `ROLE` serve [failover](connecting.md), and are in the ACL category `@connection`.",
         "`READONLY` enables [stale reads](clients.md#stale-reads) without cluster mode; writes still work.",
         "`CLIENT SETINFO` works as in Redis 7.2.",
         "`CLIENT LIST` and `CLIENT INFO` cover one node. They have the fields of Redis 7.2, but `laddr`, `fd` and "

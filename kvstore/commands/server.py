@@ -44,6 +44,8 @@ def publish(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     The reply is the number of matching subscriptions on all nodes.
     """
     _, channel, text = arguments
+    if channel == "+switch-master":  # Sentinel clients connect, with their password, to the address in the message
+        raise CommandError("ERR the channel +switch-master is reserved for failover announcements")
     context.publish([(channel, text)])
     return integer(context.subscribers.receivers(channel)), UNCHANGED
 
@@ -77,9 +79,31 @@ _COMMAND: Final = (
     Command("command|list", -2, "loading stale", "7.0.0", "List all command names"),
 )
 
+_CLUSTER: Final = (
+    Command("cluster|info", 2, _LOCAL, "3.0.0", "Get the state of the cluster, as this node sees it"),
+    Command("cluster|keyslot", 3, _LOCAL, "3.0.0", "Get the hash slot of a key"),
+    Command("cluster|myid", 2, _LOCAL, "3.0.0", "Get the ID of this node"),
+    Command("cluster|nodes", 2, _LOCAL, "3.0.0", "List the nodes, as one shard"),
+    Command("cluster|shards", 2, _LOCAL, "7.0.0", "Describe the only shard"),
+    Command("cluster|slots", 2, _LOCAL, "3.0.0", "List the nodes for all slots, as one range"),
+)
+
+_SENTINEL: Final = (
+    Command("sentinel|ckquorum", 3, _LOCAL, "2.8.4", "Check that this node reaches a majority"),
+    Command("sentinel|get-master-addr-by-name", 3, _LOCAL, "2.8.4", "Get the address of the node to use"),
+    Command("sentinel|master", 3, _LOCAL, "2.8.4", "Describe the node to use"),
+    Command("sentinel|masters", 2, _LOCAL, "2.8.4", "Describe the node to use, for each listed service name"),
+    Command("sentinel|myid", 2, _LOCAL, "6.2.0", "Get the ID of this node"),
+    Command("sentinel|replicas", 3, _LOCAL, "5.0.0", "List no replicas: every node is a master"),
+    Command("sentinel|sentinels", 3, _LOCAL, "2.8.4", "List the other nodes"),
+    Command("sentinel|slaves", 3, _LOCAL, "2.8.0", "List no replicas: every node is a master"),
+)
+
 CONNECTION: Final = (
+    Command("asking", 1, "fast", "3.0.0", "Accepted without effect; a node never redirects"),
     Command("auth", -2, _NO_AUTH, "1.0.0", "Authenticate the connection"),
     Command("client", -2, "", "2.4.0", "Manage client connections", subcommands=_CLIENT),
+    Command("cluster", -2, "", "3.0.0", "Find a node by the Cluster protocol", subcommands=_CLUSTER),
     Command("command", -1, "loading stale", "2.8.13", "Describe the supported commands", subcommands=_COMMAND),
     Command("echo", 2, _FAST, "1.0.0", "Return the given string"),
     Command("hello", -1, _NO_AUTH, "6.0.0", "Negotiate the protocol version"),
@@ -88,7 +112,9 @@ CONNECTION: Final = (
     Command("readonly", 1, _FAST, "3.0.0", f"Allow stale reads from this node, up to {OLD_MAX_S:.0f} s old"),
     Command("readwrite", 1, _FAST, "3.0.0", "Disable stale reads on this connection"),
     Command("reset", 1, _NO_AUTH, "6.2.0", "Reset the connection to its initial state"),
+    Command("role", 1, f"{_LOCAL} fast", "2.8.12", "Report master if this node is fit for clients"),
     Command("select", 2, _FAST, "1.0.0", "Select a database, 0 to 15"),
+    Command("sentinel", -2, "", "2.8.4", "Find a node by the Sentinel protocol", subcommands=_SENTINEL),
 )
 
 _SUBSCRIBE: Final = "pubsub noscript loading stale"

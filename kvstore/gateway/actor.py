@@ -11,6 +11,7 @@ from actors.alarm import Alarm
 from actors.ports import Datagrams, Timer
 from kvstore.execution.subscriber_counts import REPORT_INTERVAL_S
 from kvstore.gateway.auth_delay import AuthDelay
+from kvstore.gateway.failover import ClientFailover
 from kvstore.gateway.logins import LoginConfirmation
 from kvstore.gateway.pending import (
     NOT_EXECUTED,
@@ -57,6 +58,7 @@ from messages.gateway import (
 from messages.ids import Instant, LogIndex, NodeId, Term
 from messages.store import Follow, Forwarded, Look
 from messages.timer import Rang
+from messages.topology import TopologyChanged
 from messages.wire import Answers, Forward
 
 REPLY_TIMEOUT_S: Final = 3.5
@@ -133,6 +135,7 @@ class Gateway(Actor):
         self._subscribers: Final = Subscribers(store, self._sessions, wait_scale)
         self._subscriptions: Final = self._subscribers.subscriptions
         self._reports: Final = SubscriptionReports(process, self._subscriptions)
+        self.failover: Final = ClientFailover(self._sessions, self._subscriptions)
         self._term = Term(0)
         self._leader: NodeId | None = None
         self._accepted = 0
@@ -163,7 +166,7 @@ class Gateway(Actor):
                 self._settled(message)
             case Seen():
                 self._seen(message)
-            case Followed() | CommitIndexNeeded() | Published() | PeerFeatures():
+            case Followed() | CommitIndexNeeded() | Published() | PeerFeatures() | TopologyChanged():
                 self._feed(message)
             case UsersChanged() | ConfirmUsers() | Skipped():
                 self._users(message)
@@ -213,6 +216,7 @@ class Gateway(Actor):
             clock=self._session_clock,
             subscriptions=self._subscriptions,
             confirms_login=self._confirms_logins,
+            discovery=self.failover.discovery,
         )
 
     def _disconnect(self, event: Disconnected, touched: dict[int, None]) -> None:
@@ -330,11 +334,13 @@ class Gateway(Actor):
             self._pending.unsent.extend(requests)
         self._advance(touched)
 
-    def _feed(self, message: Followed | CommitIndexNeeded | Published | Skipped | PeerFeatures) -> None:
-        """Deliver changes or pub/sub messages, request the commit index for the change feed, or switch reporting."""
+    def _feed(self, message: Followed | CommitIndexNeeded | Published | Skipped | PeerFeatures | TopologyChanged) -> None:
+        """Deliver changes, pub/sub messages or a topology, request the feed's commit index, or switch reporting."""
         if isinstance(message, CommitIndexNeeded):
             self._pending.unsent.extend(self._subscribers.need_commit_index(message, self._now))
             self._advance(())
+        elif isinstance(message, TopologyChanged):
+            self._advance(self.failover.update(message))
         elif isinstance(message, PeerFeatures):
             self._advance(self._reports.enable(is_enabled=message.count_subscribers))
         else:

@@ -14,6 +14,7 @@ from kvstore.resp.replies import OK, Protocol
 from kvstore.resp.text import ascii_lower, integer
 from kvstore.session.activity import Activity
 from kvstore.session.auth import Users
+from kvstore.session.discovery import Discovery
 from kvstore.session.node_port import NodePort
 from kvstore.session.subscriptions import Subscriptions
 
@@ -63,6 +64,8 @@ class Connection:
     """True if a queued command requires the users to be confirmed with the leader at the time of EXEC."""
     subscriptions: Subscriptions = field(default_factory=Subscriptions)
     """The subscriptions of all clients of the node, shared between connections."""
+    discovery: Discovery = field(default_factory=Discovery)
+    """The node's view of the cluster, shared between connections."""
     subscription_count: int = 0
     """Number of channels and patterns that this client is subscribed to."""
     watched: dict[tuple[int, str], str] = field(default_factory=dict)
@@ -298,6 +301,9 @@ def client_setinfo(connection: Connection, arguments: tuple[str, ...]) -> str:
     match option:
         case "lib-name":
             connection.library = _printable(arguments[3], option)
+            if connection.library.startswith("node-redis"):
+                # Its Cluster client greets replicas with READONLY, and keeps the connection when one becomes master.
+                connection.allows_stale_reads = False
         case "lib-ver":
             connection.library_version = _printable(arguments[3], option)
         case _:

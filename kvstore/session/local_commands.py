@@ -15,6 +15,7 @@ from kvstore.resp import replies
 from kvstore.resp.text import ascii_lower, integer
 from kvstore.session import connection, pubsub
 from kvstore.session.connection import Connection
+from kvstore.session.discovery import key_slot
 
 _INFO: Final[Mapping[str, Mapping[str, object]]] = {
     "server": {"redis_version": REDIS_VERSION, "redis_mode": "standalone"},
@@ -43,7 +44,8 @@ _CONFIG: Final[Mapping[str, str]] = {
 
 def info(connection: Connection, arguments: tuple[str, ...]) -> str:
     """Handle INFO [section ...]."""
-    told = connection.node.info()
+    told = dict(connection.node.info())
+    told["replication"] = {**told.get("replication", {}), **connection.discovery.replication()}
     wanted = {ascii_lower(section) for section in arguments[1:]} or _ALL_SECTIONS
     sections = [name for name in dict.fromkeys((*_INFO, *told)) if name in wanted or wanted & _ALL_SECTIONS]
     return replies.verbatim("\r\n".join(_section(name, told) for name in sections), connection.protocol)
@@ -97,6 +99,7 @@ LocalHandler: TypeAlias = Callable[[Connection, tuple[str, ...]], str]
 LOCAL_HANDLERS: Final[Mapping[str, LocalHandler]] = {
     "acl|cat": lambda _, arguments: introspection.category(arguments[2:]),
     "acl|whoami": connection.whoami,
+    "asking": lambda *_: replies.OK,
     "auth": connection.auth,
     "changes": connection.changes,
     "client|getname": connection.client_getname,
@@ -106,6 +109,12 @@ LOCAL_HANDLERS: Final[Mapping[str, LocalHandler]] = {
     "client|no-evict": connection.client_no_evict,
     "client|setinfo": connection.client_setinfo,
     "client|setname": connection.client_setname,
+    "cluster|info": lambda asking, _: asking.discovery.cluster_info(asking.protocol),
+    "cluster|keyslot": lambda _, arguments: replies.integer(key_slot(arguments[2])),
+    "cluster|myid": lambda asking, _: asking.discovery.myid(),
+    "cluster|nodes": lambda asking, _: asking.discovery.nodes(asking.protocol),
+    "cluster|shards": lambda asking, _: asking.discovery.shards(asking.protocol),
+    "cluster|slots": lambda asking, _: asking.discovery.slots(asking.protocol),
     "command": lambda asking, _: introspection.info((), asking.protocol),
     "command|count": lambda *_: introspection.count(),
     "command|docs": lambda asking, arguments: introspection.docs(arguments[2:], asking.protocol),
@@ -131,7 +140,16 @@ LOCAL_HANDLERS: Final[Mapping[str, LocalHandler]] = {
     "readonly": connection.readonly,
     "readwrite": connection.readwrite,
     "reset": connection.reset,
+    "role": lambda asking, _: asking.discovery.role(),
     "select": connection.select,
+    "sentinel|ckquorum": lambda asking, _: asking.discovery.check_quorum(),
+    "sentinel|get-master-addr-by-name": lambda asking, arguments: asking.discovery.master_address(arguments[2]),
+    "sentinel|master": lambda asking, arguments: asking.discovery.master(arguments[2], asking.protocol),
+    "sentinel|masters": lambda asking, _: asking.discovery.masters(asking.protocol),
+    "sentinel|myid": lambda asking, _: asking.discovery.myid(),
+    "sentinel|replicas": lambda *_: replies.array([]),
+    "sentinel|sentinels": lambda asking, _: asking.discovery.sentinels(asking.protocol),
+    "sentinel|slaves": lambda *_: replies.array([]),
     "subscribe": pubsub.subscribe,
     "unsubscribe": pubsub.unsubscribe,
     "unwatch": connection.unwatch,

@@ -23,6 +23,7 @@ from kvstore.session.activity import Activity, SessionClock
 from kvstore.session.auth import Users
 from kvstore.session.backpressure import IN_FLIGHT_MAX, SHORT_REPLY_MAX, UNREAD_MAX, Backpressure
 from kvstore.session.connection import Connection
+from kvstore.session.discovery import Discovery
 from kvstore.session.local_commands import LOCAL_HANDLERS
 from kvstore.session.logins import ALWAYS_CONFIRMED, LoginGate, PendingError
 from kvstore.session.node_port import NodePort
@@ -71,6 +72,7 @@ class Session:
         clock: SessionClock | None = None,
         subscriptions: Subscriptions | None = None,
         confirms_login: bool = False,
+        discovery: Discovery | None = None,
     ) -> None:
         """Create a session that starts at most `initial_window` requests before the first reply shows how long replies
         are.
@@ -88,6 +90,7 @@ class Session:
             is_authenticated=users.allows_anonymous,
             is_confirmed=not confirms_login,
             subscriptions=Subscriptions() if subscriptions is None else subscriptions,
+            discovery=discovery or Discovery(),
         )
         self.gate: Final = LoginGate(is_enabled=confirms_login)
         self._limits: Final = limits
@@ -127,7 +130,7 @@ class Session:
         singly.
         """
         self.is_half_closed = False
-        """True if the client has closed its sending side; the session then ends after the last reply."""
+        """True if the client has closed its sending side, or was dismissed; the session ends after the last reply."""
         self._batched_replies = 0
         """Number of replies that `_replied` omits because it counts a batch as one request."""
 
@@ -166,6 +169,15 @@ class Session:
         connection.subscriptions.forget(connection.id)
         self._requests.clear()
         return True
+
+    def dismiss(self) -> None:
+        """Ignore further input, and end as if the client had closed its sending side: after the last reply."""
+        self.is_half_closed = True
+
+    @property
+    def stays_without_majority(self) -> bool:
+        """True if the connection is meant for this very node: it is READONLY, or administers the cluster."""
+        return self._connection.allows_stale_reads or self._connection.activity.command.startswith("raft|")
 
     def recheck_login(self) -> None:
         """Check the login again before the next request: a snapshot may hide that its user was recreated."""
@@ -222,7 +234,7 @@ class Session:
             activity.received_at = activity.clock.now
         else:
             self._backpressure.unread_bytes = 0
-        if self._connection.is_closing or self._protocol_error is not None:
+        if self._connection.is_closing or self._protocol_error is not None or (self.is_half_closed and data):
             return
         before = len(self._requests)
         try:

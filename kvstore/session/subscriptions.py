@@ -17,6 +17,7 @@ class Messages:
     """
 
     def __init__(self, channel: str, texts: Sequence[str], pattern: str | None) -> None:
+        self.pattern: Final = pattern
         self._head: Final = ("message", channel) if pattern is None else ("pmessage", pattern, channel)
         self._texts: Final = texts
         self._encoded: Final[dict[Protocol, str]] = {}

@@ -46,6 +46,9 @@ SUBSCRIBER_COUNTS: Final = "subscriber-counts"
 MEMBERS: Final = "members"
 """Feature flag: the node reads membership changes from the Raft log (`messages.members`)."""
 
+DISCOVERY: Final = "discovery"
+"""Feature flag: the node answers the Sentinel and Cluster protocols, so clients may be sent to it."""
+
 HELLO_BYTES_MAX: Final = 64 * 1024
 """Maximum size of a hello frame in bytes; it bounds the memory that an unauthenticated connection can use."""
 

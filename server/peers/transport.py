@@ -27,6 +27,7 @@ from server.net.clients import ClientLimits
 from server.net.errors import ClusterError
 from server.net.hello import (
     ATTACHMENTS,
+    DISCOVERY,
     ELECTION_TIMEOUT_MS,
     HEARTBEAT_MS,
     LANES,
@@ -384,7 +385,7 @@ def _size_if_many_changes(message: Outbound) -> int:
 def _own_peer_info(identity: Identity, address: Address, election_timeout_ms: int, heartbeat_ms: int) -> PeerInfo:
     """Build this process's description of itself for handshakes, with a new random process id."""
     return PeerInfo(
-        features=(ATTACHMENTS, RELAY_FEATURE, MEMBERS, SUBSCRIBER_COUNTS),
+        features=(ATTACHMENTS, RELAY_FEATURE, MEMBERS, SUBSCRIBER_COUNTS, DISCOVERY),
         release=VERSION,
         knows=NEWEST,
         cluster=identity.cluster,

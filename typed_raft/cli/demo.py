@@ -19,6 +19,7 @@ import hiredis
 from server.net.address import Address
 from server.net.errors import ClusterError
 from typed_raft.cli.client import Access, NodeClient
+from typed_raft.cli.connecting import failover_hint
 from typed_raft.cli.members import members_of, request_change
 from typed_raft.cli.status import status_of
 from util.installation import child_environment, python_command
@@ -317,6 +318,7 @@ def _keep_running(nodes: Nodes) -> None:
     port = nodes.one().port
     _say(f"The nodes stay up until Ctrl-C. Try:  redis-cli -p {port} set greeting hello")
     _say(f"                             and:  typed-raft status 127.0.0.1:{port}")
+    _say(failover_hint(nodes.addresses))
     threading.Event().wait()
 
 

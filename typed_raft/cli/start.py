@@ -32,6 +32,7 @@ from storage import StorageError, WrongDirectoryError
 from storage.lock import Lock
 from storage.permissions import make_private
 from trail import TrailError
+from typed_raft.cli.connecting import failover_hint
 from typed_raft.cli.start_options import StartPlan, parser, plan_of
 from util.log_message import LogMessage
 from util.log_stream import open_standard_streams
@@ -213,6 +214,10 @@ def _ready_messages(who: Identity, plan: StartPlan, *, is_secure: bool) -> Itera
     client = _client_command(plan.address, plan.protection.folder, plan.protection.password_file)
     text = f"Node {who.node} of {of} serves {plan.address}. Connect with: {client}"
     yield LogMessage("info", "node.listening", text, address=str(plan.address), cluster=who.cluster, members=count)
+    if count > 1:
+        is_protected = plan.protection.folder is not None or plan.protection.password_file is not None
+        addresses = {**who.members, who.node: plan.address}.values()
+        yield LogMessage("info", "start.notice", failover_hint(addresses, is_protected=is_protected))
     if plan.metrics is not None:
         url = f"{'http' if plan.protection.tls is None else 'https'}://{plan.metrics}/"
         yield LogMessage(

@@ -17,6 +17,7 @@ from server.net.tls import CA_CERTIFICATE, PASSWORD_FILE
 from server.node_info import RAFT
 from server.peers.clock_skew import describe_skew
 from typed_raft.cli.client import Access, NodeClient, UnconfirmedError
+from typed_raft.cli.connecting import failover_hint
 from util.exit_codes import exit_code_of
 from util.text_files import text_of
 
@@ -59,8 +60,10 @@ def main(arguments: list[str]) -> int:
     parsed = _parser().parse_args(arguments)
 
     def do() -> int:
-        status = status_of(Address.parse(parsed.address), access_from(parsed))
-        sys.stdout.write(f"{msgspec.json.encode(status).decode()}\n" if parsed.json else _table(status))
+        access = access_from(parsed)
+        status = status_of(Address.parse(parsed.address), access)
+        table = _table(status, is_protected=access.password is not None or access.authority is not None)
+        sys.stdout.write(f"{msgspec.json.encode(status).decode()}\n" if parsed.json else table)
         return 0 if status.serves else 1
 
     return exit_code_of(do, ClusterError)
@@ -112,7 +115,11 @@ def status_of(address: Address, access: Access) -> ClusterStatus:
     try:
         with closing(NodeClient(address, access)) as client:
             size = client.ask("DBSIZE")
-            facts = node_info(client)  # after the read, so that a lost leader has been detected
+            try:
+                facts = node_info(client)  # after the read, so that a lost leader has been detected
+            except ClusterError:  # a node that has just lost its majority closes its connections once
+                with closing(NodeClient(address, access)) as again:
+                    facts = node_info(again)
     except UnconfirmedError as error:
         only = NodeStatus(node="", address=str(address), trouble=str(error), is_unconfirmed=True)
         return ClusterStatus(cluster="", leader="", serves=False, nodes=(only,), missing=error.missing)
@@ -166,7 +173,7 @@ def _node(node: str, place: str, access: Access) -> NodeStatus:
     )
 
 
-def _table(status: ClusterStatus) -> str:
+def _table(status: ClusterStatus, *, is_protected: bool = False) -> str:
     last = max(node.applied_index for node in status.nodes)
     rows = [_TITLES, *(_row(status, node, last) for node in status.nodes)]
     leader = f"leader {status.leader}" if status.leader else "no leader"
@@ -174,7 +181,9 @@ def _table(status: ClusterStatus) -> str:
     if not status.cluster:
         return f"{serves}\n{status.nodes[0].address} cannot show details until a leader has confirmed its users.\n"
     clocks = (f"{describe_skew(node, ms)} that of the queried node." for node, ms in status.clocks_ahead_ms.items())
-    return "\n".join((f"cluster {status.cluster[:8]}: {leader}, {serves}", *aligned(rows), *clocks, ""))
+    addresses = [Address.parse(node.address) for node in status.nodes]
+    hint = [failover_hint(addresses, is_protected=is_protected)] if len(addresses) > 1 else []
+    return "\n".join((f"cluster {status.cluster[:8]}: {leader}, {serves}", *aligned(rows), *clocks, *hint, ""))
 
 
 def aligned(rows: Sequence[Sequence[str]]) -> Iterator[str]:

@@ -8,8 +8,8 @@ from tests.kvstore.commands.reference import Ours, Real, Reply, replies, request
 pytestmark = pytest.mark.processes
 
 SINCE_7_2 = {"client|setinfo"}
-OURS = {"changes", "raft"}
-"""Commands that Redis does not have."""
+OURS = {"changes", "raft", "sentinel", "cluster", "role"}
+"""Commands that a Redis server does not have, and those for failover, which are in `@connection` here."""
 WITH_SCORE_SINCE_7_2 = {"zrank", "zrevrank"}
 IN_SCRIPTS_SINCE_7_2 = {"blmove", "blpop", "brpop", "brpoplpush", "bzpopmax", "bzpopmin"}
 WITH_NOTES = {"eval", "eval_ro", "getex", "set"}

@@ -54,7 +54,8 @@ def test_a_leader_that_was_killed_is_not_named(said) -> None:
     assert said()[1][0] == "cluster c1c1c1c1: leader 0003, available"
     code, lines = said(killed="0003")
     assert (code, lines[0]) == (0, "cluster c1c1c1c1: leader 0001, available")
-    assert lines[-1].split() == ["0003", NODES["0003"], "unreachable"]
+    assert lines[-2].split() == ["0003", NODES["0003"], "unreachable"]
+    assert "redis.Sentinel([('127.0.0.1', 7001), ('127.0.0.1', 7002), ('127.0.0.1', 7003)]" in lines[-1]
 
 
 def test_where_nobody_can_lead_the_reason_is_told(said) -> None:
@@ -71,7 +72,7 @@ def test_a_user_who_may_not_know_is_told_so(said) -> None:
 
 def test_clocks_that_differ_are_told_of(said) -> None:
     _, lines = said(more="clocks_ahead_ms:0002=3100,0003=-1500\r\n")
-    assert lines[-2:] == [
+    assert lines[-3:-1] == [
         "The clock of node 0002 is 3.1 s ahead of that of the queried node.",
         "The clock of node 0003 is 1.5 s behind that of the queried node.",
     ]

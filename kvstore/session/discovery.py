@@ -1,0 +1,227 @@
+"""The Sentinel and Cluster protocols, with which Redis clients find another node when theirs is lost.
+
+Every node takes every command, so a healthy node names itself as the master, whether or not it is the Raft leader. That
+spreads the clients over the nodes, and an election moves none of them.
+"""
+
+import hashlib
+from binascii import crc_hqx
+from collections.abc import Iterator, Mapping
+from typing import Final
+
+from kvstore.execution.errors import CommandError
+from kvstore.resp import replies
+from kvstore.resp.replies import Protocol
+from messages.topology import NodeAddress, Topology, TopologyChanged
+
+SERVICE: Final = "typed-raft"
+LISTED_SERVICES: Final = (SERVICE, "mymaster")
+"""The service names in SENTINEL MASTERS, which has no argument. All other SENTINEL commands accept any name."""
+
+ASKED_SERVICES_MAX: Final = 16
+"""Maximum number of other service names that a node remembers for its announcements; the oldest is dropped first."""
+SERVICE_NAME_MAX: Final = 128
+
+SLOTS: Final = 16_384
+_STARTING: Final = "this node is starting"
+
+
+class Discovery:
+    """A node's view of the cluster, and the Sentinel and Cluster replies that follow from it.
+
+    A node that has no master to name replies with an error, because only that makes all clients ask the next node.
+    """
+
+    def __init__(self) -> None:
+        self._topology: Topology | None = None
+        self._asked: Final[dict[str, None]] = {}
+
+    def update(self, message: TopologyChanged) -> Iterator[tuple[str, str]]:
+        """Adopt the new topology, and return the Sentinel events to announce, as (channel, text) pairs."""
+        self._topology = message.topology
+        return self._events(message)
+
+    def _events(self, message: TopologyChanged) -> Iterator[tuple[str, str]]:
+        master = message.topology.master
+        for name in (*LISTED_SERVICES, *self._asked):
+            for node in message.lost:
+                yield "+sdown", f"master {name} {node.host} {node.port}"
+                if master is not None:
+                    yield "+switch-master", f"{name} {node.host} {node.port} {master.host} {master.port}"
+            for node in message.returned:
+                yield "-sdown", f"master {name} {node.host} {node.port}"
+
+    def _known(self, code: str = "UNAVAILABLE") -> Topology:
+        if self._topology is None:
+            raise CommandError(f"{code} {_STARTING}")
+        return self._topology
+
+    def _master(self, code: str = "UNAVAILABLE") -> NodeAddress:
+        topology = self._known(code)
+        if topology.master is None:
+            raise CommandError(f"{code} {topology.trouble}; ask another node")
+        return topology.master
+
+    def _id(self, node: NodeAddress) -> str:
+        """Return a node's id in Redis' form, 40 hexadecimal digits. It is the same on every node."""
+        return hashlib.sha256(f"{self._known().cluster} {node.node}".encode()).hexdigest()[:40]
+
+    # --- ROLE and INFO -----------------------------------------------------------------------------------------
+
+    @property
+    def is_master(self) -> bool:
+        """True unless this node is known to be unfit for clients: it has no majority, or is stopping."""
+        return self._topology is None or self._topology.master == self._topology.me
+
+    def replication(self) -> Mapping[str, object]:
+        """Return the fields of INFO replication that differ from a master's. Load balancers check `role`."""
+        return {} if self.is_master else {"role": "slave", "master_link_status": "down"}
+
+    def role(self) -> str:
+        """ROLE: a master without replicas, or a replica that is not connected."""
+        if self.is_master:
+            return replies.array([replies.bulk("master"), replies.integer(0), replies.array([])])
+        master = self._known().master
+        host, port = ("?", 0) if master is None else (master.host, master.port)
+        state = (replies.bulk("connect"), replies.integer(-1))
+        return replies.array([replies.bulk("slave"), _text(host), replies.integer(port), *state])
+
+    # --- SENTINEL ----------------------------------------------------------------------------------------------
+
+    def myid(self) -> str:
+        """SENTINEL MYID and CLUSTER MYID."""
+        return replies.bulk(self._id(self._known().me))
+
+    def masters(self, protocol: Protocol) -> str:
+        """SENTINEL MASTERS."""
+        return replies.array([self.master(name, protocol) for name in LISTED_SERVICES])
+
+    def master(self, name: str, protocol: Protocol) -> str:
+        """SENTINEL MASTER name."""
+        self._remember(name)
+        topology = self._known()
+        fields = {
+            **self._instance(name, self._master(), "master"),
+            "role-reported": "master",
+            "config-epoch": 0,
+            "num-slaves": 0,
+            "num-other-sentinels": len(topology.others),
+            "quorum": topology.quorum,
+        }
+        return _string_map(fields, protocol)
+
+    def master_address(self, name: str) -> str:
+        """SENTINEL GET-MASTER-ADDR-BY-NAME name."""
+        self._remember(name)
+        master = self._master()
+        return replies.array([_text(master.host), replies.bulk(str(master.port))])
+
+    def sentinels(self, protocol: Protocol) -> str:
+        """SENTINEL SENTINELS name: the other nodes."""
+        flags = {True: "sentinel", False: "s_down,sentinel,disconnected"}
+        others = (self._instance(self._id(node), node, flags[node.is_up]) for node in self._known().others)
+        return replies.array([_string_map(fields, protocol) for fields in others])
+
+    def check_quorum(self) -> str:
+        """SENTINEL CKQUORUM name."""
+        self._master("NOQUORUM")
+        usable = 1 + sum(node.is_up for node in self._known().others)
+        return replies.simple(f"OK {usable} usable Sentinels. Quorum and failover authorization can be reached")
+
+    def _instance(self, name: str, node: NodeAddress, flags: str) -> dict[str, object]:
+        return {"name": name, "ip": _latin(node.host), "port": node.port, "runid": self._id(node), "flags": flags}
+
+    def _remember(self, name: str) -> None:
+        if name not in LISTED_SERVICES and len(name) <= SERVICE_NAME_MAX and name.split() == [name]:
+            self._asked.pop(name, None)
+            self._asked[name] = None
+            if len(self._asked) > ASKED_SERVICES_MAX:
+                del self._asked[next(iter(self._asked))]
+
+    # --- CLUSTER -----------------------------------------------------------------------------------------------
+
+    def _shard(self) -> tuple[NodeAddress, ...]:
+        """Return the nodes of the only shard, the master first."""
+        master, topology = self._master("CLUSTERDOWN"), self._known()
+        return master, *(node for node in (topology.me, *topology.others) if node != master)
+
+    def slots(self, protocol: Protocol) -> str:
+        """CLUSTER SLOTS: one range, without the nodes that are down."""
+        no_metadata = replies.mapping([], protocol)
+        nodes = [
+            replies.array([_text(node.host), replies.integer(node.port), replies.bulk(self._id(node)), no_metadata])
+            for node in self._shard()
+            if node.is_up
+        ]
+        return replies.array([replies.array([replies.integer(0), replies.integer(SLOTS - 1), *nodes])])
+
+    def shards(self, protocol: Protocol) -> str:
+        """CLUSTER SHARDS."""
+        nodes = [
+            {
+                "id": replies.bulk(self._id(node)),
+                "port": replies.integer(node.port),
+                "ip": _text(node.host),
+                "endpoint": _text(node.host),
+                "role": replies.bulk("replica" if position else "master"),
+                "replication-offset": replies.integer(0),
+                "health": replies.bulk("online" if node.is_up else "fail"),
+            }
+            for position, node in enumerate(self._shard())
+        ]
+        shard = {
+            "slots": replies.array([replies.integer(0), replies.integer(SLOTS - 1)]),
+            "nodes": replies.array([_map(node, protocol) for node in nodes]),
+        }
+        return replies.array([_map(shard, protocol)])
+
+    def nodes(self, protocol: Protocol) -> str:
+        """CLUSTER NODES."""
+        shard, lines = self._shard(), []
+        for node in shard:
+            role, of = ("master", "-") if node == shard[0] else ("slave", self._id(shard[0]))
+            slots = f" 0-{SLOTS - 1}" if node == shard[0] else ""
+            flags = f"{'myself,' if node == self._known().me else ''}{role}{'' if node.is_up else ',fail'}"
+            link = "connected" if node.is_up else "disconnected"
+            lines.append(f"{self._id(node)} {node.host}:{node.port}@{node.port} {flags} {of} 0 0 0 {link}{slots}\n")
+        return replies.verbatim(_latin("".join(lines)), protocol)
+
+    def cluster_info(self, protocol: Protocol) -> str:
+        """CLUSTER INFO."""
+        topology = self._topology
+        is_ok = topology is not None and topology.master is not None
+        fields = {
+            "state": "ok" if is_ok else "fail",
+            "slots_assigned": SLOTS,
+            "slots_ok": SLOTS if is_ok else 0,
+            "slots_pfail": 0,
+            "slots_fail": 0 if is_ok else SLOTS,
+            "known_nodes": 1 if topology is None else 1 + len(topology.others),
+            "size": 1,
+            "current_epoch": 0,
+            "my_epoch": 0,
+        }
+        return replies.verbatim("".join(f"cluster_{name}:{value}\r\n" for name, value in fields.items()), protocol)
+
+
+def key_slot(key: str) -> int:
+    """Return the Redis Cluster slot of a key: the CRC16 of its hash tag, or of all of it if it has none."""
+    tag, closed, _ = key.partition("{")[2].partition("}")
+    return crc_hqx((tag if closed and tag else key).encode("latin-1"), 0) % SLOTS
+
+
+def _latin(text: str) -> str:
+    """Convert text to one character per byte of its UTF-8 form, as replies are."""
+    return text.encode().decode("latin-1")
+
+
+def _text(text: str) -> str:
+    return replies.bulk(_latin(text))
+
+
+def _map(fields: Mapping[str, str], protocol: Protocol) -> str:
+    return replies.mapping([(replies.bulk(name), value) for name, value in fields.items()], protocol)
+
+
+def _string_map(fields: Mapping[str, object], protocol: Protocol) -> str:
+    return _map({name: replies.bulk(str(value)) for name, value in fields.items()}, protocol)

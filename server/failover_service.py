@@ -1,0 +1,78 @@
+"""The thread that runs the failover policy, and the draining of a node that stops."""
+
+import threading
+import time
+from collections.abc import Callable
+from typing import Final, Never
+
+from actors.clock import now
+from kvstore.wiring import ServingActors
+from messages.topology import NodeAddress
+from server.failover import FailoverPolicy, Observation
+from server.net.address import Address
+from server.net.hello import DISCOVERY
+from server.peers.transport import Network
+
+OBSERVE_INTERVAL_S: Final = 0.1
+
+DRAIN_TIMEOUT_S: Final = 1.0
+"""Maximum time in seconds that a stopping node waits for the replies to its clients' last requests."""
+DRAIN_POLL_S: Final = 0.01
+
+
+class FailoverService:
+    """Keeps the gateway informed of the topology. `missing` describes the loss of the majority, if any."""
+
+    def __init__(
+        self, address: Address, network: Network, serving: ServingActors, missing: Callable[[], str], wait_scale: float
+    ) -> None:
+        self._address: Final = address
+        self._network: Final = network
+        self._serving: Final = serving
+        self._missing: Final = missing
+        self._drain_timeout_s: Final = DRAIN_TIMEOUT_S * wait_scale
+        self._policy: Final = FailoverPolicy(wait_scale)
+        self._lock: Final = threading.Lock()
+
+    def start(self) -> None:
+        """Send the first topology to the gateway, and start observing. Call it before clients are served."""
+        self._update()
+        threading.Thread(target=self._run, name="failover", daemon=True).start()
+
+    def announce_stop(self) -> None:
+        """Name another node from now on, so that clients can leave by themselves."""
+        with self._lock:
+            self._policy.is_stopping = True
+        self._update()
+
+    def drain(self) -> None:
+        """Close each client connection after its last reply, and wait for that for at most `DRAIN_TIMEOUT_S`."""
+        self._update(closes_all=True)
+        deadline = now() + self._drain_timeout_s
+        while not self._serving.gateway.failover.is_drained and now() < deadline:
+            time.sleep(DRAIN_POLL_S)
+
+    def _run(self) -> Never:
+        while True:
+            time.sleep(OBSERVE_INTERVAL_S)
+            self._update()
+
+    def _update(self, *, closes_all: bool = False) -> None:
+        with self._lock:
+            if (message := self._policy.observe(self._observe(), now(), closes_all=closes_all)) is not None:
+                self._serving.to_gateway.tell(message)
+
+    def _observe(self) -> Observation:
+        """Read the members and their reachability. Older releases, which lack both protocols, are left out."""
+        identity, silent, met = self._network.registry.identity, self._network.silent(), self._network.met()
+        return Observation(
+            cluster=identity.cluster,
+            me=NodeAddress(node=identity.node, host=self._address.host, port=self._address.port),
+            others=tuple(
+                NodeAddress(node=node, host=address.host, port=address.port, is_up=node not in silent)
+                for node, address in identity.members.items()
+                if node != identity.node and (node not in met or DISCOVERY in met[node].features)
+            ),
+            voters=[each.node for each in identity.last_configuration.members if each.standing == "voter"],
+            missing=self._missing(),
+        )

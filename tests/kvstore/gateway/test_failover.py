@@ -1,0 +1,172 @@
+"""The Sentinel and Cluster protocols, and how a gateway sends its clients away."""
+
+from dataclasses import replace
+
+import hiredis
+import pytest
+from redis._parsers.helpers import parse_cluster_nodes, parse_sentinel_state
+from redis.crc import key_slot
+
+from kvstore.gateway.actor import REPLY_TIMEOUT_S
+from kvstore.session.discovery import ASKED_SERVICES_MAX
+from messages.gateway import LeaderHeard
+from messages.topology import Topology, TopologyChanged
+from tests.kvstore.gateway.test_actor import LEADER
+from tests.kvstore.gateway.test_logins import Follower, user
+from tests.server.test_failover import node
+
+HEALTHY = Topology(
+    cluster="c", me=node(1), others=(node(2), node(3, is_up=False)), quorum=2, master=node(1), trouble=""
+)
+CUT_OFF = replace(HEALTHY, me=node(1, is_up=False), master=None, trouble="no quorum")
+STOPPING = replace(CUT_OFF, master=node(2))
+
+
+class Node(Follower):
+    """A follower that has lost its leader: discovery must work during an election."""
+
+    def __init__(self, topology: Topology = HEALTHY, users: dict[str, str] | None = None) -> None:
+        super().__init__(users or {})
+        self.change(topology)
+        self.gateway.on_receive(LeaderHeard(leader=None))
+
+    def change(self, topology, lost=(), returned=(), dismissal="none") -> None:
+        self.gateway.on_receive(TopologyChanged(topology=topology, lost=lost, returned=returned, dismissal=dismissal))
+
+    def ask(self, line: str, client: int = 1):
+        self.send(line, client=client)
+        return self.read(client)[-1]
+
+    def read(self, client: int = 1) -> list:
+        reader = hiredis.Reader(encoding="latin-1")
+        reader.feed(self.door.sent[client])
+        self.door.sent[client] = b""
+        return list(iter(reader.gets, False))
+
+
+def subscribed(*lines: str) -> Node:
+    """A node with one subscribed client for each line."""
+    follower = Node()
+    follower.gateway.on_receive(LeaderHeard(leader=LEADER))
+    for client, line in enumerate(lines, 1):
+        follower.send(line, client=client)
+        follower.confirm({})
+        follower.wait(0.1)
+        follower.read(client)
+    return follower
+
+
+def test_a_healthy_node_names_itself_under_any_service_name() -> None:
+    ask = Node().ask
+    assert ask("SENTINEL GET-MASTER-ADDR-BY-NAME anything") == ["db1", "7001"]
+    masters = [parse_sentinel_state(each) for each in ask("SENTINEL MASTERS")]
+    assert [(each["name"], each["port"], each["is_master"]) for each in masters] == [
+        ("typed-raft", 7001, True),
+        ("mymaster", 7001, True),
+    ]
+    others = [parse_sentinel_state(each) for each in ask("SENTINEL SENTINELS x")]
+    assert [(each["ip"], each["is_sdown"]) for each in others] == [("db2", False), ("db3", True)]
+    assert (ask("SENTINEL REPLICAS x"), ask("SENTINEL SLAVES x"), ask("ROLE")) == ([], [], ["master", 0, []])
+    assert ask("SENTINEL CKQUORUM x").startswith("OK 2 usable")
+    assert "role:master" in ask("INFO replication")
+    ask("HELLO 3")
+    assert ask("SENTINEL MASTER x")["runid"] == ask("SENTINEL MYID")
+
+
+def test_the_cluster_is_one_shard() -> None:
+    ask = Node().ask
+    ((first, last, master, replica),) = ask("CLUSTER SLOTS")
+    assert (first, last, master[:3], replica[:2]) == (0, 16383, ["db1", 7001, ask("CLUSTER MYID")], ["db2", 7002])
+    nodes = parse_cluster_nodes(ask("CLUSTER NODES"))
+    assert [each["flags"] for each in nodes.values()] == ["myself,master", "slave", "slave,fail"]
+    assert (nodes["db1:7001"]["slots"], nodes["db2:7002"]["master_id"]) == ([["0", "16383"]], master[2])
+    assert "cluster_state:ok" in ask("CLUSTER INFO")
+    assert ask("ASKING") == "OK"
+    ask("HELLO 3")
+    (shard,) = ask("CLUSTER SHARDS")
+    assert [each["health"] for each in shard["nodes"]] == ["online", "online", "fail"]
+
+
+@pytest.mark.parametrize("key", ["a", "{user}.x", "x{}{y}", "{{a}}", "{open", "}{a}", "città"])
+def test_key_slots_are_those_of_redis_py(key: str) -> None:
+    assert Node().ask(f"CLUSTER KEYSLOT {key}") == key_slot(key.encode())
+
+
+def test_a_node_without_a_majority_names_none_and_fails_health_checks() -> None:
+    ask = Node(CUT_OFF).ask
+    for line in ("SENTINEL MASTERS", "SENTINEL MASTER x", "SENTINEL GET-MASTER-ADDR-BY-NAME x"):
+        assert str(ask(line)) == "UNAVAILABLE no quorum; ask another node"
+    assert str(ask("SENTINEL CKQUORUM x")).startswith("NOQUORUM")
+    assert str(ask("CLUSTER SLOTS")).startswith("CLUSTERDOWN")
+    assert "cluster_state:fail" in ask("CLUSTER INFO")
+    assert (ask("ROLE")[0], "role:master" in ask("INFO"), ask("PING")) == ("slave", False, "PONG")
+
+
+def test_a_stopping_node_names_its_successor() -> None:
+    ask = Node(STOPPING).ask
+    assert ask("SENTINEL GET-MASTER-ADDR-BY-NAME x") == ["db2", "7002"]
+    assert [each[0] for each in ask("CLUSTER SLOTS")[0][2:]] == ["db2"]
+
+
+@pytest.mark.parametrize(
+    ("rules", "is_allowed"), [("+@all -@dangerous", True), ("+@connection", True), ("+get", False)]
+)
+def test_discovery_needs_a_login_and_the_connection_category(rules: str, is_allowed: bool) -> None:
+    ask = Node(users={"ann": user("a", rules), "default": user("secret")}).ask
+    lines = ("SENTINEL MASTERS", "CLUSTER SLOTS", "ROLE")
+    assert all(str(ask(line)).startswith("NOAUTH") for line in lines)
+    ask("AUTH ann a")
+    assert {str(ask(line)).startswith("NOPERM") for line in lines} == {not is_allowed}
+
+
+def test_events_reach_only_subscribers_that_name_them() -> None:
+    follower = subscribed("SUBSCRIBE +switch-master", "PSUBSCRIBE [-+]sdown", "PSUBSCRIBE *")
+    follower.change(HEALTHY, lost=(node(3),), returned=(node(2),))
+    assert follower.read(1)[0] == ["message", "+switch-master", "typed-raft db3 7003 db1 7001"]
+    assert [each[2:] for each in follower.read(2)[:2]] == [
+        ["+sdown", "master typed-raft db3 7003"],
+        ["-sdown", "master typed-raft db2 7002"],
+    ]
+    assert follower.read(3) == []
+
+
+def test_events_use_a_bounded_number_of_the_names_that_clients_asked_for() -> None:
+    follower = subscribed("SUBSCRIBE +switch-master")
+    follower.gateway.on_receive(LeaderHeard(leader=None))
+    for number in range(100):
+        follower.ask(f"SENTINEL MASTER name{number}", client=2)
+    follower.change(HEALTHY, lost=(node(3),))
+    names = [text.split()[0] for _, _, text in follower.read(1)]
+    assert (len(names), names[-1]) == (2 + ASKED_SERVICES_MAX, "name99")
+
+
+def test_dismissed_clients_get_their_replies_first_and_may_come_back() -> None:
+    follower = Node(CUT_OFF)
+    for client, line in enumerate(("PING", "INCR a", "READONLY", "RAFT MEMBERS"), 1):
+        follower.send(line, client=client)
+    follower.change(CUT_OFF, dismissal="except_readonly")
+    follower.send("PING", client=2)
+    assert [follower.replies(client) for client in (1, 2, 3, 4)] == [["PONG", "closed"], [], ["OK"], ["{}"]]
+    follower.send("GET a", client=5)
+    follower.wait(REPLY_TIMEOUT_S)
+    assert [follower.replies(client) for client in (2, 5)] == [["UNAVAILABLE", "closed"], ["UNAVAILABLE"]]
+
+
+def test_a_node_is_drained_after_the_last_reply() -> None:
+    follower = Node(STOPPING)
+    follower.send("READONLY", client=1)
+    follower.send("INCR a", client=2)
+    assert not follower.gateway.failover.is_drained
+    follower.change(STOPPING, dismissal="all")
+    assert (follower.replies(1), follower.gateway.failover.is_drained) == (["OK", "closed"], False)
+    follower.wait(REPLY_TIMEOUT_S)
+    assert follower.gateway.failover.is_drained
+
+
+@pytest.mark.parametrize(("library", "flags"), [("node-redis", "N"), ("ioredis", "r")])
+def test_readonly_in_the_handshake_of_node_redis_enables_no_stale_reads(library: str, flags: str) -> None:
+    follower = Node()
+    follower.send("READONLY", f"CLIENT SETINFO LIB-NAME {library}")
+    assert f" flags={flags} " in follower.ask("CLIENT INFO")
+    follower.send("READONLY")
+    assert " flags=r " in follower.ask("CLIENT INFO")
