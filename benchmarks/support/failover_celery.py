@@ -1,0 +1,68 @@
+"""Celery with the settings of `docs/connecting.md`, while each node is killed once."""
+
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+from benchmarks.support.failover_clients import running, source_of
+from benchmarks.support.nodes import Node, until
+
+TASKS: Final = 1000
+
+_PROGRAM: Final = """
+import sys
+import time
+
+@app.task(name="double")
+def double(number):
+    return 2 * number
+
+if __name__ == "__main__":
+    for line in sys.stdin:
+        while True:
+            try:
+                double.apply_async((int(line),), task_id=line.strip())
+                break
+            except Exception as error:  # the task is idempotent, so the application sends it again
+                print(repr(error), file=sys.stderr)
+                time.sleep(0.1)
+        print(flush=True)
+"""
+
+
+def run_celery(nodes: Sequence[Node], directory: Path, packages: Path) -> Iterator[str]:
+    """Submit `TASKS` tasks to one worker, and yield a message if any has no result in the end."""
+    (directory / "tasks.py").write_text(source_of("celery") + _PROGRAM, "utf-8")
+    python = packages / "venv/bin/python"
+    worker = (python, "-m", "celery", "-q", "-A", "tasks", "worker", "--pool", "solo", "--without-mingle")
+
+    def finished() -> int:
+        with nodes[0].endpoint.connect() as client:
+            return len(client.keys("celery-task-meta-*"))
+
+    with (
+        running(worker, directory / "worker.log", directory),
+        running((python, "tasks.py"), directory / "producer.log", directory) as producer,
+    ):
+        assert producer.stdin is not None
+        assert producer.stdout is not None
+        share = TASKS // (2 * len(nodes) + 1)
+        for number in range(TASKS):
+            step, rest = divmod(number, share)
+            if number == 1:
+                until(finished, "the Celery worker has not started")
+            if step % 2 and not rest and step // 2 < len(nodes):
+                nodes[step // 2].kill()
+            elif step and not rest and step <= 2 * len(nodes):
+                nodes[step // 2 - 1].start()
+                nodes[step // 2 - 1].wait_until_serving()
+            print(number, file=producer.stdin, flush=True)
+            if not producer.stdout.readline():
+                break
+        with suppress(TimeoutError):
+            until(lambda: time.sleep(0.5) or finished() == TASKS, "")  # type: ignore[func-returns-value]
+    print(f"celery: {finished()} of {TASKS} tasks finished while each node was killed once.")
+    if finished() != TASKS:
+        yield f"celery lost tasks: {(directory / 'worker.log').read_text('utf-8')[-600:]}"
