@@ -105,7 +105,7 @@ class Trial:
 
         def is_done() -> bool:
             with self._nodes.leader().endpoint.connect() as client:
-                return '"done"' in client.execute_command("RAFT", verb, node, request)  # type: ignore[no-untyped-call]
+                return '"done"' in client.execute_command("RAFT", verb, node, request)
 
         until(is_done, f"RAFT {verb} {node} is not done")
 

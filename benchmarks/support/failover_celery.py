@@ -2,12 +2,11 @@
 
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
 from benchmarks.support.failover_clients import running, source_of
-from benchmarks.support.nodes import Node, until
+from benchmarks.support.nodes import READY_TIMEOUT_S, Node, until
 
 TASKS: Final = 1000
 
@@ -61,8 +60,9 @@ def run_celery(nodes: Sequence[Node], directory: Path, packages: Path) -> Iterat
             print(number, file=producer.stdin, flush=True)
             if not producer.stdout.readline():
                 break
-        with suppress(TimeoutError):
-            until(lambda: time.sleep(0.5) or finished() == TASKS, "")  # type: ignore[func-returns-value]
+        deadline = time.monotonic() + READY_TIMEOUT_S
+        while finished() < TASKS and time.monotonic() < deadline:
+            time.sleep(0.5)
     print(f"celery: {finished()} of {TASKS} tasks finished while each node was killed once.")
     if finished() != TASKS:
         yield f"celery lost tasks: {(directory / 'worker.log').read_text('utf-8')[-600:]}"

@@ -86,6 +86,8 @@ class CountingClient:
                     self.round.is_ready = True
                 case ["done"]:
                     self.round.is_done = True
+                case _:
+                    self.round.errors.append(line)
 
     def begin(self, key: str) -> None:
         """Make the client connect anew, and count in the hash `key`."""

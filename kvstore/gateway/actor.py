@@ -334,7 +334,9 @@ class Gateway(Actor):
             self._pending.unsent.extend(requests)
         self._advance(touched)
 
-    def _feed(self, message: Followed | CommitIndexNeeded | Published | Skipped | PeerFeatures | TopologyChanged) -> None:
+    def _feed(
+        self, message: Followed | CommitIndexNeeded | Published | Skipped | PeerFeatures | TopologyChanged
+    ) -> None:
         """Deliver changes, pub/sub messages or a topology, request the feed's commit index, or switch reporting."""
         if isinstance(message, CommitIndexNeeded):
             self._pending.unsent.extend(self._subscribers.need_commit_index(message, self._now))

@@ -51,7 +51,7 @@ def subscribed(*lines: str) -> Node:
     for client, line in enumerate(lines, 1):
         follower.send(line, client=client)
         follower.confirm({})
-        follower.wait(0.1)
+        follower.wait(REPLY_TIMEOUT_S)  # the leader does not reply to the report of the subscription
         follower.read(client)
     return follower
 
