@@ -21,6 +21,7 @@ from kvstore.execution.subscriber_counts import NO_SUBSCRIBERS, REPORT, Subscrib
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.records import DATABASES, KEY_BYTES_MAX
 from kvstore.keyspace.work import BYTES_PER_UNIT, WORK
+from kvstore.lua.runner import SIMULATED, ScriptRunner
 from kvstore.resp import replies
 from kvstore.resp.replies import OK, Protocol
 from messages.call import Call, Transaction
@@ -145,11 +146,13 @@ class BatchExecutor:
         usable: Usable = Usable(),  # noqa: B008 # immutable
         uncertainty_ms: int = 0,
         subscribers: SubscriberCounts = NO_SUBSCRIBERS,
+        scripts: ScriptRunner = SIMULATED,
     ) -> None:
         self._state = ExecutionContext(keyspace, index=index, now_ms=now_ms, seed=seed, uncertainty_ms=uncertainty_ms)
         self._state.calls = _script_calls_factory(ref(self))
         self._state.is_rule = is_rule
         self._state.subscribers = subscribers
+        self._state.script_runner = scripts
         self._users = keyspace.users
         self._are_users_changed = False
         """True if the last call may have changed the ACL users."""
@@ -211,6 +214,7 @@ class BatchExecutor:
         per byte.
         """
         self._state.begin()
+        self._state.is_retry = call.is_retry is True
         self.blocked = None
         if self._are_users_changed:
             self._users, self._are_users_changed = self._state.users(), False

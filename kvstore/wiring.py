@@ -34,12 +34,14 @@ class ServingActors:
         node: NodePort,
         password: bytes | None = None,
         memory_max: int | None = None,
+        script_time_limit_ms: int | None = None,
     ) -> None:
         self._process: Final = process
         self._connections: Final = connections
         self._node: Final = node
         self._password: Final = password
         self._memory_max: Final = memory_max
+        self.script_time_limit_ms: Final = script_time_limit_ms
 
     def __call__(self, runtime: Runtime, replica: Replica, to: Addresses) -> None:
         """Spawn the store and the gateway, and bind their addresses in `to`."""
@@ -63,6 +65,7 @@ class ServingActors:
                 gateway=to.gateway,
                 timer=runtime.timer(timer),
                 memory_max=self._memory_max,
+                script_time_limit_ms=self.script_time_limit_ms,
             )
             return self.store
 

@@ -133,6 +133,8 @@ class NodeInfo:
             "appendonly": "yes",
             "appendfsync": "always",
             "timeout": "0",
+            "busy-reply-threshold": str(self.serving.script_time_limit_ms),
+            "lua-time-limit": str(self.serving.script_time_limit_ms),
         }
 
     def clients(self) -> Iterable[str]:

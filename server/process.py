@@ -20,6 +20,7 @@ from actors.clock import now
 from actors.logical_clock import LogicalClock
 from actors.settings import CLUSTER, Settings
 from actors.wiring import Replica, wire
+from kvstore.lua.runner import TIME_LIMIT_MS
 from kvstore.session.auth import Users
 from kvstore.wiring import ServingActors
 from messages.address import Address
@@ -121,6 +122,7 @@ class NodeOptions:
     metrics: Callable[[Mapping[str, Route], Users], MetricsServer] | None = None
     """Factory of the `--metrics` server, given the routes and users; None without that option."""
     settings: Settings = SETTINGS
+    script_time_limit_ms: int = TIME_LIMIT_MS
     hosts: InviteServiceFactory = lambda _join, _identity: NoInviteService()
     """Factory of the invitation service; the default refuses all invitations."""
 
@@ -167,6 +169,7 @@ class NodeProcess:
             level=self._options.trail,
             version=VERSION,
             code=source_digest(),
+            script_time_limit_ms=self._options.script_time_limit_ms,
             process=self._process,
         )
         rotation = Rotation(parts_max=0 if self._options.trail == "full" else 8)
@@ -348,6 +351,7 @@ class NodeProcess:
             node=self._info,
             password=self._options.password,
             memory_max=self._options.memory_max,
+            script_time_limit_ms=self._options.script_time_limit_ms,
         )
         application = commits.around(serving)
         replica = Replica(

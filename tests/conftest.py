@@ -1,16 +1,13 @@
 """What all tests share: compiled sources, an order for several workers, and what a machine that stands still does."""
 
 import gc
-import math
 import os
 import sys
-from collections.abc import Iterator
 from typing import Final
 
 import pytest
 from hypothesis import HealthCheck, settings
 
-from kvstore.lua.engine import cpu_time_limit
 from tests.process_guard import ProcessGuard
 from tests.sizes import sized
 from tests.standstill import Pulse, Standstill
@@ -42,13 +39,6 @@ def pytest_configure(config: pytest.Config) -> None:
     pulse.start()
     config.pluginmanager.register(Standstill(lambda: pulse.stood_s))
     config.pluginmanager.register(ProcessGuard())
-
-
-@pytest.fixture(scope="session", autouse=True)
-def _no_cpu_time_limit() -> Iterator[None]:
-    """Scripts that a test runs in its own thread are limited by steps and memory only, whatever the machine's speed."""
-    with cpu_time_limit(math.inf):
-        yield
 
 
 @pytest.hookimpl(optionalhook=True)

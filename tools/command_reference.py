@@ -15,7 +15,8 @@ from kvstore.commands.changes import (
 from kvstore.commands.script_cache import SCRIPTS_BYTES_MAX, SCRIPTS_MAX
 from kvstore.commands.table import GROUPS
 from kvstore.keyspace.records import DATABASES, KEY_BYTES_MAX, VALUE_BYTES_MAX
-from kvstore.lua.engine import MEMORY_BYTES_MAX, SECONDS_MAX, STEPS_MAX, TEXT_BYTES_MAX
+from kvstore.lua.engine import MEMORY_BYTES_MAX, TEXT_BYTES_MAX
+from kvstore.lua.runner import TIME_LIMIT_MS
 from kvstore.resp.parser import Limits
 from messages.attachments import LONG
 from messages.sizes import PART_BYTES_MAX
@@ -136,8 +137,7 @@ def text() -> str:
         "Bytes per request": Limits().request_bytes_max,
         "Bytes between nodes for a request or transaction, its changes, or its reply": PART_BYTES_MAX,
         "Bytes per script": TEXT_BYTES_MAX,
-        "Steps per script (Lua instructions, plus 1,000 per command)": STEPS_MAX,
-        "CPU seconds per script": SECONDS_MAX,
+        "CPU milliseconds for a request's scripts (`--script-time-limit`)": TIME_LIMIT_MS,
         "Bytes of memory per script": MEMORY_BYTES_MAX,
         "Cached scripts": SCRIPTS_MAX,
         "Bytes of cached scripts": SCRIPTS_BYTES_MAX,

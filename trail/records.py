@@ -41,6 +41,8 @@ class Opened(msgspec.Struct, frozen=True, kw_only=True, tag_field="record", tag=
     code: str
     process: str | msgspec.UnsetType = msgspec.UNSET
     """An ID that differs for each process of a node. Set only by nodes that serve the Redis protocol."""
+    script_time_limit_ms: int | msgspec.UnsetType = msgspec.UNSET
+    """The value of `--script-time-limit`; unset if scripts were limited by steps."""
 
 
 class Took(msgspec.Struct, frozen=True, gc=False, tag_field="record", tag="took"):
@@ -111,6 +113,7 @@ class Opening:
     version: str
     code: str
     process: str | msgspec.UnsetType = msgspec.UNSET
+    script_time_limit_ms: int | msgspec.UnsetType = msgspec.UNSET
 
 
 def opened(opening: Opening, *, at: float, clock: int, wall: float, incarnation: int, part: int, before: str) -> Opened:
@@ -131,6 +134,7 @@ def opened(opening: Opening, *, at: float, clock: int, wall: float, incarnation:
         settings=opening.settings,
         seed=opening.seed,
         process=opening.process,
+        script_time_limit_ms=opening.script_time_limit_ms,
         storage=opening.storage,
         level=opening.level,
         version=opening.version,

@@ -230,11 +230,12 @@ class NodeGroup(ABC):
 class Nodes(NodeGroup):
     """A cluster with a fixed set of members, by default three on loopback."""
 
-    def __init__(self, directory: Path, endpoints: Sequence[Endpoint] = ()) -> None:
+    def __init__(self, directory: Path, endpoints: Sequence[Endpoint] = (), options: tuple[str, ...] = ()) -> None:
         endpoints = endpoints or [Endpoint(port=port) for port in free_ports(3)]
         cluster = ",".join(endpoint.advertised for endpoint in endpoints)
         self.all = tuple(
-            Node(directory / f"node{number}", endpoint, cluster) for number, endpoint in enumerate(endpoints, 1)
+            Node(directory / f"node{number}", endpoint, cluster, options)
+            for number, endpoint in enumerate(endpoints, 1)
         )
 
     def _begin(self) -> None:

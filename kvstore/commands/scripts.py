@@ -10,7 +10,8 @@ from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import CommandError, parse_integer
 from kvstore.execution.spec import REDIS_VERSION, Command, KeySpec, Outcome
 from kvstore.keyspace.work import WORK
-from kvstore.lua.engine import MEMORY_BYTES_MAX, SECONDS_MAX, STEPS_MAX, TEXT_BYTES_MAX, ScriptResult, engine, sha1hex
+from kvstore.lua.engine import MEMORY_BYTES_MAX, STEPS_MAX, TEXT_BYTES_MAX, ScriptResult, sha1hex
+from kvstore.lua.isolated import InterpreterLostError
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
 from kvstore.resp.text import ascii_lower
@@ -21,18 +22,23 @@ _DIGEST_LENGTH: Final = 40
 _STEPS_PER_UNIT: Final = 50
 """Number of Lua instructions that count as one unit of work."""
 _ABORTED: Final = {
-    "steps": "ERR script exceeded its execution limit, was aborted and changed nothing "
-    f"(at most {STEPS_MAX:,} steps and {SECONDS_MAX} s of CPU time)",
+    "time": "ERR script exceeded its time limit, was aborted and changed nothing "
+    "(at most {} ms per request; see --script-time-limit)",
+    "steps": f"ERR script exceeded its step limit, was aborted and changed nothing (at most {STEPS_MAX:,} steps)",
     "memory": "ERR script exceeded its memory limit, was aborted and changed nothing "
     f"(at most {MEMORY_BYTES_MAX:,} bytes)",
 }
+CRASHED: Final = (
+    "ERR script changed nothing: it was retried in a separate process after its leader was lost, and that process "
+    "crashed or could not start; do not send it again before you know why"
+)
 
 
 def eval_(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """EVAL script numkeys [key ...] [argument ...], and EVAL_RO."""
     count = _parse_numkeys(arguments)
     digest, text = sha1hex(arguments[1]), arguments[1]
-    _compile(digest, text)
+    _compile(context, digest, text)
     cached = script_cache.cache_evaluated(context, digest, text)
     return _run(context, digest, text, arguments, count), cached
 
@@ -46,14 +52,14 @@ def evalsha(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     text = script_cache.text_of(context, digest)
     if text is None:
         raise CommandError(_NO_SCRIPT)
-    _compile(digest, text)
+    _compile(context, digest, text)
     return _run(context, digest, text, arguments, count), ()
 
 
 def script_load(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """SCRIPT LOAD script."""
     digest, text = sha1hex(arguments[2]), arguments[2]
-    _compile(digest, text)
+    _compile(context, digest, text)
     return replies.bulk(digest), script_cache.load(context, digest, text)
 
 
@@ -106,11 +112,14 @@ def _parse_numkeys(arguments: tuple[str, ...]) -> int:
     return count
 
 
-def _compile(digest: str, text: str) -> None:
+def _compile(context: ExecutionContext, digest: str, text: str) -> None:
     _shebang_flags(text)
     if len(text) > TEXT_BYTES_MAX:
         raise CommandError(f"ERR script is too large (maximum {TEXT_BYTES_MAX} bytes)")
-    problem = engine(REDIS_VERSION).compile(digest, _without_shebang(text))
+    try:
+        problem = context.request_scripts(REDIS_VERSION).compile(digest, _without_shebang(text))
+    except InterpreterLostError:
+        raise CommandError(CRASHED) from None
     if problem is not None:
         raise CommandError(f"ERR Error compiling script (new function): {problem}")
 
@@ -123,10 +132,11 @@ def _run(context: ExecutionContext, digest: str, text: str, arguments: tuple[str
     only_reads = only_reads or (flags is not None and "no-writes" in flags)
     keys, rest = arguments[3 : 3 + count], arguments[3 + count :]
     db, protocol, before = context.db, context.protocol, context.savepoint()
+    scripts = context.request_scripts(REDIS_VERSION)
 
     def attempt(*, full_memory: bool) -> ScriptResult:
         calls = context.calls(db, only_reads=only_reads)
-        result = engine(REDIS_VERSION).run(
+        result = scripts.run(
             digest, keys, rest, execute_command=calls, protocol=protocol, seed=context.now_ms, full_memory=full_memory
         )
         WORK.units += result.steps // _STEPS_PER_UNIT
@@ -138,8 +148,10 @@ def _run(context: ExecutionContext, digest: str, text: str, arguments: tuple[str
         if found.stopped == "memory":
             context.rollback_to(before)
             found = attempt(full_memory=True)
-        reply = found.reply or replies.error(_ABORTED[found.stopped or "steps"])
+        reply = found.reply or replies.error(_ABORTED[found.stopped or "steps"].format(scripts.time_limit_ms))
         succeeded = reply[0] != "-"
+    except InterpreterLostError:
+        raise CommandError(CRASHED) from None
     finally:
         if not succeeded:
             context.rollback_to(before)

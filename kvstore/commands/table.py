@@ -69,6 +69,13 @@ def may_change(call: Call) -> bool:
     return command.may_write or "write" in command.flags
 
 
+def uses_lua(call: Call) -> bool:
+    """Return True if a call may compile or run a script."""
+    if call.transaction is not None:
+        return any(uses_lua(each) for each in call.transaction.calls if type(each) is Call)
+    return COMMANDS.get(ascii_lower(call.arguments[0])) in SCRIPTS
+
+
 def _subcommand(command: Command, name: str) -> Command:
     wanted = f"{command.name}|{ascii_lower(name)}"
     for subcommand in command.subcommands:

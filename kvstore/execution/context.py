@@ -33,6 +33,7 @@ from kvstore.keyspace.scan_cursor import SCAN_POSITIONS, scan_position
 from kvstore.keyspace.sorted_index import sort_key_of
 from kvstore.keyspace.work import BYTES_PER_UNIT, WORK
 from kvstore.lua.engine import CommandCallback
+from kvstore.lua.runner import RequestScripts, ScriptRunner
 from kvstore.resp.replies import Protocol as Version
 from messages.sizes import PART_BYTES_MAX, change_bytes
 from messages.snapshot import Change
@@ -80,6 +81,10 @@ class ExecutionContext:
         self.index: Final = index
         self._index: Final = str(index)
         self.calls: ScriptCallsFactory
+        self.script_runner: ScriptRunner
+        self.is_retry = False
+        """True if an earlier leader may have begun the current request."""
+        self._request_scripts: RequestScripts | None = None
         self.blocked: BlockedCommand | None = None
         """Set by a blocking command that found no data: the keys it waits for, and the arguments for its retry."""
         self.is_rule: Callable[[str], bool]
@@ -115,7 +120,13 @@ class ExecutionContext:
         self._bytes_before = self.bytes
         self._undo_log.clear()
         self._undoable.clear()
-        self.blocked = None
+        self.blocked = self._request_scripts = None
+
+    def request_scripts(self, version: str) -> RequestScripts:
+        """Return the runner of the current request's scripts, which report the Redis `version`."""
+        if self._request_scripts is None:
+            self._request_scripts = self.script_runner.for_request(version, is_retry=self.is_retry)
+        return self._request_scripts
 
     def abandon(self) -> None:
         """Roll back all changes of the current request."""

@@ -534,6 +534,7 @@ class Gateway(Actor):
             elif request.is_awaited and self._completed.get(request.connection, -1) > request.number:
                 self._reply_error(request, READ_LOST, touched)
             elif request.is_awaited:
+                request.mark_retry()
                 again.append(request)
         self._pending.unsent.extendleft(reversed(again))
         self._term, self._leader, self._accepted = message.term, message.leader, 0

@@ -11,7 +11,7 @@ from typing import Final
 import msgspec
 from msgspec import UNSET
 
-from kvstore.commands.table import may_change
+from kvstore.commands.table import may_change, uses_lua
 from messages.call import Call
 from messages.forwarding import LOST, WAITS, Asked
 from messages.ids import Instant, LogIndex
@@ -66,6 +66,11 @@ class PendingRequest(msgspec.Struct, kw_only=True, eq=False):
         self.waits_until = Instant(self.asked_at + late_s + (milliseconds / 1000 or math.inf))
         self.due = Instant(self.waits_until + then_s)
         return min(self.waits_until, Instant(self.asked_at + then_s))
+
+    def mark_retry(self) -> None:
+        """Prepare the request for a new leader. Lua is C code that may have crashed the last one, so it is isolated."""
+        if uses_lua(self.call):
+            self.call = msgspec.structs.replace(self.call, is_retry=True)
 
     def abandon(self) -> None:
         """Stop waiting for the reply. If the request is sent or resent after this, the leader receives a no-op

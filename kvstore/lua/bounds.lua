@@ -13,7 +13,7 @@ local LARGE_KB = 2000 -- memory growth, in KB, at which garbage is collected bef
 collectgarbage("setpause", 150)
 collectgarbage("setstepmul", 1000)
 
-local left, ends, stopped, every = 0, 0, nil, SELDOM
+local used, allowed, ends, stopped, every = 0, 0, 0, nil, SELDOM
 local kept = 0 -- memory in use after the last full collection, in KB
 
 function internal.stop(why)
@@ -22,20 +22,20 @@ function internal.stop(why)
 end
 
 local function check_limits()
-  left = left - every
-  if stopped or left <= 0 or clock() > ends then
+  used = used + every
+  if stopped or used >= allowed or clock() > ends then
     sethook(check_limits, "", 1) -- a script that catches this error fails again at its next instruction
     local running = getinfo(2, "f").func
     if running ~= internal.run and running ~= internal.finish then -- these two must be able to finish the abort
-      internal.stop("steps")
+      internal.stop(used >= allowed and "steps" or "time")
     end
   end
 end
 
 function internal.spend(steps) -- charges steps for work that runs as a single instruction
-  left = left - steps
-  if left <= 0 or clock() > ends then
-    internal.stop("steps")
+  used = used + steps
+  if used >= allowed or clock() > ends then
+    internal.stop(used >= allowed and "steps" or "time")
   end
 end
 
@@ -47,9 +47,9 @@ function internal.after_callback(reply) -- after a Python callback: restores the
   end
 end
 
-function internal.begin(full_memory, seconds_max) -- with much memory, one instruction can copy much: check often
-  left, ends, stopped = internal.steps_max, clock() + seconds_max, nil
-  every = full_memory and OFTEN or SELDOM
+function internal.begin(full_memory, steps_max, seconds_max)
+  used, allowed, ends, stopped = 0, steps_max, clock() + seconds_max, nil
+  every = full_memory and OFTEN or SELDOM -- with much memory, one instruction can copy much
   sethook(check_limits, "", every)
 end
 
@@ -59,7 +59,7 @@ function internal.finish() -- returns the reason for an abort, if any, and the s
     collectgarbage()
     kept = gcinfo()
   end
-  return stopped, internal.steps_max - left
+  return stopped, used
 end
 
 local function caught(fine, problem, ...) -- passes on the results of a protected call, unless it was aborted

@@ -1,9 +1,8 @@
-"""The script engine: runs Lua 5.1, as Redis does, one script at a time and within step, time and memory limits."""
+"""The script engine: runs Lua 5.1, as Redis does, one script at a time and within time and memory limits."""
 
 import hashlib
-from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager
-from contextvars import ContextVar
+import math
+from collections.abc import Callable, Iterable
 from functools import cache
 from pathlib import Path
 from threading import get_ident
@@ -15,12 +14,7 @@ from kvstore.lua import bit
 from kvstore.resp.replies import Protocol as Version
 
 STEPS_MAX: Final = 5_000_000
-"""Maximum number of Lua instructions per script; a Redis command counts as 1,000."""
-
-SECONDS_MAX: Final = 0.2
-"""Maximum CPU time of a script, in seconds: a single instruction may copy much memory."""
-
-_seconds_max: Final = ContextVar("seconds_max", default=SECONDS_MAX)
+"""Maximum number of Lua instructions of a script without a time limit, as in simulations; a command counts as 1,000."""
 
 MEMORY_BYTES_MAX: Final = 64 * 2**20
 FIRST_ATTEMPT_BYTES_MAX: Final = 2 * 2**20
@@ -50,7 +44,7 @@ class ScriptResult(NamedTuple):
     reply: str | None
     """The encoded reply; None if the script was aborted."""
     stopped: str | None
-    """The limit that aborted the script, `steps` or `memory`; None if it ran to its end."""
+    """The limit that aborted the script, `time`, `steps` or `memory`; None if it ran to its end."""
     steps: int
     """The approximate number of Lua instructions executed."""
 
@@ -87,7 +81,6 @@ class Engine:
                 "bits": self._safe(lambda name, *numbers: bit.FUNCTIONS[name](*numbers)),
                 "version": version,
                 "source": "<python>",
-                "steps_max": STEPS_MAX,
                 "memory_max": MEMORY_BYTES_MAX,
                 "text_max": TEXT_BYTES_MAX,
             }
@@ -137,18 +130,21 @@ class Engine:
         protocol: Version,
         seed: int,
         full_memory: bool,
+        seconds_max: float | None = None,
     ) -> ScriptResult:
         """Run a compiled script; `seed` seeds its `math.random`.
 
+        It is aborted after `seconds_max` of this process's CPU time or, if that is None, after `STEPS_MAX` steps.
         If it is aborted for lack of memory, the caller may run it again with `full_memory`, which raises the limit.
         """
         self._execute_command, self._raised = execute_command, None
         allowance = MEMORY_BYTES_MAX if full_memory else FIRST_ATTEMPT_BYTES_MAX
         self._memory_max = self._runtime.get_memory_used() + allowance
         table = self._runtime.table_from
+        limits = (STEPS_MAX, math.inf) if seconds_max is None else (math.inf, seconds_max)
         try:
             reply, stopped, steps = self._run(
-                digest, table(tuple(keys)), table(tuple(arguments)), protocol, seed, full_memory, _seconds_max.get()
+                digest, table(tuple(keys)), table(tuple(arguments)), protocol, seed, full_memory, *limits
             )
         except BaseException:
             self._unbind()
@@ -161,19 +157,6 @@ class Engine:
         if self._raised is not None:
             raise self._raised
         return ScriptResult(reply=None if stopped else reply, stopped=stopped, steps=int(steps))
-
-
-@contextmanager
-def cpu_time_limit(seconds: float) -> Iterator[None]:
-    """Replace `SECONDS_MAX` for the scripts that this thread runs inside the block.
-
-    With `math.inf`, only steps and memory end a script, so its result does not depend on the speed of the machine.
-    """
-    token = _seconds_max.set(seconds)
-    try:
-        yield
-    finally:
-        _seconds_max.reset(token)
 
 
 def _deny_attribute(_: object, name: object, __: bool) -> str:

@@ -290,12 +290,12 @@ end
 
 -- Returns the script's reply (unless aborted), the reason for an abort, and the steps used. Script code is
 -- called only inside `xpcall` and `pcall`.
-function internal.run(digest, keys, arguments, protocol, random_seed, full_memory, seconds_max)
+function internal.run(digest, keys, arguments, protocol, random_seed, full_memory, steps_max, seconds_max)
   globals.KEYS, globals.ARGV = keys, arguments
   internal.resp, running = 2, digest
   seed(random_seed)
   internal.bound()
-  internal.begin(full_memory, seconds_max)
+  internal.begin(full_memory, steps_max, seconds_max)
   local fine, given = xpcall(known[digest], explained)
   if not fine then
     internal.unbound()

@@ -13,6 +13,7 @@ from actors.ports import Datagrams, Timer
 from actors.settings import Settings
 from kvstore.executor import BATCH_WORK, BatchExecutor
 from kvstore.keyspace.records import MESSAGE
+from kvstore.lua.runner import ScriptRunner
 from kvstore.store.change_buffer import expand
 from kvstore.store.change_feed import ChangeFeed
 from kvstore.store.key_expiry import EXPIRY_BACKLOG_INTERVAL_S, EXPIRY_INTERVAL_S
@@ -92,9 +93,10 @@ class Store(Actor):
         ],
         timer: Timer,
         memory_max: int | None = None,
+        script_time_limit_ms: int | None = None,
     ) -> None:
         """Create the store. `process` is unique among all runs of node `me`; `memory_max` limits the records,
-        in bytes.
+        in bytes. Without `script_time_limit_ms`, scripts are limited by steps (see `ScriptRunner`).
         """
         super().__init__()
         self._me: Final = me
@@ -116,6 +118,7 @@ class Store(Actor):
         """The earliest time of the next step of lazy freeing."""
         self._is_freeing_due = False
         self._memory_max: Final = memory_max
+        self._scripts: Final = ScriptRunner(script_time_limit_ms)
         self._records = AppliedState()
         self._staged = AppliedState()
         """The chunks received so far of a snapshot that will replace the applied state."""
@@ -295,6 +298,7 @@ class Store(Actor):
                 gateway=self._gateway,
                 memory_max=self._memory_max,
                 wake_by=self._alarm.ring_by,
+                scripts=self._scripts,
                 usable=self._usable,
             )
             self._report_wait = ReportWait(self._settings.heartbeat_ms / 1000) if term > 1 else None
@@ -338,6 +342,8 @@ class Store(Actor):
             self._end_report_wait(message.at)
         if self._records.keyspace.garbage.bytes >= GARBAGE_BYTES:
             self._pace_freeing(message.at)
+        if self._leading is None or not self._leading.has_retries:
+            self._scripts.release()
         if self._snapshot_writer.send_due(message.at):
             self._alarm.ring_by(self._snapshot_writer.next_at)
 

@@ -14,6 +14,7 @@ from kvstore.commands.table import may_change
 from kvstore.execution.blocking import BlockedCommand
 from kvstore.execution.subscriber_counts import SubscriberCounts
 from kvstore.executor import BATCH_WORK, BatchExecutor
+from kvstore.lua.runner import SIMULATED, ScriptRunner
 from kvstore.resp.replies import error, null_array
 from kvstore.store.blocked_clients import BlockedClients
 from kvstore.store.deduplication import RequestDeduplicator
@@ -92,6 +93,7 @@ class LeaderState:
         memory_max: int | None,
         wake_by: Callable[[Instant], None],
         usable: Usable = Usable(),  # noqa: B008 # immutable
+        scripts: ScriptRunner = SIMULATED,
     ) -> None:
         """Create the state; `wake_by` requests a call of `resume` at the given time or earlier."""
         self.term: Final = term
@@ -103,6 +105,7 @@ class LeaderState:
         self._consensus: Final = consensus
         self._gateway: Final = gateway
         self._memory_max: Final = memory_max
+        self._scripts: Final = scripts
         self.usable = usable
         """The data version that all members support, which determines the commands that may run."""
         self._gateways: Final[dict[str, RequestDeduplicator]] = {}
@@ -247,6 +250,7 @@ class LeaderState:
             seed=self._now[0],
             usable=self.usable,
             subscribers=self._subscribers,
+            scripts=self._scripts,
         )
 
     def _read(self, requests: list[AcceptedRequest]) -> None:
@@ -340,6 +344,12 @@ class LeaderState:
     def is_paused(self) -> bool:
         """True if the next batch waits for `resume`."""
         return self._turn_after is not None
+
+    @property
+    def has_retries(self) -> bool:
+        """True if a script that was sent to an earlier leader is next in one of the queues."""
+        queues = (self._waiting.arrivals, *self._waiting.backlogs.queues.values())
+        return any(queue and queue[0].asked.call.is_retry is True for queue in queues)
 
     def resume(self, at: Instant, unix_ms: int, uncertainty_ms: int = 0) -> None:
         """Execute the next batch if the pause is over.

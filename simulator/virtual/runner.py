@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
@@ -13,7 +12,6 @@ from typing import Final
 import msgspec
 
 from actors.settings import PREFIX, Settings, SettingsError, settings_from
-from kvstore.lua.engine import cpu_time_limit
 from messages.ids import NodeId
 from simulator.network.observer import NULL_OBSERVER
 from simulator.recording.network_trail import NetworkTrail
@@ -83,8 +81,7 @@ def simulate(
         redis.enter(world)
     cluster_checks = ClusterChecks(world, redis)
     observer.begin(config, scenario=scenario, program=PROGRAM, seed=seed)
-    with cpu_time_limit(math.inf):  # the result of a seed must not depend on the speed of the machine
-        world.play()
+    world.play()
     observer.close()
     factory.close()
     report = make_report(run, scenario, PROGRAM)

@@ -7,11 +7,9 @@ import signal
 import subprocess
 import sys
 import time
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-import redis
 
 from benchmarks.support.checked_clients import CheckedClients
 from benchmarks.support.elections import STALL_S, Stalls
@@ -118,26 +116,6 @@ def test_a_follower_that_the_leader_does_not_reach_serves_by_way_of_the_third(no
         clients.wait_for_replies(50)
     assert unexcused(clients.errors) == set()
     assert list(clients.violations()) == []
-
-
-def test_scripts_without_end_unseat_no_leader(nodes, unexcused) -> None:
-    """They share its thread with what answers votes and heartbeats; and clients of others are served meanwhile."""
-    leader = nodes.leader()
-    other = next(node for node in nodes.all if node is not leader)
-
-    def run(number: int) -> str:
-        with nodes.all[number % 3].endpoint.connect() as client, pytest.raises(redis.ResponseError) as refused:
-            client.eval("while true do end", 0)
-        return str(refused.value)
-
-    nodes.elections.begin()
-    with ThreadPoolExecutor(3) as pool, CheckedClients([other], each=2, seed=4) as clients:
-        said = pool.map(run, range(30))
-        clients.wait_for_replies(20)
-        errors = {text.partition(",")[0] for text in said}
-    assert unexcused(errors) == {"script exceeded its execution limit"}
-    nodes.elections.verify()
-    assert unexcused(clients.errors) == set()
 
 
 def test_the_examples_for_python_work_as_they_are_printed(nodes, tmp_path, monkeypatch, capsys) -> None:

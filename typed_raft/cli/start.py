@@ -134,6 +134,7 @@ def _options(parsed: Namespace, plan: StartPlan, metrics: socket.socket | None) 
         memory_max=parsed.memory or memory_limit(),
         metrics=None if metrics is None else metrics_server_factory(metrics, protection.tls, is_open=is_open),
         settings=replace(plan.settings, lease_reads=int(parsed.reads == "lease")),
+        script_time_limit_ms=parsed.script_time_limit,
         hosts=protection.invite_service_factory(plan.address),
     )
 

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from actors.settings import Settings
+from kvstore.lua.runner import TIME_LIMIT_MS, TIME_LIMIT_RANGE_MS
 from messages.ids import HEXADECIMAL, NOBODY, NodeId
 from server.backup.restore import restored_fingerprint
 from server.bootstrap.join import JoinByAddress, JoinMethod
@@ -74,6 +75,13 @@ def parser() -> argparse.ArgumentParser:
         metavar="MB",
         type=megabytes,
         help="memory limit for data (default: 40%% of the container's or machine's memory)",
+    )
+    parser.add_argument(
+        "--script-time-limit",
+        metavar="TIME",
+        type=script_time_limit,
+        default=TIME_LIMIT_MS,
+        help="CPU time after which a Lua script is aborted and changes nothing, from 100ms to 30s (default: 5s)",
     )
     parser.add_argument(
         "--metrics",
@@ -154,6 +162,14 @@ def _add_timeout_options(parser: argparse.ArgumentParser) -> None:
         type=milliseconds,
         help="interval of the leader's heartbeats, at most a third of --election-timeout (default: a fifth)",
     )
+
+
+def script_time_limit(text: str) -> int:
+    """Parse `--script-time-limit` to milliseconds. Raises `argparse.ArgumentTypeError`."""
+    least, most = TIME_LIMIT_RANGE_MS
+    if not least <= (limit := milliseconds(text)) <= most:
+        raise argparse.ArgumentTypeError(f"must be from {least}ms to {most // 1000}s, not {limit}ms")
+    return limit
 
 
 def milliseconds(text: str) -> int:

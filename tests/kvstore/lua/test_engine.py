@@ -3,7 +3,7 @@
 import pytest
 
 from kvstore.lua.bit import FUNCTIONS
-from kvstore.lua.engine import STEPS_MAX, Engine, ScriptResult, cpu_time_limit, sha1hex
+from kvstore.lua.engine import STEPS_MAX, Engine, ScriptResult, sha1hex
 from kvstore.resp.replies import Protocol
 
 ENGINE = Engine("7.2.4")
@@ -17,12 +17,12 @@ def answered(protocol: Protocol, arguments: tuple[str, ...]) -> str:
 
 
 def run(
-    script: str, *arguments: str, full_memory: bool = False, execute_command=answered, engine: Engine = ENGINE
+    script: str, *arguments: str, full_memory: bool = False, execute_command=answered, engine: Engine = ENGINE, **limits
 ) -> ScriptResult:
     digest = sha1hex(script)
     assert engine.compile(digest, script) is None
     return engine.run(
-        digest, (), arguments, execute_command=execute_command, protocol=2, seed=1, full_memory=full_memory
+        digest, (), arguments, execute_command=execute_command, protocol=2, seed=1, full_memory=full_memory, **limits
     )
 
 
@@ -115,8 +115,7 @@ def test_a_script_without_end_is_ended_soon(script: str) -> None:
 
 @pytest.mark.parametrize("script", ["for _ = 1, 10000 do end return 1", "redis.pcall('nothing') return 1"])
 def test_a_script_is_ended_when_its_cpu_time_is_used_up(script: str) -> None:
-    with cpu_time_limit(-1):
-        assert run(script).stopped == "steps"
+    assert run(script, seconds_max=-1).stopped == "time"
     assert run(script).reply == ":1\r\n"
 
 

@@ -1,0 +1,108 @@
+"""The time limit of a request's scripts, and their isolation after a leader was lost."""
+
+import pytest
+
+from kvstore.commands.scripts import CRASHED
+from kvstore.executor import BatchExecutor
+from kvstore.keyspace.keyspace import Keyspace
+from kvstore.lua.runner import ScriptRunner
+from messages.call import Call, Transaction
+from messages.wire import Forward
+from tests.kvstore.alone import call
+from tests.kvstore.commands.reference import request
+from tests.kvstore.store.test_blocked_clients import OneNode
+
+ENDLESS = "redis.call('set', 'a', 1) while true do end"
+
+
+def batch_of(runner: ScriptRunner) -> BatchExecutor:
+    return BatchExecutor(Keyspace(), index=1, now_ms=1, scripts=runner)
+
+
+def retry(*words: str) -> Call:
+    return Call(db=0, protocol=2, arguments=words, is_retry=True)
+
+
+@pytest.fixture
+def runner():
+    made = ScriptRunner(30_000)
+    yield made
+    made.release()
+
+
+def test_a_time_limit_replaces_the_step_limit(runner) -> None:
+    script = call("EVAL", "for _ = 1, 6e6 do end return 1", "0")
+    assert batch_of(runner).execute(script) == ":1\r\n"
+    assert "exceeded its step limit" in batch_of(ScriptRunner()).execute(script)
+
+
+def test_the_scripts_of_a_transaction_share_the_time_limit_and_the_next_request_has_its_own() -> None:
+    batch = batch_of(ScriptRunner(100))
+    calls = (call("EVAL", ENDLESS, "0"), call("EVAL", "return 1", "0"), call("EXISTS", "a"))
+    reply = batch.execute(Call(db=0, protocol=2, arguments=("EXEC",), transaction=Transaction(watched=(), calls=calls)))
+    _, first, second, exists, _ = reply.split("\r\n")
+    assert first == second
+    assert "exceeded its time limit" in first
+    assert "100 ms" in first
+    assert exists == ":0"
+    assert batch.execute(calls[1]) == ":1\r\n"
+
+
+@pytest.mark.parametrize(
+    ("data", "is_marked"),
+    [
+        (request("EVAL", "return 1", "0"), True),
+        (request("evalsha_ro", "0" * 40, "0"), True),
+        (request("SCRIPT", "LOAD", "return 1"), True),
+        (request("MULTI") + request("GET", "a") + request("EVAL", "return 1", "0") + request("EXEC"), True),
+        (request("INCR", "a"), False),
+    ],
+)
+def test_the_gateway_marks_lua_that_it_sends_to_another_leader(data: bytes, is_marked: bool) -> None:
+    node = OneNode()
+    node.receive(data)
+    node.lead(2)
+    node.lead(3)
+    marks = [asked.call.is_retry is True for forward in node.wire.only(Forward) for asked in forward.asked]
+    assert marks == [False, is_marked, is_marked]
+
+
+@pytest.mark.processes
+@pytest.mark.parametrize(
+    "script",
+    [
+        "redis.call('set', KEYS[1], ARGV[1]) return {redis.call('get', KEYS[1]), math.random(1e6)}",
+        "redis.call('set', KEYS[1], ARGV[1]) return redis.call('incr', KEYS[1])",
+        "return #string.rep('x', 3e6)",
+        "return (",
+    ],
+)
+def test_an_isolated_script_has_the_same_result(runner, script: str) -> None:
+    words = ("EVAL", script, "1", "key", "".join(map(chr, range(256))) * 2000)
+    here, there = batch_of(runner), batch_of(runner)
+    assert there.execute(retry(*words)) == here.execute(call(*words))
+    assert there.changes == here.changes
+
+
+@pytest.mark.processes
+def test_an_isolated_script_is_aborted_at_the_time_limit() -> None:
+    batch = batch_of(ScriptRunner(100))
+    assert "exceeded its time limit" in batch.execute(retry("EVAL", ENDLESS, "0"))
+    assert batch.execute(call("EXISTS", "a")) == ":0\r\n"
+
+
+@pytest.mark.processes
+def test_a_script_whose_process_dies_changes_nothing_and_the_next_gets_a_new_process(runner, monkeypatch) -> None:
+    batch = batch_of(runner)
+    execute = batch._execute
+
+    def dying(command: Call) -> str:
+        if command.arguments == ("get", "now"):
+            runner._isolated._child[0].kill()
+        return execute(command)
+
+    monkeypatch.setattr(batch, "_execute", dying)
+    script = "redis.call('set', 'a', 1) redis.call('get', ARGV[1]) return redis.call('exists', 'a')"
+    assert batch.execute(retry("EVAL", script, "0", "now")) == f"-{CRASHED}\r\n"
+    assert not batch.changes
+    assert batch.execute(retry("EVAL", script, "0", "never")) == ":1\r\n"
