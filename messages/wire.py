@@ -305,6 +305,8 @@ class Forward(FromReplica):
     settled: WireIndex
     asked: tuple[Asked, ...]
     waiting: tuple[WireIndex, ...] | UnsetType = UNSET
+    unanswered: tuple[WireIndex, ...] | UnsetType = UNSET
+    """If set, all requests before `first` whose replies have not arrived: a selective acknowledgement of the others."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -15,6 +15,7 @@ from kvstore.gateway.failover import ClientFailover
 from kvstore.gateway.logins import LoginConfirmation
 from kvstore.gateway.pending import (
     NOT_EXECUTED,
+    NOT_RETRIED,
     READ_LOST,
     PendingRequest,
     PendingRequests,
@@ -452,7 +453,11 @@ class Gateway(Actor):
         self._alarm.ring_by(Instant(self._now + (TICK_S if self._subscriptions.unconfirmed else REPORT_INTERVAL_S / 2)))
 
     def _send_to_leader(
-        self, first: int, requests: Iterable[PendingRequest], waiting: tuple[LogIndex, ...] | UnsetType = UNSET
+        self,
+        first: int,
+        requests: Iterable[PendingRequest],
+        waiting: tuple[LogIndex, ...] | UnsetType = UNSET,
+        unanswered: tuple[LogIndex, ...] | UnsetType = UNSET,
     ) -> None:
         leader = self._leader
         assert leader is not None
@@ -466,6 +471,7 @@ class Gateway(Actor):
             settled=LogIndex(self._pending.settled),
             asked=tuple([request.asked for request in requests]),
             waiting=waiting,
+            unanswered=unanswered,
         )
         if leader == self._me:
             self._store.tell(Forwarded(forwards=(forward,), at=self._now))
@@ -533,6 +539,8 @@ class Gateway(Actor):
                 self._reply_error(request, unknown_outcome_error(request), touched)
             elif request.is_awaited and self._completed.get(request.connection, -1) > request.number:
                 self._reply_error(request, READ_LOST, touched)
+            elif request.is_awaited and request.due <= self._now:  # it may have made the leader hang
+                self._reply_error(request, NOT_RETRIED, touched)
             elif request.is_awaited:
                 request.mark_retry()
                 again.append(request)
@@ -583,6 +591,8 @@ class Gateway(Actor):
         self._resume_logins(self._logins.overdue(self._now, self._extension_s), self._logins.timeout_error)
         self._check_blocked()
         self._pending.unsent.extend(self._subscribers.probes(self._now))
+        if self._leader is not None and (unanswered := self._pending.selective_acknowledgement(self._now)):
+            self._send_to_leader(self._pending.next, (), unanswered=unanswered)
         self._retry_oldest()
         self._advance(touched)
 

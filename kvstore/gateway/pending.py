@@ -35,6 +35,10 @@ BACKOFF_MAX_S: Final = 1.0
 UNKNOWN: Final = "UNKNOWN leader lost before replying; the command may have executed or may still execute"
 READ_LOST: Final = "UNAVAILABLE leader lost before replying; nothing was changed, so a retry is safe"
 NOT_EXECUTED: Final = "UNAVAILABLE no leader is reachable from this node; the command was not executed"
+NOT_RETRIED: Final = "UNAVAILABLE leader lost after a long wait, possibly for this command; it was not executed"
+
+ACKNOWLEDGE_INTERVAL_S: Final = 1.0
+"""Interval between selective acknowledgements while the oldest request is overdue, in seconds."""
 
 
 class PendingRequest(msgspec.Struct, kw_only=True, eq=False):
@@ -100,6 +104,7 @@ class PendingRequests:
         self._parked_for: Final[dict[int, int]] = {}
         """By connection, the sequence number of its blocked request; a connection has at most one."""
         self._next = 1
+        self._acknowledged_at = Instant(0.0)
 
     @property
     def next(self) -> int:
@@ -110,6 +115,21 @@ class PendingRequests:
     def settled(self) -> int:
         """The sequence number up to which all replies have arrived; it is sent to the leader as an acknowledgement."""
         return next(iter(self.sent), self._next) - 1
+
+    def selective_acknowledgement(self, now: Instant) -> tuple[LogIndex, ...] | None:
+        """Return the numbers of the requests in flight, if it is time to acknowledge the replies to all others.
+
+        A slow pipeline holds `settled` back, so the leader would cache all later replies to other clients meanwhile.
+        """
+        oldest = next(iter(self.sent.values()), None)
+        if (
+            oldest is None
+            or not oldest.is_awaited
+            or now < max(oldest.due, self._acknowledged_at + ACKNOWLEDGE_INTERVAL_S)
+        ):
+            return None
+        self._acknowledged_at = now
+        return tuple(map(LogIndex, self.sent))
 
     def send(self, count: int) -> tuple[int, tuple[PendingRequest, ...]]:
         """Mark the first `count` unsent requests as sent; return the first of their sequence numbers, and the

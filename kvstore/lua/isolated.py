@@ -61,7 +61,7 @@ class _Finished(msgspec.Struct, tag=True):
 
 
 _Message: TypeAlias = _Compile | _Run | _Command | _Text | _Finished
-_decoder: Final = msgspec.json.Decoder[_Message](_Message)
+_decoder: Final[msgspec.json.Decoder[_Message]] = msgspec.json.Decoder(_Message)
 
 
 class _Channel:
@@ -150,7 +150,7 @@ class IsolatedEngine:
             with ours, theirs:
                 process = subprocess.Popen(  # noqa: S603 - this module
                     [*python_command(module_name("kvstore.lua.isolated")), self._version],
-                    stdin=theirs,
+                    stdin=theirs.fileno(),
                     stdout=subprocess.DEVNULL,
                     stderr=subprocess.DEVNULL,
                     env=child_environment(),

@@ -46,6 +46,10 @@ class RequestDeduplicator:
         self._settle(forward.settled)
         if forward.waiting is not UNSET:
             self._settle_blocked(forward.settled, frozenset(forward.waiting))
+        if forward.unanswered is not UNSET:
+            for number in self._answers.keys() - forward.unanswered:
+                if number < forward.first:
+                    del self._answers[number]
         waiting: Forward | None = forward
         while waiting is not None:
             if waiting.first > self.taken + 1:

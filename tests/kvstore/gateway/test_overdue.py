@@ -1,0 +1,45 @@
+"""Requests whose deadlines are extended because the leader is working."""
+
+from kvstore.gateway.actor import REPLY_TIMEOUT_S
+from kvstore.gateway.pending import NOT_RETRIED
+from kvstore.store.deduplication import RequestDeduplicator
+from messages.gateway import Connected, Received, Traffic, Working
+from messages.ids import Instant
+from messages.wire import Forward
+from tests.kvstore.gateway.test_actor import ME
+from tests.kvstore.store.test_blocked_clients import OneNode
+
+
+def become_overdue(node: OneNode) -> None:
+    node.gateway.on_receive(Working(at=Instant(REPLY_TIMEOUT_S)))
+    node.ring(REPLY_TIMEOUT_S + 0.1)
+
+
+def test_an_overdue_request_is_not_sent_to_the_next_leader_because_it_may_have_made_the_last_one_hang() -> None:
+    node = OneNode()
+    node.receive(b"SUNIONSTORE a b c\r\n")
+    become_overdue(node)
+    node.wire.take()
+    node.lead(2)
+    assert node.asked == []
+    assert node.door.sent == {1: f"-{NOT_RETRIED}\r\n".encode()}
+
+
+def test_the_leader_drops_the_replies_that_have_arrived_while_an_older_request_is_overdue() -> None:
+    node, leader = OneNode(), RequestDeduplicator("p", ME)
+
+    def deliver() -> None:
+        for forward in node.wire.only(Forward):
+            list(leader.take(forward))
+
+    node.receive(b"KEYS *\r\n")
+    for connection in (2, 3):
+        events = (Connected(connection=connection, address=""), Received(connection=connection, data=b"GET a\r\n"))
+        node.gateway.on_receive(Traffic(events=events, at=Instant(0.0)))
+    deliver()
+    leader.answered(2, ":2\r\n")
+    leader.answered(3, ":3\r\n")
+    node.answer(2, ":2\r\n")
+    become_overdue(node)
+    deliver()
+    assert leader.answers() == ((3, ":3\r\n"),)
