@@ -131,6 +131,8 @@ class LeaderState:
         """During a pause, the last leadership confirmation that the next batch waits for; otherwise None."""
         self._pause_ends_at: Instant | None = None
         self._had_backlogs_turn = True
+        self._holds_reads = False
+        """True from a full batch of reads until the end of the pause: new reads then wait for their turn too."""
 
     # --- incoming requests -------------------------------------------------------------------------------------
 
@@ -149,7 +151,7 @@ class LeaderState:
                     self._leave((asker.name, asked.ends))
                 client = asker.name, asked.connection
                 request = AcceptedRequest(asker=asker, number=number, asked=asked, client=client)
-                if client in self._busy or asked.ends is not UNSET or may_change(asked.call):
+                if client in self._busy or self._holds_reads or asked.ends is not UNSET or may_change(asked.call):
                     self._wait(request)
                 else:
                     reads.append(request)
@@ -271,6 +273,7 @@ class LeaderState:
         if not batch.changes:
             self._confirm(done, batch)
         if batch.work >= BATCH_WORK:
+            self._holds_reads = True
             self._yield_after(done)
             self._waiting.carry_reply_sizes(requests, reply_sizes)
 
@@ -331,7 +334,7 @@ class LeaderState:
         """Let other clients go first after a full batch: its clients' further requests become backlogs."""
         blocked = {request.client for request in self._parked.values()}  # a cancellation must not overtake these
         self._waiting.defer({request.client for request, _ in done} - blocked)
-        if self._waiting.backlogs or (self._waiting.arrivals and self._in_flight is None):
+        if self._waiting.backlogs or self._in_flight is None or self._holds_reads:
             self._pause()
 
     def _pause(self) -> None:
@@ -364,7 +367,7 @@ class LeaderState:
         if at < self._pause_ends_at:
             self._wake_by(self._pause_ends_at)
             return
-        self._now, self._turn_after = (at, unix_ms, uncertainty_ms), None
+        self._now, self._turn_after, self._holds_reads = (at, unix_ms, uncertainty_ms), None, False
         if self._waiting.backlogs:
             self._take_turn(has_new_reads=self._confirmations > after)
             self._pause()

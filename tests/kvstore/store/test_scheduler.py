@@ -72,13 +72,23 @@ def test_a_stream_of_other_writes_does_not_starve_a_pipeline() -> None:
 
 def test_the_next_turn_waits_until_a_read_of_another_client_is_confirmed(filled: Leader) -> None:
     filled.take(*[EXPENSIVE["set read"]] * 3)
+    served(filled, rounds=1)
     filled.commit()
     filled.take(call("GET", "a"), connection=2)
     filled.ring()
     (confirm,) = filled.consensus.take()
     assert isinstance(confirm, Confirm)
     filled.led.confirmed(confirm.number)
-    assert len(served(filled)) == 4
+    assert len(served(filled)) == 3
+
+
+@pytest.mark.parametrize("expensive", EXPENSIVE)
+def test_expensive_requests_of_many_clients_do_not_hold_up_the_mailbox(filled: Leader, expensive: str) -> None:
+    for connection in range(5):
+        filled.take(EXPENSIVE[expensive], connection=connection)
+    (first,) = filled.consensus.take()
+    filled.consensus.tell(first)
+    assert len(served(filled)) == 5
 
 
 def test_cheap_pipelines_share_one_entry() -> None:
