@@ -13,7 +13,6 @@ import time
 from collections import deque
 from collections.abc import Callable, Iterable
 from concurrent.futures import Future
-from dataclasses import dataclass
 from functools import partial
 from typing import Any, Final, Never, ParamSpec, TypeVar
 
@@ -22,23 +21,13 @@ from actors.core_inbox import CoreInbox
 from actors.intake import Intake
 from actors.logical_clock import LogicalClock
 from actors.runtime import Mailbox, Receives, ThreadRuntime
+from actors.watchdog import WatchdogLimits
 from messages.address import Address
 from messages.ids import Instant
 
 P = ParamSpec("P")
 M = TypeVar("M")
 T = TypeVar("T")
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class WatchdogLimits:
-    """The watchdog's interval, and the limits beyond which a detached actor counts as stuck, in seconds."""
-
-    tick_s: float = 0.025
-    blocked_s: float = 2.0
-    """Maximum time for which a handler may use no CPU. It is measured on Linux only."""
-    message_s: float = 60.0
-    """Maximum time that a message may take, including its wait for the actor. This also bounds the actor's backlog."""
 
 
 class _Detached(BaseException):
@@ -169,11 +158,7 @@ class DetachableActor:
                 return ""
             self.cpu_s = self._meter.sample()
             self._blocked_ticks = self._blocked_ticks + 1 if self.cpu_s is None else 0
-            if self._blocked_ticks * limits.tick_s >= limits.blocked_s:
-                return f"the {self.name} has been blocked for {limits.blocked_s:g} s"
-            if now() - self._since >= limits.message_s:
-                return f"the {self.name} has not finished a message within {limits.message_s:g} s"
-            return ""
+            return limits.stuck(self.name, blocked_s=self._blocked_ticks * limits.tick_s, age_s=now() - self._since)
 
 
 def _complete(result: Future[T], do: Callable[[], T]) -> None:
@@ -235,7 +220,7 @@ class HandoverRuntime(ThreadRuntime):
         intake: Intake | None = None,
         detachable: Iterable[str] = (),
         watched: Iterable[str] = (),
-        limits: WatchdogLimits = WatchdogLimits(),  # immutable
+        limits: WatchdogLimits = WatchdogLimits(),  # noqa: B008  # immutable
     ) -> None:
         super().__init__(bound=bound, clock=clock, fail_stop=fail_stop, intake=intake)
         self.detachable: Final = {name: DetachableActor(name, self._core_inbox) for name in detachable}

@@ -13,6 +13,9 @@ from messages.gateway import GatewayMessage
 from messages.store import StoreMessage
 from messages.timer import Rang
 
+DETACHABLE: Final = ("store", "gateway")
+"""The actors whose work depends on what clients send, and which therefore must not hold up Consensus."""
+
 
 class ServingActors:
     """The application that `wire` attaches to a replica: it spawns the store and the gateway.

@@ -22,7 +22,7 @@ from actors.settings import CLUSTER, Settings
 from actors.wiring import Replica, wire
 from kvstore.lua.runner import TIME_LIMIT_MS
 from kvstore.session.auth import Users
-from kvstore.wiring import ServingActors
+from kvstore.wiring import DETACHABLE, ServingActors
 from messages.address import Address
 from messages.consensus import ConsensusMessage, DiskWorking, HandOver
 from messages.leadership import ForSuperior, HandedOver, Leadership
@@ -92,9 +92,6 @@ GIL_SWITCH_S: Final = 0.0005
 """The interpreter's thread switch interval in seconds, instead of the default 5 ms. The log store's thread needs the
 GIL a dozen times per transaction, and would delay every write while the core thread applies large entries.
 """
-
-DETACHABLE: Final = ("store", "gateway")
-"""The actors whose work depends on what clients send, and which therefore must not hold up Consensus."""
 
 LONG_WRITE_CPU_S: Final = 0.005
 """CPU time from which an operation of the log store is reported as long, while it goes on using CPU."""

@@ -11,6 +11,7 @@ from structlog.typing import FilteringBoundLogger
 
 from actors.clock import now
 from actors.logical_clock import LogicalClock
+from kvstore.activity import Activity
 from messages import address as mailboxes
 from messages.attachments import long_characters
 from messages.codec import framed, stamp_of
@@ -44,7 +45,6 @@ from server.net.hello import (
 )
 from server.net.streams import frame
 from server.net.tls import Tls
-from server.peers.activity import Activity
 from server.peers.admission import Admission, MembershipVerifier, refuse_join
 from server.peers.clock_skew import ClockSkewDetector, Timekeeper, wall_ms
 from server.peers.dialer import Dialer, dial

@@ -100,7 +100,17 @@ class ChangeMembers:
     replica: NodeId | None
 
 
-Action: TypeAlias = Deliver | Start | Terminate | Pause | Resume | Disturb | FailDisk | Wipe | HandOver | ChangeMembers
+@dataclass(frozen=True, slots=True, kw_only=True)
+class HangStore:
+    """Action that blocks a replica's store for `seconds`; virtual time only."""
+
+    replica: NodeId
+    seconds: float
+
+
+Action: TypeAlias = (
+    Deliver | Start | Terminate | Pause | Resume | Disturb | FailDisk | Wipe | HandOver | ChangeMembers | HangStore
+)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -20,6 +20,7 @@ from simulator.network.actions import (
     Exit,
     FailDisk,
     HandOver,
+    HangStore,
     Pause,
     Resume,
     Start,
@@ -287,7 +288,7 @@ class Hub:
                     pass
                 case Wipe():
                     shutil.rmtree(Path(self._environment[DATA_VARIABLE]) / action.replica, ignore_errors=True)
-                case Disturb() | FailDisk() | HandOver() | ChangeMembers():
+                case Disturb() | FailDisk() | HandOver() | ChangeMembers() | HangStore():
                     raise AssertionError("virtual-time actions are rejected before a real run starts")
                 case _:
                     assert_never(action)

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from typing import Final, TypeAlias, assert_never
 
 from simulator.clients.clients import Clients
-from simulator.network.actions import Action, Disturb, FailDisk, Pause, Resume, Terminate
+from simulator.network.actions import Action, Disturb, FailDisk, HangStore, Pause, Resume, Terminate
 from simulator.network.actions import ChangeMembers as ChangeMembersNow
 from simulator.network.actions import HandOver as HandOverNow
 from simulator.network.actions import Wipe as WipeDisk
@@ -54,6 +54,7 @@ from simulator.scenarios.events import (
     Restart,
     RestartAll,
     Slow,
+    StoreHang,
     Unseat,
     Wipe,
     needs_leader,
@@ -150,8 +151,8 @@ class Script:
                 | ChangeMembers()
             ):
                 self._to_replicas(now, event)
-            case DiskFull() | DiskError() | DiskHang() | DiskFlip() | DiskMisdirect():
-                self._inject_disk_fault(now, event)
+            case DiskFull() | DiskError() | DiskHang() | DiskFlip() | DiskMisdirect() | StoreHang():
+                self._to_machine(now, event)
             case PartEasy() | PartHard() | PartLeader() | PartOneway() | PartStar() | CutLink() | PartEnd():
                 self._to_links(now, event)
             case Drops() | Duplicate() | Delay() | Reorder() | Corrupt() | Hostile() | Flood():
@@ -266,6 +267,12 @@ class Script:
         for number, name in enumerate(names, start=1):
             self._restart(now, name, after_s * number / len(names))
 
+    def _to_machine(self, now: float, event: DiskFault | StoreHang) -> None:
+        if isinstance(event, StoreHang):
+            self._hang_store(now, self._choice.of(event.replica), event.lasts_ms / 1000)
+        else:
+            self._inject_disk_fault(now, event)
+
     def _inject_disk_fault(self, now: float, event: DiskFault) -> None:
         """Inject a disk fault; after an I/O error or corruption, the replica may exit without failing the run."""
         name = self._choice.of(event.replica)
@@ -296,6 +303,13 @@ class Script:
             return
         self._journal.add(now, f"{name} is to hand over what it leads")
         self._act(HandOverNow(replica=name))
+
+    def _hang_store(self, now: float, name: NodeId | None, seconds: float) -> None:
+        if name is None or self._cluster.replicas[name].state is not State.UP:
+            self._journal.add(now, "there is no such replica whose store could hang")
+            return
+        self._journal.add(now, f"the store of {name} hangs for {seconds:g} s")
+        self._act(HangStore(replica=name, seconds=seconds))
 
     def _change_members(self, now: float, event: ChangeMembers) -> None:
         """Request a membership change; a replica that is replaced is killed permanently."""

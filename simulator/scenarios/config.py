@@ -104,6 +104,10 @@ class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
     """Maximum difference between the nodes' wall clocks, in seconds; the offsets change now and then."""
     wrong_clocks_s: float = 0.0
     """Maximum error of the wall clocks of a minority, which jump; keys must expire by the true time all the same."""
+    large: float = 0.0
+    """Percentage of requests that are large commands, transactions, scripts or pipelines."""
+    work_ms: float = 0.0
+    """Milliseconds that the store and the gateway take for each argument or record, or the like, that they handle."""
 
 
 class Config(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):

@@ -257,6 +257,13 @@ class Buffers(VirtualEvent, frozen=True, kw_only=True, tag="buffers"):
     datagrams: int = 4
 
 
+class StoreHang(VirtualEvent, frozen=True, kw_only=True, tag="store_hang"):
+    """Block a server node's store in a handler for `lasts_ms`, without using the CPU."""
+
+    replica: str = "leader"
+    lasts_ms: float = 10_000.0
+
+
 class HandOver(VirtualEvent, frozen=True, kw_only=True, tag="hand_over"):
     """Make a replica transfer its leadership, as in a graceful shutdown, but keep it running."""
 
@@ -326,6 +333,7 @@ AnyEvent: TypeAlias = (
     | Slow
     | LateTimers
     | Buffers
+    | StoreHang
     | HandOver
     | ChangeMembers
     | Heal
@@ -346,7 +354,7 @@ def needs_leader(event: AnyEvent) -> bool:
     match event:
         case KillLeader() | KillNonLeader() | PartEasy():
             return True
-        case PartLeader() | PartOneway() | Pause() | PartStar() | Restart() | HandOver():
+        case PartLeader() | PartOneway() | Pause() | PartStar() | Restart() | HandOver() | StoreHang():
             return event.replica in {"leader", "follower"}
         case ChangeMembers():
             return event.change not in {"join", "learn", "promote"} and event.replica in {"leader", "follower"}

@@ -35,6 +35,7 @@ from simulator.scenarios.events import (
     RestartAll,
     Resume,
     Slow,
+    StoreHang,
     Unseat,
     VirtualEvent,
     Wipe,
@@ -95,6 +96,8 @@ _REDIS_RANGES: Final[dict[str, tuple[float, float]]] = {
     "dates_apart_s": (0, 1_000_000_000),
     "edits": (0, 100),
     "wrong_clocks_s": (0, 1_000_000_000),
+    "large": (0, 100),
+    "work_ms": (0, 10),
 }
 _CAPTION_MAX: Final = 200
 _DESCRIPTIONS: Final = ("leader", "follower", "random")
@@ -172,6 +175,8 @@ def _virtual_problems(virtual: Virtual) -> Iterator[str]:
 
 def _redis_problems(config: Config) -> Iterator[str]:
     if config.redis is None:
+        if any(isinstance(event, StoreHang) for event in config.all_events):
+            yield "a store_hang event requires `redis`: only server nodes have a store."
         return
     for field, (low, high) in _REDIS_RANGES.items():
         yield from _outside(f"redis.{field}", getattr(config.redis, field), low, high)
@@ -193,7 +198,7 @@ def _event_problems(place: str, event: AnyEvent, lifetime: float, known: tuple[N
             yield from _not_among(f"{place}.replica", event.replica, _DESCRIPTIONS, known)
         case PartLeader() | PartOneway() | PartStar() | Pause():
             yield from _not_among(f"{place}.replica", event.replica, _DESCRIPTIONS, known)
-        case Restart() | Wipe() | HandOver() | ChangeMembers():
+        case Restart() | Wipe() | HandOver() | ChangeMembers() | StoreHang():
             yield from _number_problems(place, event)
             yield from _not_among(f"{place}.replica", event.replica, _DESCRIPTIONS, known)
         case CutLink():

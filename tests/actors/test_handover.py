@@ -9,9 +9,10 @@ from dataclasses import replace
 import pytest
 
 from actors.actor import Actor
-from actors.handover import HandoverRuntime, WatchdogLimits
+from actors.handover import HandoverRuntime
 from actors.logical_clock import LogicalClock
 from actors.udp import bound_socket
+from actors.watchdog import WatchdogLimits
 from messages.socket_reader import Datagrams
 
 HANG_S = 60.0

@@ -44,6 +44,7 @@ COUNTING: Final = (
 """,
         bug="A report that the log is durable is believed although that entry was replaced meanwhile.",
         shows="A leader that lost many entries leads again, and counts its own log where it is not written yet.",
+        situation="replaced_writes",
     ),
     Mutant(
         name="report-covers-the-whole-log",

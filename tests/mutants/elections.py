@@ -98,6 +98,7 @@ ELECTIONS: Final = (
 """,
         bug="A vote is not bound to the term in which it was asked for.",
         shows="A late vote of an earlier campaign elects a candidate of the next one (Raft §5.2).",
+        situation="late_votes",
     ),
     Mutant(
         name="own-vote-before-it-is-durable",

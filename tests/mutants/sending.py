@@ -49,6 +49,7 @@ SENDING: Final = (
         wrong="        self.accepted(self.prev)\n",
         bug="What is probably lost counts as received when the next entries are sent.",
         shows="It is never sent again, nor can the follower be brought to where it lacks something.",
+        situation="lost_appends",
     ),
     Mutant(
         name="batch-bound-loses-the-tail",

@@ -191,6 +191,7 @@ TRANSFERS: Final = (
         wrong="            self._give_up()\n",
         bug="A part that cannot follow what is there is dropped without a word, so its sender does not begin anew.",
         shows="A follower is restarted, or hears of another leader, in the middle of a transfer.",
+        situation="interrupted_transfer",
     ),
     Mutant(
         name="snapshot-acknowledged-before-it-is-durable",

@@ -52,6 +52,7 @@ from tests.mutants.timers import TIMERS
 from tests.mutants.transactions import TRANSACTIONS
 from tests.mutants.transport import TRANSPORT
 from tests.mutants.waiting import WAITING
+from tests.mutants.work import WORK
 from tests.mutants.working_out import WORKING_OUT
 
 MUTANTS: Final[tuple[Mutant, ...]] = (
@@ -86,4 +87,5 @@ MUTANTS: Final[tuple[Mutant, ...]] = (
     *RANKED,
     *WAITING,
     *LOGINS,
+    *WORK,
 )

@@ -14,6 +14,7 @@ from simulator.network.actions import (
     Exit,
     FailDisk,
     HandOver,
+    HangStore,
     Pause,
     Resume,
     Start,
@@ -195,7 +196,7 @@ class World:
                 case Resume():
                     for payload in self._paused.pop(action.replica):
                         self._deliver(now, action.replica, payload)
-                case Disturb() | FailDisk() | Wipe() | HandOver():
+                case Disturb() | FailDisk() | Wipe() | HandOver() | HangStore():
                     continue  # models are never slow, have no disks, and are killed without notice
 
     def _deliver(self, now: float, to: NodeId, payload: bytes) -> None:

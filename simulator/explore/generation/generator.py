@@ -22,10 +22,12 @@ from simulator.explore.generation.membership import changes_members, members_sce
 from simulator.explore.generation.reads import with_read_mode
 from simulator.explore.generation.redis import redis_scenario, serves_redis
 from simulator.explore.generation.sampling import log_uniform, milliseconds, one_of
+from simulator.explore.generation.situations.coincidences import COINCIDENCES, arranged, coincidence
 from simulator.explore.generation.situations.early_elections import early_elections
 from simulator.explore.generation.situations.flapping_leaders import flapping_leaders
 from simulator.explore.generation.situations.focused import FOCUSED, focus, focused
 from simulator.explore.generation.situations.lagging_followers import lagging_followers
+from simulator.explore.generation.situations.large_commands import WORK, with_work, work_situation
 from simulator.explore.generation.situations.large_strings import has_large_strings, large_strings
 from simulator.explore.generation.situations.late_messages import has_late_messages, late_messages
 from simulator.explore.generation.situations.lost_disks import lost_disks
@@ -102,14 +104,26 @@ def generate_scenario(seed: int, *, amnesia: bool = False) -> Config:
         common = members_scenario(seed, _replica_scenario)
         return large_strings(seed, common) if has_large_strings(seed) else with_read_mode(seed, common)
     if serves_redis(seed) and not amnesia:
-        common = redis_scenario(seed, _replica_scenario)
-        if has_late_messages(seed):
-            return late_messages(seed, common)
-        if has_wrong_clocks(seed):
-            return wrong_clocks(seed, common)
-        name = focus(seed)
-        return with_read_mode(seed, common) if name is None else focused(seed, name, common)
+        return _server_scenario(seed)
+    if (name := situation(seed)) is not None and name in COINCIDENCES and not amnesia:
+        return arranged(
+            seed, name, start_wait=_START_WAIT_S, end_wait=_END_WAIT_S, max_packets=_PACKETS, tests=CORRECTNESS_ONLY
+        )
     return _replica_scenario(str(seed), amnesia=amnesia)
+
+
+def _server_scenario(seed: int) -> Config:
+    """Generate a scenario for server nodes with Redis clients and fixed membership."""
+    common = redis_scenario(seed, _replica_scenario)
+    if has_late_messages(seed):
+        return late_messages(seed, common)
+    if has_wrong_clocks(seed):
+        return wrong_clocks(seed, common)
+    if (name := focus(seed)) is not None:
+        return focused(seed, name, common)
+    if (name := work_situation(seed)) is not None:
+        return with_work(seed, name, common)
+    return with_read_mode(seed, common)
 
 
 def _replica_scenario(seed: str, *, amnesia: bool = False) -> Config:
@@ -139,9 +153,10 @@ def situation(seed: int) -> str | None:
     if serves_redis(seed):
         if has_late_messages(seed):
             return "latecomers"
-        return "wrong_clocks" if has_wrong_clocks(seed) else focus(seed) or "redis"
+        return "wrong_clocks" if has_wrong_clocks(seed) else focus(seed) or work_situation(seed) or "redis"
     rare = _rare(Random(f"{seed}/scenario").random())
-    return next((name for name, (_, generate) in _RARE.items() if generate is rare), None)
+    name = next((name for name, (_, generate) in _RARE.items() if generate is rare), None)
+    return (coincidence(seed) or name) if name in {"feud", "laggards"} else name
 
 
 def _rare(kind: float) -> SituationGenerator | None:
@@ -164,7 +179,9 @@ _RARE: Final[Mapping[str, tuple[float, SituationGenerator]]] = {
 }
 """Rare situations by name: the share of scenarios that consist of each, and its generator."""
 
-SITUATIONS: Final = frozenset({*_RARE, *FOCUSED, "small_clusters", "latecomers", "wrong_clocks", "large_strings"})
+SITUATIONS: Final = frozenset(
+    {*_RARE, *FOCUSED, *COINCIDENCES, *WORK, "small_clusters", "latecomers", "wrong_clocks", "large_strings"}
+)
 
 
 def _repeats(rng: Random) -> float:

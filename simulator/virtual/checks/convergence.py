@@ -20,6 +20,7 @@ from simulator.virtual.checks.membership import CommittedMembership
 from simulator.virtual.checks.quiescence import Quiescence, end_of_events
 from simulator.virtual.checks.reachability import reachable_peers
 from simulator.virtual.checks.stalled_disks import StalledDiskCheck
+from simulator.virtual.checks.stuck_stores import StuckStoreCheck
 from simulator.virtual.redis.clients import RedisClients
 from simulator.virtual.redis.liveness import SERVED_WITHIN_S
 from simulator.virtual.world.node import Node
@@ -67,6 +68,7 @@ class ConvergenceCheck:
         self._elections: Final = ElectionCheck(world)
         self._heartbeats: Final = HeartbeatCheck(world)
         self._stalled_disks: Final = StalledDiskCheck(world)
+        self._stuck_stores: Final = StuckStoreCheck(world)
         self._quiescence: Final = Quiescence(world, redis)
         self._membership: Final = CommittedMembership(world)
         self._calm_since: float | None = None
@@ -100,6 +102,7 @@ class ConvergenceCheck:
         self._elections.check()
         self._heartbeats.check()
         self._stalled_disks.check()
+        self._stuck_stores.check()
         if not self._quiescence.is_now():
             self._calm_since = self.settled_at = None
             if self._redis is not None:

@@ -21,6 +21,8 @@ from simulator.virtual.world.node import Node
 
 GIVES_UP_S: Final = 6.0
 """Minimum seconds before a client abandons its connection for lack of a reply; its node may be paused."""
+_EXTENSION_MAX_S: Final = 120.0
+"""Maximum seconds by which the work of nodes extends a client's timeouts; it ends a run in which they never rest."""
 _TRIES_AGAIN_S: Final = 0.1
 _SOON_S: Final = 0.02
 _SLOWLY_S: Final = 0.3
@@ -40,6 +42,10 @@ class ClientEnvironment(Protocol):
     @property
     def now(self) -> float:
         """Seconds since the run began."""
+
+    @property
+    def works_until(self) -> float:
+        """The run time at which the last handler that takes time ends; 0 if handlers take no time."""
 
     def later(self, seconds: float, task: Callable[[], None]) -> None:
         """Schedule `task` to run after `seconds` of virtual time."""
@@ -202,8 +208,21 @@ class Client:
             if epoch == self._epoch and self._dialogue is not None:
                 self._forget_connection()
 
-        self._clients.later(bound_s, is_late)
-        self._clients.later(max(GIVES_UP_S, 1.5 * bound_s), gives_up)
+        self._after_work(bound_s, since, is_late)
+        self._after_work(max(GIVES_UP_S, 1.5 * bound_s), since, gives_up)
+
+    def _after_work(self, seconds: float, since: float, task: Callable[[], None]) -> None:
+        """Schedule `task` for `seconds` after `since`, which is now, or after the end of the nodes' work if later."""
+        clients, epoch = self._clients, self._epoch
+
+        def when_due(counted_from: float) -> None:
+            busy_until = min(clients.works_until, since + _EXTENSION_MAX_S)
+            if busy_until <= counted_from:
+                task()
+            elif epoch == self._epoch:
+                clients.later(busy_until + seconds - clients.now, lambda: when_due(busy_until))
+
+        clients.later(seconds, lambda: when_due(since))
 
     def _lose(self, number: int) -> None:
         if self._connection is not None and self._connection.number == number:

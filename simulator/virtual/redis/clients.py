@@ -114,6 +114,11 @@ class RedisClients:
         """Seconds since the run began."""
         return self._world.now
 
+    @property
+    def works_until(self) -> float:
+        """The run time at which the last handler that takes time ends; 0 if handlers take no time."""
+        return self._world.works_until
+
     def later(self, seconds: float, task: Callable[[], None]) -> None:
         """Schedule `task` to run after `seconds` of virtual time."""
         self._world.at(self._world.now + seconds, _do, task)

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import Final
 
 from kvstore.session.backpressure import UNREAD_MAX
 from messages.address import Address
 from messages.gateway import Connected, Disconnected, Received, Traffic
+from simulator.virtual.work import BYTES_PER_UNIT
 from simulator.virtual.world.environment import Environment
 from simulator.virtual.world.node import Node
 
@@ -164,13 +166,13 @@ class NodeConnections:
         """Send `data` to the client, after all data sent earlier."""
         client = self._open.get(connection)
         if client is not None:
-            client.answer(data)
+            self.node.emit(partial(client.answer, data), len(data) / BYTES_PER_UNIT)
 
     def close(self, connection: int) -> None:
         """Close the connection once all data sent so far has been delivered."""
         client = self._open.pop(connection, None)
         if client is not None:
-            client.answer(None)
+            self.node.emit(partial(client.answer, None), 0)
 
     def set_paused(self, connection: int, paused: bool) -> None:
         """Pause or resume reading from the client, for backpressure."""

@@ -14,6 +14,7 @@ from simulator.virtual.redis import scripts
 from simulator.virtual.redis.change_feed import ChangeFeedReader
 from simulator.virtual.redis.random_commands import COUNTERS, EXPIRING_KEYS, Command, RandomCommands
 from simulator.virtual.redis.random_hashes_and_sets import RandomHashesAndSets
+from simulator.virtual.redis.random_large import RandomLarge
 from simulator.virtual.redis.random_ordered import RandomOrdered
 from simulator.virtual.redis.random_queues import RandomQueues
 
@@ -43,12 +44,15 @@ class Dialogues:
         self._random_commands: Final = random_commands
         self._random_hashes_and_sets: Final = RandomHashesAndSets(rng, random_commands.text)
         self._random_ordered: Final = RandomOrdered(rng, random_commands.text)
+        self._random_large: Final = RandomLarge(rng, random_commands.text)
         self.random_queues: Final = RandomQueues(rng, random_commands.text)
         self._rng: Final = rng
         self.followers: Final[list[ChangeFeedReader]] = []
 
     def next_one(self, kind: Kind) -> Dialogue:
         """Generate a dialogue that reads or writes, according to `kind`, or one that uses a blocking queue."""
+        if self._happens(self._options.large):
+            return once(self._random_large.commands())
         if self._happens(self._options.waiting):
             return once((self.random_queues.command(),))
         if kind == "put" and self._happens(self._options.rewrites):

@@ -9,7 +9,7 @@ from typing import Final
 from kvstore.cluster_clock import AGREEMENT_MS
 from linearizability import Lifetimes, Request, Unexplained, judge, with_draws, with_ends
 from simulator.report.verdict import Check
-from simulator.scenarios.events import LateTimers, Pause, Slow, Unseat
+from simulator.scenarios.events import LateTimers, Pause, Slow, StoreHang, Unseat
 from simulator.virtual.redis.change_feed import HEAR_ALL
 from simulator.virtual.redis.clients import RedisClients
 from simulator.virtual.redis.random_commands import COUNTERS, EXPIRING_KEYS
@@ -27,7 +27,7 @@ STEPS_MAX: Final = 20_000
 """Maximum number of search steps of the checker; a history that needs more is undecided, which is not a failure."""
 
 _SLACK_S: Final = 0.1
-_UNSTEADY: Final = (Pause, Unseat, Slow, LateTimers)
+_UNSTEADY: Final = (Pause, Unseat, Slow, LateTimers, StoreHang)
 """Events that can keep a node from noticing the passage of time, so that expiry times cannot be checked."""
 
 
@@ -64,7 +64,7 @@ def _wrong_s(world: World) -> float | None:
     config = world.run.config
     assert config.redis is not None
     is_steady = not config.virtual.haste and not any(isinstance(event, _UNSTEADY) for event in config.all_events)
-    if config.redis.dates_apart_s or config.virtual.date_back_s or not is_steady:
+    if config.redis.dates_apart_s or config.redis.work_ms or config.virtual.date_back_s or not is_steady:
         return None
     drift = 2 * world.settings.clock_error_percent / 100
     if not (wrong_s := config.redis.wrong_clocks_s):

@@ -16,7 +16,9 @@ from messages.store import TimeOfDay
 from simulator.virtual.redis.clients import RedisClients
 from simulator.virtual.redis.connections import NodeConnections
 from simulator.virtual.redis.wall_clocks import UNIX_MS, WallClocks
+from simulator.virtual.watchdogs import Watchdogs
 from simulator.virtual.world.node import Node
+from simulator.virtual.world.threaded_node import ThreadedNode
 
 FRAMING: Final = Framing(frame_bytes_max=64 * 2**20)
 CLOCK_S: Final = 1.0
@@ -40,6 +42,7 @@ class RedisNodeBuilder:
     def __init__(self, clients: RedisClients, apart_s: float, seed: int, wall_clocks: WallClocks | None = None) -> None:
         self._wall_clocks: Final = wall_clocks
         self._clients: Final = clients
+        self._watchdogs: Final = Watchdogs(seed)
         self._apart_s: Final = apart_s
         self._rng: Final = Random(f"{seed}/dates")
         self._ahead_s: Final[defaultdict[NodeId, float]] = defaultdict(self._drawn)
@@ -53,6 +56,9 @@ class RedisNodeBuilder:
         ServingActors(process=process_of(node), connections=node_connections, node=StubNode())(runtime, replica, to)
         node_connections.gateway = to.gateway
         self._clients.opened(node_connections)
+        if isinstance(node, ThreadedNode):
+            node.serve(node_connections)
+            self._watchdogs.start(node, to)
         if self._wall_clocks is None:
             self._tell_time((node, to))
         else:

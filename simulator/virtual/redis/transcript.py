@@ -96,7 +96,7 @@ class Transcript:
         name = sent.command[0]
         if isinstance(answer, hiredis.ReplyError) and not str(answer).startswith(_TRUE):
             self._refused(sent, str(answer))
-        elif name in {"HELLO", "CHANGES", "PUBLISH"}:
+        elif name in {"HELLO", "CHANGES", "PUBLISH", "KEYS"}:
             pass
         elif name in _SCRIPTS:
             self._ran(sent, answer, at)
@@ -216,7 +216,7 @@ class Transcript:
             queue, _ = self._end_transaction()
             if queue:
                 self._add(tuple(queue), None, sent.at, None)
-        elif name in {"HELLO", "SCRIPT", "CHANGES", "PUBLISH"}:
+        elif name in {"HELLO", "SCRIPT", "CHANGES", "PUBLISH", "KEYS"}:
             pass
         elif name in _SCRIPTS:
             asked = scripts.maybe_done(sent.command)

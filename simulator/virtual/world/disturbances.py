@@ -7,6 +7,7 @@ from collections import Counter
 from collections.abc import Callable
 from typing import Final, assert_never
 
+from messages.ids import NodeId
 from simulator.scenarios.events import Buffers, LateTimers, Slow
 from simulator.virtual.world.schedule import AnyMailbox
 
@@ -24,6 +25,8 @@ class Disturbances:
         self._longest_s = 0.0
         self.slow: Slow | None = None
         self.counts: Final[Counter[str]] = Counter()
+        self.hangs: Final[list[tuple[NodeId, float, float]]] = []
+        """The node, start and end of each hang of a store. Healing does not end them."""
         self.until = 0.0
         """The run time in seconds at which the last effect of a disturbance ends; infinity while one is active."""
 
@@ -43,7 +46,12 @@ class Disturbances:
             case _:
                 assert_never(event)
         is_on = any(each is not None for each in (self.slow, self._late, self._buffers))
-        self.until = math.inf if is_on else now + self._longest_s
+        self.until = math.inf if is_on else max([now + self._longest_s, *(end for _, _, end in self.hangs)])
+
+    def hang(self, name: NodeId, now: float, until: float) -> None:
+        """Record that the store of the node `name` hangs from `now` to `until`."""
+        self.hangs.append((name, now, until))
+        self.until = max(self.until, until)
 
     def falls_asleep(self, mailbox: AnyMailbox, slow: Slow, now: float) -> bool:
         """Decide randomly whether to delay the actor, and if so set `wakes_at`; a message is delayed at most once."""

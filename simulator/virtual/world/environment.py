@@ -24,8 +24,14 @@ class Environment(Schedule):
             run, [NodeId(name) for name in run.cluster.replicas], open_max=settings.requests_open_max
         )
         self.disturbances = Disturbances(draw)
+        self.works_until = 0.0
+        """The run time at which the last handler that takes time ends."""
         self._outbox: list[tuple[Schedulable, bytes]] = []
 
     def sent(self, node: Schedulable, payload: bytes) -> None:
         """Queue an outgoing datagram; the network gets it once the sender has finished handling its current message."""
         self._outbox.append((node, payload))
+
+    def flush(self) -> None:
+        """Hand the queued outgoing datagrams to the network."""
+        raise NotImplementedError

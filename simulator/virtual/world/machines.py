@@ -11,11 +11,21 @@ from messages.consensus import HandOver
 from messages.ids import DiskId, NodeId
 from simulator.network.actions import Exit
 from simulator.network.cluster import State
-from simulator.scenarios.events import DiskError, DiskFault, DiskFlip, DiskFull, DiskHang, DiskMisdirect, DiskRow
+from simulator.scenarios.events import (
+    DiskError,
+    DiskFault,
+    DiskFlip,
+    DiskFull,
+    DiskHang,
+    DiskMisdirect,
+    DiskRow,
+    StoreHang,
+)
 from simulator.scenarios.ids import NodeId as RunId
 from simulator.virtual.world.disk import Disk
 from simulator.virtual.world.environment import Environment
 from simulator.virtual.world.node import Node
+from simulator.virtual.world.threaded_node import ThreadedNode
 from storage.errors import DamageError
 
 _START_S: Final = (0.1, 0.4)
@@ -58,6 +68,10 @@ class Machines:
         self._date_back_s: Final = virtual.date_back_s
         self._drifts_s: Final = _DRIFTS * world.settings.election_timeout_max_ms / 1000
         self._transfer_s: Final = _TRANSFER * world.settings.election_timeout_max_ms / 1000
+        config = world.run.config
+        takes_time = config.redis is not None and config.redis.work_ms > 0
+        has_hangs = any(isinstance(event, StoreHang) for event in config.all_events)
+        self._node_class: Final = ThreadedNode if takes_time or has_hangs else Node
         self._incarnations: Final[Counter[NodeId]] = Counter()
         self.nodes: Final[dict[NodeId, Node]] = {}
         """The most recent process of each replica, alive or dead."""
@@ -98,7 +112,7 @@ class Machines:
             return
         clock_start, clock_rate = self._random.uniform(0, 1e6), self._clock_rate()
         back_s = (incarnation - 1) * self._date_back_s
-        node = Node(
+        node = self._node_class(
             self._world, name, incarnation, clock_start=clock_start, clock_rate=clock_rate, disk=disk, back_s=back_s
         )
         self.nodes[name] = node
@@ -141,6 +155,13 @@ class Machines:
         if node is not None and not node.is_dead:
             node.hands_over_until = self._world.now + self._transfer_s
             node.consensus.tell(HandOver(at=node.now()))
+
+    def hang_store(self, name: NodeId, seconds: float) -> None:
+        """Block a running replica's store for `seconds`."""
+        node, now = self.nodes[name], self._world.now
+        assert isinstance(node, ThreadedNode), "a scenario with this event has nodes with threads"
+        node.hang_store(now + seconds)
+        self._world.disturbances.hang(name, now, now + seconds)
 
     def inject_disk_fault(self, name: NodeId, event: DiskFault) -> None:
         """Make a replica's disk full, broken or hanging, or corrupt one of its rows."""

@@ -44,11 +44,11 @@ class Mailbox(Generic[M]):
 
     def holds(self, kind: type[object]) -> bool:
         """Return True if a message of class `kind` is queued."""
-        return any(isinstance(_bare(each), kind) for each in self._waiting)
+        return any(isinstance(bare(each), kind) for each in self._waiting)
 
     def begins_with(self, kind: type[object]) -> bool:
         """Return True if the oldest queued message is of class `kind`."""
-        return isinstance(_bare(self._waiting[0]), kind)
+        return isinstance(bare(self._waiting[0]), kind)
 
 
 class MonitoredMailbox(Mailbox[M]):
@@ -56,10 +56,10 @@ class MonitoredMailbox(Mailbox[M]):
 
     def tell(self, message: M, /) -> None:
         """Show `message` to the invariant monitor, and queue it."""
-        self.node.world.monitor.told(self.node, _bare(message))
+        self.node.world.monitor.told(self.node, bare(message))
         super().tell(message)
 
 
-def _bare(message: object) -> object:
+def bare(message: object) -> object:
     """Unwrap a message to a recorded actor, which is queued as a (cause, message) pair."""
     return message[1] if isinstance(message, tuple) else message

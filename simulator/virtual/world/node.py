@@ -123,6 +123,11 @@ class Node(Process):
         self.world.monitor.sent(self, message)
         self.world.sent(self, stamped(encode(message), stamp))
 
+    def emit(self, send: Callable[[], None], units: float) -> None:
+        """Call `send`, which delivers `units` of a handler's output. Handlers take no time here, so it is immediate."""
+        del units
+        send()
+
     def arrive(self, payload: bytes) -> None:
         """Queue an incoming datagram in the socket; a paused node buffers it, and a dead one drops it."""
         if not self.is_dead:

@@ -20,6 +20,7 @@ from simulator.network.actions import (
     Exit,
     FailDisk,
     HandOver,
+    HangStore,
     Pause,
     Resume,
     Start,
@@ -167,7 +168,7 @@ class World(Environment):
         except Exception as error:  # noqa: BLE001 # any exception stops the node
             self._fail(node, mailbox.name, error)
         if self._outbox:
-            self._send_all()
+            self.flush()
         monitor.check()
         if monitor.findings:
             self._complete(node, [mailbox for mailbox in self.ready[told:] if mailbox.node is node])
@@ -198,7 +199,7 @@ class World(Environment):
         """Stop a node whose actor raised, after sending its earlier messages; unless a disk fault, this is a
         finding.
         """
-        self._send_all()
+        self.flush()
         if isinstance(error, DiskError | DamageError):
             self._perform(self.run.exited(self.now, RunId(node.name), self.machines.fail(node.name, error)))
             return
@@ -239,7 +240,8 @@ class World(Environment):
         """Report to the run that a process exited before its actors started."""
         self._perform(self.run.exited(self.now, RunId(name), how))
 
-    def _send_all(self) -> None:
+    def flush(self) -> None:
+        """Hand the queued outgoing datagrams to the network."""
         outbox, self._outbox = self._outbox, []
         for node, payload in outbox:
             if not node.is_dead:  # an earlier datagram may have triggered its kill; the rest are then not sent
@@ -264,8 +266,8 @@ class World(Environment):
                     self.machines.nodes[NodeId(action.replica)].resume()
                 case Disturb():
                     self._disturb(action.event)
-                case Wipe() | FailDisk():
-                    self._strike_disk(action)
+                case Wipe() | FailDisk() | HangStore():
+                    self._strike(action)
                 case HandOver() | ChangeMembers():
                     self._govern(action)
                 case _:
@@ -278,9 +280,11 @@ class World(Environment):
         assert self.operator is not None, "the configuration was checked"
         self.operator.wants(action.change, None if action.replica is None else NodeId(action.replica))
 
-    def _strike_disk(self, action: Wipe | FailDisk) -> None:
+    def _strike(self, action: Wipe | FailDisk | HangStore) -> None:
         if isinstance(action, Wipe):
             self.machines.wipe(NodeId(action.replica))
+        elif isinstance(action, HangStore):
+            self.machines.hang_store(NodeId(action.replica), action.seconds)
         else:
             self.machines.inject_disk_fault(NodeId(action.replica), action.event)
 

@@ -1,12 +1,11 @@
 """Evidence for the gateway and for Consensus that a delay is due to work, and not to a failure."""
 
-from collections.abc import Callable, Mapping
-from typing import Final
+from collections.abc import Callable, Collection, Mapping
+from typing import Final, Protocol
 
 from messages.consensus import ExpectPauses
 from messages.gateway import Working
 from messages.ids import Instant, NodeId
-from server.peers.relay import ReachabilityReport
 
 WINDOW_TICKS: Final = 8
 WORKING_TICKS_MIN: Final = 2
@@ -17,6 +16,26 @@ LARGE_WORK_CPU_S: Final = 0.15
 
 LARGE_WORK_LASTS_S: Final = 3.0
 """Seconds after large work during which pauses are expected; its entry is replicated and written meanwhile."""
+
+
+class Report(Protocol):
+    """The part of a peer's reachability report that concerns its work."""
+
+    @property
+    def node(self) -> NodeId:
+        """The sender."""
+
+    @property
+    def hears(self) -> Mapping[NodeId, Collection[NodeId]]:
+        """For each node, the nodes whose messages it receives."""
+
+    @property
+    def is_working(self) -> bool:
+        """The sender's `Activity.is_working`."""
+
+    @property
+    def may_pause(self) -> bool:
+        """The sender's `Activity.may_pause`."""
 
 
 class Activity:
@@ -41,7 +60,7 @@ class Activity:
         self._leader_is_working = self._expects_pauses = False
         self._ticks = self._working_ticks = 0
 
-    def reported(self, report: ReachabilityReport, at: Instant) -> None:
+    def reported(self, report: Report, at: Instant) -> None:
         """Record a peer's report. It counts only if the peer receives this node's messages."""
         if self._me not in report.hears.get(report.node, ()):
             return

@@ -2,10 +2,10 @@
 
 import pytest
 
+from kvstore.activity import LARGE_WORK_CPU_S, LARGE_WORK_LASTS_S, WINDOW_TICKS, Activity
 from messages.consensus import ExpectPauses
 from messages.gateway import Working
 from messages.ids import Instant, NodeId
-from server.peers.activity import LARGE_WORK_CPU_S, LARGE_WORK_LASTS_S, WINDOW_TICKS, Activity
 from server.peers.relay import ReachabilityReport
 
 ME, LEADER, OTHER = NodeId("0001"), NodeId("0002"), NodeId("0003")

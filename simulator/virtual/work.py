@@ -1,0 +1,57 @@
+"""The size of a handler's work: a count of what it is given and what it produces, the same on every machine.
+
+The records that commands visit and the steps of scripts are in no message; `kvstore.keyspace.work` counts those.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Final
+
+from msgspec import UNSET
+
+from messages.call import Call
+from messages.gateway import Received, Seen, Traffic
+from messages.leadership import Propose
+from messages.state_machine import Apply, TakeChunk
+from messages.store import Forwarded, Look
+from messages.wire import Answers, Forward
+
+BYTES_PER_UNIT: Final = 32
+"""Bytes of requests or replies that count as much as one argument or record."""
+
+
+def units_in(message: object) -> float:
+    """Count the arguments, records and client bytes in a message to or from the store or the gateway."""
+    units = 0.0
+    match message:
+        case Traffic():
+            units = sum(len(event.data) for event in message.events if isinstance(event, Received)) / BYTES_PER_UNIT
+        case Forwarded():
+            units = sum(_arguments(asked.call for asked in forward.asked) for forward in message.forwards)
+        case Forward():
+            units = sum(asked.call.characters for asked in message.asked) / BYTES_PER_UNIT
+        case Look():
+            units = _arguments(message.calls)
+        case Propose():
+            units = len(message.batch.changes)
+        case Apply():
+            units = sum(len(entry.batch.changes) for entry in message.entries if entry.batch is not UNSET)
+        case TakeChunk():
+            units = len(message.chunk.records)
+        case Answers():
+            units = sum(len(answer) for _, answer in message.answers) / BYTES_PER_UNIT
+        case Seen():
+            units = sum(map(len, message.answers)) / BYTES_PER_UNIT
+        case _:
+            pass
+    return units
+
+
+def _arguments(calls: Iterable[Call | str]) -> int:
+    """Count the arguments of calls, including those that a transaction has queued."""
+    return sum(
+        len(call.arguments) + (0 if call.transaction is None else _arguments(call.transaction.calls))
+        for call in calls
+        if isinstance(call, Call)
+    )

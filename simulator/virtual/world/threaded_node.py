@@ -1,0 +1,228 @@
+"""A server node in virtual time whose handlers take time, and occupy the thread that they run on."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import partial
+from typing import Final, Generic, ParamSpec, TypeVar
+
+from actors.runtime import Receives
+from actors.watchdog import WatchdogLimits
+from kvstore.keyspace.work import WORK
+from kvstore.wiring import DETACHABLE
+from messages.address import Address
+from messages.ids import NodeId
+from messages.leadership import Leadership
+from messages.socket_reader import Datagrams
+from messages.wire import Outbound
+from simulator.virtual.work import units_in
+from simulator.virtual.world.disk import Disk
+from simulator.virtual.world.environment import Environment
+from simulator.virtual.world.mailbox import bare
+from simulator.virtual.world.node import Node
+from simulator.virtual.world.schedule import AnyMailbox
+
+P = ParamSpec("P")
+M = TypeVar("M")
+
+LIMITS: Final = WatchdogLimits()
+_CHARGED: Final = ("store", "gateway")
+"""The actors whose handlers take time."""
+_HANDOVER_S: Final = 2 * LIMITS.tick_s
+"""Time until the watchdog detaches a handler, at worst: it must see a whole tick without a network read."""
+_YIELD_S: Final = 1e-6
+"""Delay between two handlers of one actor. The loop's queue is first in, first out, so the other actors run first."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Handler:
+    """A running handler: the run times of its start and end, and whether it is blocked rather than using the CPU."""
+
+    began: float
+    ends: float
+    is_blocked: bool
+
+
+class ThreadedNode(Node):
+    """A node with the threads of `actors.handover`: a core loop, which the actors in `DETACHABLE` leave when slow.
+
+    A handler of the store or the gateway executes at once, but its output is held back until its time has passed. Its
+    actor handles nothing else meanwhile, and neither does the loop until the handler is detached.
+    """
+
+    def __init__(
+        self,
+        world: Environment,
+        name: NodeId,
+        incarnation: int,
+        *,
+        clock_start: float,
+        clock_rate: float,
+        disk: Disk | None = None,
+        back_s: float = 0.0,
+    ) -> None:
+        super().__init__(
+            world, name, incarnation, clock_start=clock_start, clock_rate=clock_rate, disk=disk, back_s=back_s
+        )
+        assert world.run.config.redis is not None, "only server nodes have a store and a gateway"
+        self._unit_s: Final = world.run.config.redis.work_ms / 1000
+        self.leader: NodeId | None = None
+        """The leader according to Consensus."""
+        self.loop_free_at = 0.0
+        """The run time until which the core loop is occupied or stopped."""
+        self.clients: AnyMailbox
+        """The client connections, which are not read while the gateway is busy."""
+        self._on_loop: Final[list[AnyMailbox]] = []
+        self._handlers: Final[dict[str, _Handler]] = {}
+        self._units = 0.0
+        self._output: list[Callable[[], None]] | None = None
+        """The held-back output of the handler that is executing, if it is one that takes time."""
+
+    # --- the runtime -------------------------------------------------------------------------------------------
+
+    def spawn(self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs) -> Address[M]:
+        """Create an actor with a thread of its own."""
+        built = actor(*args, **kwargs)
+        if name in _CHARGED:
+            built.on_receive = partial(self._handle, name, built.on_receive)  # type: ignore[method-assign]
+        return _HeldAddress(self, super().spawn(name, lambda: built))
+
+    def spawn_beside(
+        self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
+    ) -> Address[M]:
+        """Create an actor on the core loop."""
+        address = self.spawn(name, actor, *args, **kwargs)
+        self._join_loop(self._mailboxes[name])
+        return address
+
+    def spawn_core(
+        self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
+    ) -> Address[M]:
+        """Create the core actor, which runs on the loop."""
+        return self.spawn_beside(name, actor, *args, **kwargs)
+
+    def spawn_reader(
+        self, name: str, reader: Callable[P, Receives[Datagrams | M]], /, *args: P.args, **kwargs: P.kwargs
+    ) -> Address[M]:
+        """Create the socket reader, which runs on the loop."""
+        address = super().spawn_reader(name, reader, *args, **kwargs)
+        self._join_loop(self._socket)
+        return address
+
+    def serve(self, clients: AnyMailbox) -> None:
+        """Let the loop read the client connections."""
+        self.clients = clients
+        self._join_loop(clients)
+
+    def _join_loop(self, mailbox: AnyMailbox) -> None:
+        mailbox.wakes_at = self.loop_free_at
+        self._on_loop.append(mailbox)
+
+    # --- output ------------------------------------------------------------------------------------------------
+
+    def transmit(self, message: Outbound, stamp: int) -> None:
+        """Send a message once the executing handler has ended."""
+        self.emit(partial(super().transmit, message, stamp), units_in(message))
+
+    def emit(self, send: Callable[[], None], units: float) -> None:
+        """Charge the executing handler `units` of work, and call `send` when it has ended."""
+        if self._output is None:
+            send()
+        else:
+            self._units += units
+            self._output.append(send)
+
+    def _release(self, ended: tuple[str, list[Callable[[], None]]]) -> None:
+        """Deliver the output of the named actor's handler, and check it as at the end of a step."""
+        name, output = ended
+        if self.is_paused:
+            self.when_resumed(partial(self._release, ended))
+        elif not self.is_dead:
+            self.world.monitor.acting = name
+            for send in output:
+                send()
+            self.world.flush()
+            self.world.monitor.check()
+
+    # --- time --------------------------------------------------------------------------------------------------
+
+    def _handle(self, name: str, handle: Callable[[M], object], message: M) -> None:
+        """Execute a handler, and occupy its thread for as long as its work takes."""
+        output: list[Callable[[], None]] = []
+        self._output, self._units, before = output, units_in(bare(message)), WORK.units
+        try:
+            handle(message)
+        finally:
+            self._output = None
+        seconds = (self._units + WORK.units - before) * self._unit_s
+        if not seconds:
+            for send in output:
+                send()
+            return
+        world = self.world
+        world.at(world.now + seconds, self._release, (name, output))
+        world.works_until = max(world.works_until, world.now + seconds)
+        self._occupy(name, _Handler(began=world.now, ends=world.now + seconds, is_blocked=False))
+
+    def hang_store(self, until: float) -> None:
+        """Block the store in a handler that uses no CPU, from the end of its current one to the run time `until`."""
+        running = self._running("store")
+        if running is not None:
+            self.world.at(running.ends, self.hang_store, until)
+        elif until > self.world.now:
+            self._occupy("store", _Handler(began=self.world.now, ends=until, is_blocked=True))
+
+    def _occupy(self, name: str, handler: _Handler) -> None:
+        self._handlers[name] = handler
+        mailbox = self._mailboxes[name]
+        _delay(mailbox, handler.ends + _YIELD_S)
+        if name == "gateway":
+            _delay(self.clients, handler.ends)
+        if mailbox in self._on_loop:
+            self._stop_loop(min(handler.ends, handler.began + _HANDOVER_S) if name in DETACHABLE else handler.ends)
+        if handler.ends - handler.began > _HANDOVER_S:
+            self.world.disturbances.counts["slow handlers"] += 1
+
+    def _stop_loop(self, until: float) -> None:
+        self.loop_free_at = max(self.loop_free_at, until)
+        for mailbox in self._on_loop:
+            _delay(mailbox, until + (_YIELD_S if mailbox.name in _CHARGED else 0.0))
+
+    def _running(self, name: str) -> _Handler | None:
+        handler = self._handlers.get(name)
+        return handler if handler is not None and self.world.now < handler.ends else None
+
+    def watch(self) -> float | None:
+        """Run one tick of the watchdog, which stops the loop while an actor is stuck.
+
+        Return the most CPU time that a running handler has used since its handover, or None if none is using the CPU.
+        """
+        used_s = []
+        for name in DETACHABLE:
+            if (handler := self._running(name)) is None:
+                continue
+            detached_s = max(self.world.now - handler.began - _HANDOVER_S, 0.0)
+            if LIMITS.stuck(name, blocked_s=detached_s if handler.is_blocked else 0.0, age_s=detached_s):
+                self._stop_loop(handler.ends)
+            elif not handler.is_blocked:
+                used_s.append(detached_s)
+        return max(used_s, default=None)
+
+
+def _delay(mailbox: AnyMailbox, until: float) -> None:
+    mailbox.wakes_at = max(mailbox.wakes_at, until)
+
+
+class _HeldAddress(Generic[M]):
+    """An actor's address, which delivers a handler's messages when that handler has ended."""
+
+    def __init__(self, node: ThreadedNode, address: Address[M]) -> None:
+        self._node: Final = node
+        self._address: Final = address
+
+    def tell(self, message: M, /) -> None:
+        """Queue `message`, and note the leader that it announces."""
+        if isinstance(told := bare(message), Leadership):
+            self._node.leader = told.leader
+        self._node.emit(partial(self._address.tell, message), units_in(told))
