@@ -230,6 +230,8 @@ class ExecutionContext:
         content = self._live(self._prefix + key)
         if content is None:
             return None
+        if len(content) > BYTES_PER_UNIT:
+            WORK.units += len(content) // BYTES_PER_UNIT
         head, deadline, data = content.split(":", 2)
         return Value(head[0], head[1:], int(deadline) if deadline else None, data)
 
@@ -260,8 +262,6 @@ class ExecutionContext:
             content = self._committed.get(name)
         if content is None:
             return None
-        if len(content) > BYTES_PER_UNIT:
-            WORK.units += len(content) // BYTES_PER_UNIT
         at = content.index(":") + 1
         if content[at] != ":" and int(content[at : content.index(":", at)]) <= self.now_ms:
             self.change([(name, None)])

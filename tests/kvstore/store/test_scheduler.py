@@ -112,7 +112,7 @@ class Pipeliner:
         self.replies, self.deliveries = [], 0
         data = b"".join(map(hiredis.pack_command, commands))
         self._stage.tell(self._name, Received(connection=self._connection, data=data))
-        self._stage.cluster.run(1.0)
+        self._stage.cluster.run(0.5)
         return self.replies
 
     def hears(self, _, data: bytes) -> None:
@@ -122,18 +122,25 @@ class Pipeliner:
             self.replies.append(reply)
 
 
-@pytest.mark.parametrize("mode", ["READWRITE", "READONLY"])
-def test_simple_commands_on_a_large_value_are_executed_in_parts_each_once(mode: str) -> None:
-    """The session sends them as one transaction, or to the local store; either must end when it has done enough."""
+def connected() -> Pipeliner:
     stage = Stage(1)
     stage.cluster.run(3.0)
-    client = Pipeliner(stage, followers(stage)[0])
-    size = BATCH_WORK * BYTES_PER_UNIT // 20
-    client.ask(("SET", "large", "x" * size), (mode,), *[("GET", "n")] * 20)
-    count = ("INCR", "n") if mode == "READWRITE" else ("EXISTS", "large")
-    replies = client.ask(*[("INCR", "large") if mode == "READWRITE" else ("GETRANGE", "large", "0", "0"), count] * 100)
-    assert replies[1::2] == (list(range(1, 101)) if mode == "READWRITE" else [1] * 100)
-    assert len(replies) == 200
+    return Pipeliner(stage, followers(stage)[0])
+
+
+def test_a_pipeline_that_is_sent_as_one_transaction_is_executed_in_parts_and_each_command_once() -> None:
+    client = connected()
+    client.ask(("SET", "large", "x" * (BATCH_WORK * BYTES_PER_UNIT // 20)), *[("GET", "n")] * 20)
+    replies = client.ask(*[("INCR", "large"), ("INCR", "n")] * 100)
+    assert replies[1::2] == list(range(1, 101))
+    assert client.deliveries >= 5
+
+
+def test_a_pipeline_of_stale_reads_is_executed_in_parts() -> None:
+    client = connected()
+    client.ask(("SADD", "set", *map(str, range(BATCH_WORK // 20))), ("READONLY",), *[("GET", "n")] * 20)
+    limits = list(range(1, 101))
+    assert client.ask(*[("SINTERCARD", "1", "set", "LIMIT", str(limit)) for limit in limits]) == limits
     assert client.deliveries >= 5
 
 
