@@ -46,6 +46,10 @@ _FROM_OUTSIDE: Final = frozenset(
         "Upgrade",
         "TimeOfDay",
         "Identified",
+        "Working",
+        "DiskWorking",
+        "ExpectPauses",
+        "ConfirmUsers",
         "PeerFeatures",
         "Traffic",
     }
