@@ -6,6 +6,7 @@ from typing import Final, NamedTuple
 
 from structlog.typing import FilteringBoundLogger
 
+from actors.interruptible import interruptible
 from actors.log_compaction import first_index_to_keep
 from actors.log_size import LogSize
 from actors.ports import Storage
@@ -85,8 +86,9 @@ class Snapshots:
             self._due = index
         if self._must_stay:
             self._audit.info("snapshot.held_back", last_included=index)
-        changes = dict(message.changes)
-        if self._held_back and self._is_one_step(both := self._held_back[-1].changes | changes):
+        changes = dict(interruptible(message.changes))
+        may_merge = self._held_back and max(len(self._held_back[-1].changes), len(changes)) <= self._step
+        if may_merge and self._is_one_step(both := self._held_back[-1].changes | changes):
             self._backlog -= self._held_back[-1].bytes
             self._held_back.pop()
             changes = both
@@ -122,7 +124,7 @@ class Snapshots:
         self._backlog -= step.bytes
         keep_from = first_index_to_keep(index, self._margin, self.log_size)
         first = max(storage.first_index(), self._readers.kept_from(keep_from))
-        changes = tuple(step.changes.items())
+        changes = tuple(interruptible(step.changes.items()))
         storage.save_snapshot(index, changes, first)
         self._audit.info("snapshot.saved", last_included=index, changes=len(changes), first=first)
         if not self._held_back:

@@ -1,7 +1,5 @@
 """Entries of the replicated log."""
 
-from itertools import chain
-
 from msgspec import UNSET, Struct, UnsetType
 
 from messages.batch import Batch
@@ -56,5 +54,6 @@ def characters_in(entries: tuple[Entry, ...]) -> int:
         if entry.write is not None:
             characters += len(entry.write.key) + len(entry.write.value)
         elif entry.batch is not UNSET:
-            characters += sum(map(len, filter(None, chain.from_iterable(entry.batch.changes))))
+            for name, content in entry.batch.changes:
+                characters += len(name) + len(content or "")
     return characters

@@ -87,7 +87,8 @@ class BackupService:
         store, gateway = self._serving.store, self._serving.gateway
 
         def look() -> tuple[LogIndex, LogPosition]:
-            return gateway.stats.newest, LogPosition(index=store.last_applied, term=store.records.last_term)
+            state = store.records  # the store may be running, so no call comes between reading its index and term
+            return gateway.stats.newest, LogPosition(index=state.last_applied, term=state.last_term)
 
         wanted, place = self._core_query.run(look)
         end = time.monotonic() + CATCH_UP_S

@@ -75,6 +75,11 @@ _OR_CHANGE: Final = (
 """Upsert clause for records. Content arrives as bytes and is stored as text, unless it starts with `rows.AS_BYTES`."""
 
 WRITE_RECORD: Final = "INSERT INTO records" + _OR_CHANGE
+RECORDS_AT_ONCE: Final = 100
+WRITE_RECORDS: Final = WRITE_RECORD.replace(
+    "? AS checksum", "? AS checksum UNION ALL VALUES " + ", ".join(["(?, ?, ?)"] * (RECORDS_AT_ONCE - 1))
+)
+"""`WRITE_RECORD` for `RECORDS_AT_ONCE` records."""
 WRITE_STAGED: Final = "INSERT INTO staged" + _OR_CHANGE
 
 TABLES: Final = (

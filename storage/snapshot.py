@@ -5,15 +5,16 @@ from bisect import bisect_right
 from collections.abc import Iterator
 from copy import copy
 from heapq import merge
-from itertools import islice
+from itertools import chain, islice
 from typing import Final
 
+from actors.interruptible import AT_ONCE, interruptible, sorted_names
 from messages.ids import LogIndex, Term
 from messages.snapshot import Change, Record
 from storage.checksum import RecordsChecksum
 from storage.row_reader import PART_BYTES_MAX, RowReader
 from storage.rows import RecordRow, State, record_row
-from storage.schema import PAGE_BYTES, WRITE_RECORD
+from storage.schema import PAGE_BYTES, RECORDS_AT_ONCE, WRITE_RECORD, WRITE_RECORDS
 from storage.snapshot_staging import Staging
 
 _AT_ONCE: Final = 100
@@ -57,7 +58,7 @@ class Snapshot:
         if not all(name for name, _ in changes):
             raise AssertionError("records have names")
         self.index, self.term = last_included, term
-        self._changes.update(changes)
+        self._changes.update(interruptible(changes))
         self._names = []
 
     def install(self, last_included: LogIndex, term: Term, records: tuple[Record, ...]) -> None:
@@ -116,7 +117,15 @@ class Snapshot:
 
     def _change(self, connection: sqlite3.Connection, total: RecordsChecksum, changes: dict[str, str | None]) -> int:
         """Apply `changes` to the table and update `total`. Return the approximate bytes written."""
-        names = sorted(changes)
+        names = sorted_names(changes)
+        return sum(
+            self._change_some(connection, total, changes, names[start : start + AT_ONCE])
+            for start in range(0, len(names), AT_ONCE)
+        )
+
+    def _change_some(
+        self, connection: sqlite3.Connection, total: RecordsChecksum, changes: dict[str, str | None], names: list[str]
+    ) -> int:
         for some in _padded_batches(names):
             old: list[RecordRow] = connection.execute(_OLD, some).fetchall()
             self._stored.check(old)
@@ -128,7 +137,7 @@ class Snapshot:
             for name in names
             if (content := changes[name]) is not None
         ]
-        connection.executemany(WRITE_RECORD, rows)
+        _write_rows(connection, rows)
         total.add(*[checksum for _, _, checksum in rows])
         return _PAGES_OF_ONE * PAGE_BYTES * len(names) + sum(len(content) for _, content, _ in rows)
 
@@ -140,6 +149,14 @@ class Snapshot:
         if self.is_replaced:
             self._staging.records_replaced()
         self.is_replaced = False
+
+
+def _write_rows(connection: sqlite3.Connection, rows: list[tuple[str, bytes, int]]) -> None:
+    """Write `rows`, many per statement: after each statement, this thread waits for the GIL if another one is busy."""
+    end = len(rows) - len(rows) % RECORDS_AT_ONCE
+    for start in range(0, end, RECORDS_AT_ONCE):
+        connection.execute(WRITE_RECORDS, tuple(chain.from_iterable(rows[start : start + RECORDS_AT_ONCE])))
+    connection.executemany(WRITE_RECORD, rows[end:])
 
 
 def _padded_batches(names: list[str]) -> Iterator[list[str | None]]:

@@ -15,7 +15,6 @@ from kvstore.activity import Activity
 from messages import address as mailboxes
 from messages.attachments import long_characters
 from messages.codec import framed, stamp_of
-from messages.entry import characters_in
 from messages.framing import Framing
 from messages.gateway import Traffic
 from messages.ids import NOBODY, NodeId
@@ -70,6 +69,9 @@ URGENT_BYTES_MAX: Final = 64 * 1024
 
 MANY_CHANGES: Final = 20_000
 """Number of changes in an entry from which it is encoded on the bulk link's thread, even if all are short."""
+
+CHANGE_BYTES: Final = 64
+"""Assumed size of each of them in the send queue; adding up their lengths would delay the core thread."""
 
 QUEUE_BYTES_MAX: Final[Mapping[Lane, int]] = {"urgent": 4 * 1024 * 1024, "bulk": 32 * 1024 * 1024}
 """Maximum bytes queued for each outbound connection, by lane; one frame may exceed it."""
@@ -378,7 +380,7 @@ def _size_if_many_changes(message: Outbound) -> int:
     if type(message) is AppendEntries:
         for entry in message.entries:
             if entry.batch is not UNSET and len(entry.batch.changes) >= MANY_CHANGES:
-                return characters_in(message.entries)
+                return CHANGE_BYTES * len(entry.batch.changes)
     return 0
 
 

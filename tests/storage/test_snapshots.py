@@ -15,6 +15,7 @@ from typing import Final
 import pytest
 from hypothesis import given, settings
 
+from actors.interruptible import AT_ONCE
 from actors.ports import DiskFullError
 from messages.ids import DiskId, LogIndex, Term
 from messages.snapshot import Change
@@ -467,3 +468,18 @@ def test_who_looks_for_names_reads_no_long_contents_on_his_way(place: Path) -> N
         storage.save_snapshot(index(2), tuple((f"v/{number}", "1") for number in range(100, 400)), index(3))
         storage.sync()
         assert bytes_read() - before < 1_000_000
+
+
+def test_a_step_too_large_for_one_call_is_written_completely(tmp_path: Path) -> None:
+    """It is sorted and written in slices and many rows per statement, with a remainder of each."""
+    records = {f"v/{number}": f"é{number}" for number in range(AT_ONCE + 150)}
+    changes = {**dict.fromkeys(records, "new"), "v/7": None}
+    with closing(opened(tmp_path)) as storage:
+        storage.append(puts(1, 2))
+        storage.save_snapshot(index(1), tuple(records.items()), index(1))
+        storage.sync()
+        assert records_of(storage, 5000) == tuple(sorted(records.items()))
+        storage.save_snapshot(index(2), tuple(changes.items()), index(1))
+        storage.sync()
+        assert records_of(storage, 5000) == tuple((name, "new") for name in sorted(records) if name != "v/7")
+    assert found_in(tmp_path) is not None

@@ -71,3 +71,7 @@ def test_what_fails_while_it_looks_fails_for_who_asks_and_not_for_the_core() -> 
     assert core_query.run(lambda: 5) == 5
     with pytest.raises(ZeroDivisionError):
         core_query.run(lambda: 1 // 0)
+
+
+def test_a_node_whose_store_is_stuck_is_not_live() -> None:
+    assert as_text(liveness(lambda: 0.0, "the store is blocked")) == "[-] core: the store is blocked\nnot ok\n"
