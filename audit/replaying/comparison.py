@@ -52,6 +52,11 @@ _FROM_OUTSIDE: Final = frozenset(
         "ConfirmUsers",
         "PeerFeatures",
         "Traffic",
+        "ConfirmUsers",
+        "DiskWorking",
+        "ExpectPauses",
+        "Working",
+        "TopologyChanged",
     }
 )
 """Message classes that have no sending actor: they come from the network, the timers or the start-up wiring."""
