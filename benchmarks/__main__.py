@@ -23,12 +23,12 @@ SERVER: Final = {
     "connections": Benchmark("1 min", "memory per idle connection, and network CPU time per request"),
     "expiry": Benchmark("4 min", "latency while 1,000,000 keys expire in the same second"),
     "hard-clients": Benchmark("2 min", "memory and latency with numerous, slow or misbehaving clients"),
-    "large-commands": Benchmark("6 min", "elections and errors while every command runs on the largest data"),
+    "large-commands": Benchmark("12 min", "elections and errors while every command runs on the largest data"),
     "large-store": Benchmark("5 min", "restart, catch-up and join times with 1 GB of data (needs 6 GB of disk)"),
     "large-values": Benchmark("1 min", "effect of 8 MB values on small requests"),
     "listeners": Benchmark("2 min", "CPU time of writes and PUBLISH beside subscribers, patterns and idle watchers"),
     "members": Benchmark("5 min", "cost of adding to and deleting collections of 1,000,000 members"),
-    "scaling": Benchmark("4 min", "growth of each command's CPU time, compared with the complexity in Redis"),
+    "scaling": Benchmark("2 min", "growth of each command's CPU time, compared with the complexity in Redis"),
     "transfers": Benchmark("1 min", "write interruption during leadership transfers"),
 }
 FAULT_TESTS: Final = {

@@ -59,8 +59,10 @@ _LOCAL: Final = """
 _WRITE: Final = """
     GETSET string {text}; SETEX string 9000 {text}; PSETEX string 9000000 {text}; RENAME string a; RENAMENX a string
     SETNX a {text}; GETDEL a; SETRANGE a 0 {text}; DEL a; APPEND a {text}; DEL a
-    HMSET a {fields}; HDEL a {members}
-    LPUSH a {members}; LMPOP 1 a LEFT COUNT {size}; COPY list a; BLMPOP 1 1 a LEFT COUNT {size}
+    COPY list a; LMPOP 1 a LEFT COUNT {size}
+"""
+_WRITE_VARIANTS: Final = """
+    HMSET a {fields}; HDEL a {members}; LPUSH a {members}; BLMPOP 1 1 a LEFT COUNT {size}
     RPUSH a v, LPUSHX a {members}; LPOP a {size}; RPUSHX a {members}; RPOP a {size}; DEL a
     SDIFFSTORE a set none; SREM a {members}; SINTERSTORE a set set; SPOP a {size}; SUNIONSTORE a set set; UNLINK a
     ZDIFFSTORE a 2 zset none; ZPOPMIN a {size}; ZINTERSTORE a 2 zset set; ZPOPMAX a {size}
@@ -93,12 +95,13 @@ def names_in(steps: Sequence[str]) -> set[str]:
     return {find(words).name for step in steps for words in commands_of(step, _PER_QUEUED_COMMAND)}
 
 
-def plan() -> list[list[str]]:
+def plan(*, is_quick: bool = False) -> list[list[str]]:
     """Return the steps in groups that run at once. A command without a large form runs its case on the large keys."""
     before, after = _steps(_FILL + _READ + _LOCAL), _steps(_WRITE)
-    covered = names_in([*before, *after, *_steps(_REMOVE)])
+    covered = names_in([*before, *after, *_steps(_WRITE_VARIANTS + _REMOVE)])
     others = [case.line for case in CASES if not names_in([case.line]) <= covered]
     others.append("CONFIG SET notify-keyspace-events m, DEL new")  # no class of events, so none is published
+    after += [] if is_quick else _steps(_WRITE_VARIANTS)
     return [*([step] for step in (*before, *others, *after)), _steps(_AT_ONCE), *([step] for step in _steps(_REMOVE))]
 
 
@@ -160,12 +163,12 @@ def _run_step(node: Node, step: str, size: int) -> str:
     return error
 
 
-def run(nodes: Nodes, size: int) -> bool:
+def run(nodes: Nodes, groups: list[list[str]], size: int) -> bool:
     """Run the plan and print the results; return True if there was no election and no error."""
     bystanders, failed, began = Bystanders(), 0, time.monotonic()
     first_term = term = _term(nodes)
     with Background(partial(bystanders.run, node) for node in nodes.all), ThreadPoolExecutor(10) as threads:
-        for number, group in enumerate(plan()):
+        for number, group in enumerate(groups):
             errors_before, term_before = len(bystanders.errors), term
             if len(group) > 1:
                 print(f"The next {len(group)} run at once.")
@@ -188,12 +191,13 @@ def main() -> int:
     """Run the benchmark and return the exit code."""
     parser = benchmark_parser("large-commands", __doc__)
     parser.add_argument("--scale", type=float, default=1.0, help="share of the full size, from 0.001 to 1 (default: 1)")
-    scale = parser.parse_args().scale
-    if not 0.001 <= scale <= 1:
+    parser.add_argument("--quick", action="store_true", help="skip the commands that only fill or empty one more copy")
+    options = parser.parse_args()
+    if not 0.001 <= options.scale <= 1:
         parser.error("--scale must be between 0.001 and 1")
     with tempfile.TemporaryDirectory() as directory, Nodes(Path(directory)) as nodes:
         nodes.elections.end()  # every election counts here, also if the machine was busy
-        return 0 if run(nodes, round(MEMBERS * scale)) else 1
+        return 0 if run(nodes, plan(is_quick=options.quick), round(MEMBERS * options.scale)) else 1
 
 
 if __name__ == "__main__":

@@ -32,9 +32,9 @@ TOLERANCE: Final = 3.0
 SMALL: Final = 10
 """The size of the dimension that is not being varied."""
 KEYS_PER_MEMBER: Final = 4
-RUNS: Final = range(3, 20)
-MEASURED_S: Final = 0.002
-"""A case is repeated `RUNS` times, until it has taken this long in total; its shortest time counts."""
+RUNS: Final = 5
+MEASURED_S: Final = 0.05
+"""A case runs `RUNS` times, or until it has taken this long in total; its shortest time counts."""
 
 _FILLED_BY: Final = {
     "string": "SET string {text} EX 99999",
@@ -112,7 +112,7 @@ class Dataset:
     def seconds(self, case: Case) -> float:
         """Return the shortest CPU time of a case."""
         words, times = words_of(case.line, self._size), list[float]()
-        while len(times) < RUNS.start or (len(times) < RUNS.stop and sum(times) < MEASURED_S):
+        while len(times) < RUNS and sum(times) < MEASURED_S:
             spent, before = self._run(words)
             times.append(spent)
             self._undo(before)
@@ -149,7 +149,7 @@ def main() -> int:
     """Run the benchmark and return the exit code."""
     parser = benchmark_parser("scaling", __doc__)
     parser.add_argument("names", nargs="*", metavar="COMMAND", help="measure only these commands (default: all)")
-    parser.add_argument("-n", type=int, default=10_000, help="members of the smaller collections (default: 10000)")
+    parser.add_argument("-n", type=int, default=3_000, help="members of the smaller collections (default: 3000)")
     options = parser.parse_args()
     names = {name.upper() for name in options.names}
     cases = [case for case in CASES if not names or case.line.split()[0] in names]

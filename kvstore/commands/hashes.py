@@ -10,6 +10,7 @@ from kvstore.execution.errors import CommandError, parse_integer, wrong_arity
 from kvstore.execution.key_specs import DELETE, INSERT, INSPECT, READ, READ_UPDATE, UPDATE
 from kvstore.execution.spec import UNCHANGED, Command, Outcome
 from kvstore.keyspace.records import HASH
+from kvstore.keyspace.work import interruptible
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
 from kvstore.resp.text import INTEGER_MAX, INTEGER_MIN, ascii_lower, integer
@@ -20,7 +21,8 @@ def hset(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     name, key, *words = arguments
     if len(words) % 2:
         raise wrong_arity(ascii_lower(name))
-    collection, new = collections.for_update(context, key, HASH), dict(zip(words[::2], words[1::2], strict=True))
+    collection = collections.for_update(context, key, HASH)
+    new = dict(zip(interruptible(words[::2]), words[1::2], strict=True))
     added = sum(collection.members.get(field) is None for field in new)
     return OK if ascii_lower(name) == "hmset" else replies.integer(added), collection.change(new)
 
@@ -51,7 +53,7 @@ def hgetall(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """HGETALL key."""
     collection = collections.for_read(context, arguments[1], HASH)
     parts = errors.bounded(_bulk_pairs(collection.items()))
-    return replies.mapping(list(zip(parts[::2], parts[1::2], strict=True)), context.protocol), UNCHANGED
+    return replies.mapping(list(zip(interruptible(parts[::2]), parts[1::2], strict=True)), context.protocol), UNCHANGED
 
 
 def hkeys(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:

@@ -12,6 +12,7 @@ from kvstore.execution.key_specs import INSPECT, INSPECT_ALL
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.records import DATABASES, HASH, LIST, SET, SORTED_SET, STRING, Value
+from kvstore.keyspace.work import interruptible
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
 from kvstore.resp.text import ascii_lower, integer
@@ -27,7 +28,7 @@ _COMPACT_ITEM_BYTES_MAX = 64
 
 def delete(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """DEL key [key ...], and UNLINK."""
-    existing = [key for key in dict.fromkeys(arguments[1:]) if context.has(key)]
+    existing = [key for key in dict.fromkeys(interruptible(arguments[1:])) if context.has(key)]
     return replies.integer(len(existing)), [context.remove(key) for key in existing]
 
 

@@ -20,6 +20,7 @@ from kvstore.execution.errors import (
 from kvstore.execution.spec import UNCHANGED, Outcome
 from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.records import HASH, SET, SORTED_SET
+from kvstore.keyspace.work import interruptible
 from kvstore.resp import replies
 from kvstore.resp.replies import Protocol
 from kvstore.resp.text import INTEGER_MAX, ascii_lower
@@ -127,4 +128,4 @@ def spop(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
         reply = replies.unordered(errors.bounded(map(replies.bulk, removed)), context.protocol)
     else:
         reply = replies.bulk(removed[0])
-    return reply, collection.change(dict.fromkeys(removed)) if removed else UNCHANGED
+    return reply, collection.change(dict.fromkeys(interruptible(removed))) if removed else UNCHANGED

@@ -9,6 +9,7 @@ from kvstore.execution.errors import SYNTAX, WRONG_TYPE, CommandError
 from kvstore.execution.spec import UNCHANGED, Outcome
 from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.records import Value
+from kvstore.keyspace.work import interruptible
 from kvstore.resp import replies
 from kvstore.resp.text import ascii_lower, integer
 from messages.snapshot import Change
@@ -50,8 +51,8 @@ class CollectionHandle(NamedTuple):
         if not removed:
             return UNCHANGED
         if len(removed) < _REWRITE_MIN or 2 * len(removed) < self.members.count:
-            return self.change(dict.fromkeys(removed))
-        without = frozenset(removed)
+            return self.change(dict.fromkeys(interruptible(removed)))
+        without = frozenset(interruptible(removed))
         kept = {name: content for name, content in self.members.items() if name not in without}
         return replace(self.context, self.key, self.type, kept, self.value and self.value.expires_at_ms)
 

@@ -1,6 +1,6 @@
 """The execution context of command handlers: the committed keyspace, overlaid with the current batch's writes."""
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from itertools import chain
 from random import Random
 from typing import Final, Protocol, TypeAlias
@@ -31,7 +31,7 @@ from kvstore.keyspace.records import (
 )
 from kvstore.keyspace.scan_cursor import SCAN_POSITIONS, scan_position
 from kvstore.keyspace.sorted_index import sort_key_of
-from kvstore.keyspace.work import BYTES_PER_UNIT, WORK
+from kvstore.keyspace.work import BYTES_PER_UNIT, WORK, interruptible
 from kvstore.lua.engine import CommandCallback
 from kvstore.lua.runner import RequestScripts, ScriptRunner
 from kvstore.resp.replies import Protocol as Version
@@ -148,8 +148,8 @@ class ExecutionContext:
     def changes(self) -> tuple[Change, ...]:
         """The changes for the log entry: a database's generation precedes its keys, and pub/sub messages come last."""
         if self._messages:
-            return tuple(sorted(self._changes.items(), key=lambda change: change[0].startswith(MESSAGE)))
-        return tuple(self._changes.items())
+            return tuple(sorted(interruptible(self._changes.items()), key=lambda change: change[0].startswith(MESSAGE)))
+        return tuple(interruptible(self._changes.items()))
 
     def edits(self) -> dict[str, str]:
         """Return the edits that can replace whole records in `changes`, by record name."""
@@ -384,12 +384,12 @@ class ExecutionContext:
             return [(generation_name(db), str(self._generations[db] + 1))]
         return []
 
-    def change(self, changes: Iterable[Change]) -> None:
+    def change(self, changes: Collection[Change]) -> None:
         """Apply a command's changes to the overlay. If they exceed the request's limit, apply none: `TooLargeError`."""
         if type(changes) is tuple and len(changes) == 1 and changes[0][0][0] == KEY[0]:
             self._change_key(*changes[0])
             return
-        last = {name: content for name, content in changes}  # noqa: C416 - `dict` would hold the GIL throughout
+        last = dict(interruptible(changes))
         size = self.bytes
         for name, content in last.items():
             size += change_bytes((name, content))

@@ -95,7 +95,7 @@ MEMBERS: Final = (
     Mutant(
         name="drawn-twice",
         file=_CHANCE,
-        right="    return reply, collection.change(dict.fromkeys(removed)) if removed else UNCHANGED\n",
+        right="    return reply, collection.change(dict.fromkeys(interruptible(removed))) if removed else UNCHANGED\n",
         wrong="""\
     removed = collection.members.sample(context.random, count)
     return reply, collection.change(dict.fromkeys(removed)) if removed else UNCHANGED
