@@ -107,9 +107,9 @@ _EDITING: Final = """
     PEXPIREAT string 4102444800000; PERSIST string
 """
 CASES: Final = (
+    *_cases("KEYS *", keys=1),  # first, because keys that other cases create and delete leave empty slots
     *_cases(_CONSTANT),
     *_cases(_LINEAR, size=1),
-    *_cases("KEYS *", keys=1),
     *_cases("FLUSHDB; FLUSHALL", size=1, keys=1),
     *_cases(_EDITING, excuse="copies the string in memory"),
     *_cases("RENAME string new; RENAMENX string new", excuse="logs the string under its new name"),
