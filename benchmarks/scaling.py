@@ -35,6 +35,8 @@ KEYS_PER_MEMBER: Final = 4
 RUNS: Final = 5
 MEASURED_S: Final = 0.05
 """A case runs `RUNS` times, or until it has taken this long in total; its shortest time counts."""
+CASE_S: Final = 0.5
+"""CPU time, including that for restoring the data, after which a case is not repeated either."""
 
 _FILLED_BY: Final = {
     "string": "SET string {text} EX 99999",
@@ -112,7 +114,8 @@ class Dataset:
     def seconds(self, case: Case) -> float:
         """Return the shortest CPU time of a case."""
         words, times = words_of(case.line, self._size), list[float]()
-        while len(times) < RUNS and sum(times) < MEASURED_S:
+        until = time.process_time() + CASE_S
+        while not times or (len(times) < RUNS and sum(times) < MEASURED_S and time.process_time() < until):
             spent, before = self._run(words)
             times.append(spent)
             self._undo(before)

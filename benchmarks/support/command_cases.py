@@ -83,6 +83,7 @@ _CONSTANT: Final = """
     EXISTS string; EXPIRE hash 900; EXPIRETIME string; OBJECT ENCODING string; OBJECT ENCODING hash
     PEXPIRETIME string; PTTL string; RANDOMKEY; RENAME hash new; RENAMENX hash new; SCAN 0; TOUCH string; TTL string
     TYPE string; UNLINK hash; DEL string; DBSIZE; TIME; WATCH string; PUBLISH channel v
+    PUBSUB CHANNELS; PUBSUB NUMPAT; PUBSUB NUMSUB channel
     ACL SETUSER ann on; ACL GETUSER default; ACL LIST; ACL USERS; ACL DELUSER ann
     CONFIG SET notify-keyspace-events g; SCRIPT EXISTS {sha}; SCRIPT FLUSH; SCRIPT LOAD {script}
 """
