@@ -4,6 +4,8 @@ import sys
 
 import pytest
 import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
 
 from benchmarks.support.checked_clients import CheckedClients
 from benchmarks.support.nodes import Nodes, until
@@ -40,6 +42,17 @@ def nodes(tmp_path_factory):
         yield cluster
 
 
+def connect(node) -> redis.Redis:
+    """A client without retries. The limit is in CPU time, so a script may take much longer on a busy machine."""
+    return redis.Redis(
+        port=node.endpoint.port,
+        host=node.endpoint.host,
+        socket_timeout=120,
+        retry=Retry(NoBackoff(), 0),
+        decode_responses=True,
+    )
+
+
 def follower(nodes):
     leader = nodes.leader()
     return next(node for node in nodes.all if node is not leader)
@@ -47,7 +60,7 @@ def follower(nodes):
 
 def test_an_endless_script_is_aborted_at_the_limit_and_causes_no_election(nodes) -> None:
     other = follower(nodes)
-    with other.endpoint.connect() as client, CheckedClients([other], each=1, seed=4) as clients:
+    with connect(other) as client, CheckedClients([other], each=1, seed=4) as clients:
         assert client.config_get("lua-time-limit", "busy-reply-threshold") == {
             "lua-time-limit": "1500",
             "busy-reply-threshold": "1500",
@@ -64,7 +77,7 @@ def test_an_endless_script_is_aborted_at_the_limit_and_causes_no_election(nodes)
 @pytest.mark.parametrize("token", ["crashes a node", "crashes anywhere"])
 def test_a_script_that_crashes_its_leader_is_retried_in_a_separate_process(nodes, token: str) -> None:
     nodes.elections.end()
-    with follower(nodes).endpoint.connect() as client:
+    with connect(follower(nodes)) as client:
         client.set("lock", token)
         try:
             reply = client.eval(RELEASE, 1, "lock", token)
