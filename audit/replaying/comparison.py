@@ -52,10 +52,6 @@ _FROM_OUTSIDE: Final = frozenset(
         "ConfirmUsers",
         "PeerFeatures",
         "Traffic",
-        "ConfirmUsers",
-        "DiskWorking",
-        "ExpectPauses",
-        "Working",
         "TopologyChanged",
     }
 )
