@@ -111,7 +111,7 @@ def test_groups_that_introduce_share_more_than_the_disks_that_may_be_lost() -> N
         replica = Replica(
             size, restored=(Restored(term=Term(0), voted_for=None, first=LogIndex(1), entries=(), disk=DiskId("d")),)
         )
-        needed = replica.consensus._acquaintances._needed
+        needed = replica.consensus._disk_identity._needed
         lost = (size - 1) // 2
         assert 2 * needed - len(others) > lost - 1
         assert needed <= len(others)

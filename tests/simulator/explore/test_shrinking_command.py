@@ -105,11 +105,11 @@ def test_when_nothing_fails_it_says_so_and_writes_nothing(directory: Path, capsy
 @pytest.mark.parametrize(
     ("arguments", "sentence"),
     [
-        (["nothing.json"], "nothing.json: there is no such file and no built-in scenario of that name"),
+        (["nothing.json"], "nothing.json: not a seed, an existing file or a built-in scenario"),
         (["mine.json"], "mine.json: the scenario has no seed; specify the failing one with --seed N."),
         (["7", "--seed", "8"], "7: this is already a seed; --seed applies only to a file or scenario name."),
         (["9" * 30], "a seed is a whole number from 0 to 9223372036854775807."),
-        (["mine.json", "--amnesia"], "mine.json: --amnesia is for the random scenario of a seed"),
+        (["mine.json", "--amnesia"], "mine.json: --amnesia requires a seed"),
         (["7", "--out", "no/where.json"], "no/where.json: cannot write the scenario; name a file"),
         (["7", "--trails", "full"], "full: the trail cannot be written there; name a directory that is empty or new."),
         (["7", "--trails", "no/where"], "no/where: the trail cannot be written there; name a directory in one"),

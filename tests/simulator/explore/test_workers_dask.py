@@ -17,7 +17,7 @@ from simulator.explore.campaign.workers import Pending, Processes, Work, Workers
 from simulator.explore.campaign.workers_dask import Client, Dask
 from tests.simulator.explore.players import Task, fail, play_other_code, pretend
 
-pytestmark = pytest.mark.filterwarnings("ignore")  # they are distributed's own affair
+pytestmark = [pytest.mark.processes, pytest.mark.filterwarnings("ignore")]  # the warnings come from distributed
 
 PLAN = Plan(first=0, count=20, batch_seeds=3)
 
@@ -47,12 +47,10 @@ def results_of(workers: Workers, plan: Plan = PLAN) -> list[Result]:
     return list(campaign.results())
 
 
-@pytest.mark.processes
 def test_a_cluster_plays_what_processes_play(address: str) -> None:
     assert results_of(Dask(address, pretend)) == results_of(Processes(1, pretend))
 
 
-@pytest.mark.processes
 def test_a_cluster_comes_to_the_same_as_processes_when_seeds_are_really_played(address: str) -> None:
     plan = Plan(first=1, count=4, batch_seeds=2)
     there, here = (results_of(workers, plan) for workers in (Dask(address), Processes(1)))
