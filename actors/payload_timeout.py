@@ -15,10 +15,24 @@ CHANGE_CHARACTERS: Final = 100
 ORDINARY_CHANGES: Final = 1000
 """In an entry with more changes than this, each further one takes as long to process as `CHANGE_CHARACTERS` do."""
 
+SAMPLED_CHANGES: Final = 20_000
+"""Approximate number of changes from which the size of a much larger entry is extrapolated."""
+
+
+def estimated_characters(entries: tuple[Entry, ...]) -> int:
+    """Return `characters_in(entries)`, sampled in huge entries: a full pass over one would delay the heartbeats."""
+    characters = 0
+    for entry in entries:
+        if entry.batch is not UNSET and (stride := len(entry.batch.changes) // SAMPLED_CHANGES) > 1:
+            characters += stride * sum(len(name) + len(text or "") for name, text in entry.batch.changes[::stride])
+        else:
+            characters += characters_in((entry,))
+    return characters
+
 
 def weight_of(entries: tuple[Entry, ...]) -> int:
     """Return the size of `entries` in characters, plus an allowance for encoding and decoding many small changes."""
-    weight = characters_in(entries)
+    weight = estimated_characters(entries)
     for entry in entries:
         if entry.batch is not UNSET and len(entry.batch.changes) > ORDINARY_CHANGES:
             weight += CHANGE_CHARACTERS * (len(entry.batch.changes) - ORDINARY_CHANGES)

@@ -11,9 +11,10 @@ from actors.consensus.lease import Lease
 from actors.consensus.loss_estimator import LossEstimator
 from actors.consensus.requests import Requests
 from actors.consensus.role import Role
+from actors.payload_timeout import estimated_characters
 from messages.address import Address
 from messages.consensus import AnswerOverdue, HeartbeatDue
-from messages.entry import Entry, characters_in, no_op
+from messages.entry import Entry, no_op
 from messages.ids import Instant, LogIndex, NodeId
 from messages.log_store import Append
 from messages.replicator import Acknowledged, ChunkTaken, Heard, Heartbeat, Lead, Rejected, Replicate, StepDown
@@ -133,7 +134,7 @@ class Leading:
                 core.datagrams.send(append_entries(core, peer, entries))
         core.log.append(entries)
         core.log_store.tell(Append(term=core.term, after=after, entries=entries, report=True))
-        core.expect_report(characters_in(entries))
+        core.expect_report(estimated_characters(entries))
         for peer in eager:
             grown = Replicate(
                 first=LogIndex(after + 1),
