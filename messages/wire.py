@@ -295,7 +295,7 @@ class Forward(FromReplica):
 
     `asker` identifies the sending process; a restarted node is a new asker. It needs no more replies to requests up to
     `settled`, except the blocked ones listed in `waiting`. A Forward without requests asks for the highest number that
-    the leader has accepted.
+    the leader has accepted, and for its cached replies, unless it is a selective acknowledgement.
     """
 
     type: Literal["forward"] = "forward"

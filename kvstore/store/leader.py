@@ -157,7 +157,8 @@ class LeaderState:
                     reads.append(request)
             if forward.first <= asker.taken + 1:  # after a gap, a cancellation may still be in transit
                 self._note_contact(asker, at)
-            if not forward.asked:
+            # Selective acknowledgements queue up while the store is busy, and must not each repeat a large reply.
+            if not forward.asked and forward.unanswered is UNSET:
                 self._send_replies(asker, (*self._lost(asker, forward), *next(chunk_replies(asker.answers()))))
         if reads:
             self._read(reads)

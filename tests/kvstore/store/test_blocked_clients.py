@@ -31,7 +31,7 @@ class Nodes:
 
     def say(self, node, at, first, asked, **more) -> dict[tuple[str, int], str]:
         names = {"src": node, "dst": "0001", "leader": "0001", "asker": node, "settled": first - 1}
-        forward = Forward(**names, term=1, first=first, asked=asked, **more)
+        forward = Forward(**(names | more), term=1, first=first, asked=asked)
         self.leader.led.take([forward], Instant(at), NOW_MS)
         self.leader.commit()
         told: dict[tuple[str, int], str] = {}
@@ -219,3 +219,11 @@ def test_the_leader_is_told_now_and_then_who_waits() -> None:
     node.wire.take()
     node.ring(BLOCKED_REPORT_INTERVAL_S + 0.1)
     assert [each.waiting for each in node.wire.only(Forward)] == [(1,)]
+
+
+def test_cached_replies_are_repeated_on_request_but_not_for_a_selective_acknowledgement() -> None:
+    nodes = Nodes()
+    reply = nodes.ask("0002", "GET", "k", at=1.0)
+    assert list(reply) == [("0002", 1)]
+    assert nodes.say("0002", 2.0, 2, (), settled=0, unanswered=(1,)) == {}
+    assert nodes.say("0002", 3.0, 1, ()) == reply

@@ -36,6 +36,9 @@ class Line:
     def at(self, time_s, event, value) -> None:
         heapq.heappush(self._events, (time_s, next(self._order), event, value))
 
+    def emit(self, send, _units) -> None:
+        send()
+
     def tell(self, message) -> None:
         self.told += [event.data if isinstance(event, Received) else type(event) for event in message.events]
 
