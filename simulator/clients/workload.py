@@ -67,7 +67,9 @@ class Workload:
         """Refill the burst window after a reply, and schedule the end of the run once all requests are answered."""
         if not self._config.burst or self._finishing or now > self._last_time:
             return
-        while self._kinds and self._clients.can_ask and self._clients.in_flight < self._config.burst:
+        # A window for all requests never closes, even if Redis clients have further dialogues in flight.
+        is_unbounded = self._config.burst >= self._config.requests
+        while self._kinds and self._clients.can_ask and (is_unbounded or self._clients.in_flight < self._config.burst):
             self._clients.ask(now, self._kinds.pop())
         if not self._kinds and self._clients.in_flight == 0:
             self._finishing = True
