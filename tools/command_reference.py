@@ -63,7 +63,8 @@ DIFFERENCES: Final = {
     ),
     "Scripts": (
         "A script that ends in an error changes nothing, even if it returns the error itself.",
-        "A script that exceeds a limit is aborted; other clients wait instead of getting `BUSY`. There is no `SCRIPT KILL` or `SCRIPT DEBUG`.",
+        "A script that exceeds a limit is aborted; other clients wait instead of getting `BUSY`. "
+        "There is no `SCRIPT KILL` or `SCRIPT DEBUG`.",
         "`SCRIPT LOAD` is refused when the cache is full. Scripts cached by `EVAL` are evicted, oldest first.",
         "Errors name an unknown command, but give no line number for a tail call.",
         "Blocking commands are allowed and never block, as in Redis 7.2.",

@@ -63,9 +63,17 @@ ROOT = Path(__file__).resolve().parents[3]
 SEEDS = 4_000
 DAMAGE = (DiskFlip, DiskMisdirect)
 FOR_GOOD = (KillLeader, KillNonLeader, DiskError, Wipe, *DAMAGE)
-_LEFT_TO_DEFAULTS = {"RAFT_SEED", "RAFT_START_WAIT_MS", "RAFT_START_WAIT_PER_PEER_MS", "RAFT_SNAPSHOT_MARGIN_BYTES"}
+_LEFT_TO_DEFAULTS = {
+    "RAFT_SEED",
+    "RAFT_START_WAIT_MS",
+    "RAFT_START_WAIT_PER_PEER_MS",
+    "RAFT_SNAPSHOT_MARGIN_BYTES",
+    "RAFT_LEASE_MAX_MS",
+    "RAFT_WAIT_SCALE_PERCENT",
+}
 """The seed is the run's; replicas wait at the start for as long as processes may take to begin; and what a log may
-hold by bytes is dropped by the same rule as what is too many entries."""
+hold by bytes is dropped by the same rule as what is too many entries. The last two are derived from
+`--election-timeout`, and tested in tests/server/test_timeouts.py."""
 
 
 @cache
