@@ -62,6 +62,7 @@ class Trial:
         begun = time.monotonic()
         with self._fault(fault):
             yield from self._wait_for_progress(time.monotonic() + SETTLE_S, "did not go on")
+            ended = time.monotonic()
             if fault == "cut-off" and any(client.name == "haproxy" for client in self._clients):
                 yield from self._check_proxy()
             for client in self._clients:
@@ -75,7 +76,7 @@ class Trial:
                 stored = {str(name): str(count) for name, count in store.hgetall(counted.key).items()}
                 yield from (f"{client.name}: {each}" for each in counted.faults(stored))
                 self.slowest_s[client.name, fault] = max(
-                    self.slowest_s[client.name, fault], counted.longest_gap_s(begun)
+                    self.slowest_s[client.name, fault], counted.longest_gap_s(begun, ended)
                 )
                 self.acknowledged += len(counted.acknowledged)
                 self.errors += len(counted.errors)

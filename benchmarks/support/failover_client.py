@@ -57,6 +57,7 @@ class SnippetClient:
                 message["data"]
             ) < field:
                 if message is None:
+                    self._subscriber.connection.disconnect()
                     raise TimeoutError("no message")
         return reply
 

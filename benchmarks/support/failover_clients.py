@@ -52,10 +52,10 @@ class Round:
         """Return the number of increments that were acknowledged after `at`."""
         return sum(time > at for time, _ in tuple(self.acknowledged.values()))
 
-    def longest_gap_s(self, since: float) -> float:
-        """Return the longest time between two acknowledgements, counted from `since` at the earliest."""
-        times = [since, *(time for time, _ in self.acknowledged.values() if time > since)]
-        return max((after - before for before, after in pairwise(times)), default=0.0)
+    def longest_gap_s(self, since: float, until: float) -> float:
+        """Return the longest time without an acknowledgement between `since` and `until`."""
+        times = [since, *(time for time, _ in self.acknowledged.values() if since < time < until), until]
+        return max(after - before for before, after in pairwise(times))
 
     def faults(self, stored: Mapping[str, str]) -> Iterator[str]:
         """Yield each lost or doubled increment, given the content of the hash."""
