@@ -33,7 +33,7 @@ SERVER: Final = {
 }
 FAULT_TESTS: Final = {
     "changing-members": Benchmark("2 min", "nodes join, leave, are replaced and move, in network namespaces"),
-    "client-failover": Benchmark("5 min", "recovery of client libraries when the node that they use is lost"),
+    "client-failover": Benchmark("7 min", "recovery of client libraries when the node that they use is lost"),
     "cluster-kills": Benchmark("3 min", "consistency while nodes are killed, paused and partitioned"),
     "cluster-machines": Benchmark(
         "2 min", "the faults of cluster-kills with TLS, and a check that traffic is encrypted"

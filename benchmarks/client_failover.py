@@ -10,7 +10,7 @@ The exit code is 1 if an increment or task is lost, an increment is doubled, or 
 Clients other than redis-py need `node`, `haproxy`, and packages in a directory outside the project:
 
     npm install --prefix DIR ioredis redis
-    python -m venv DIR/venv && DIR/venv/bin/pip install celery django redis
+    python -m venv DIR/venv && DIR/venv/bin/pip install celery django redis packaging
 """
 
 import argparse

@@ -20,13 +20,15 @@ def double(number):
 
 if __name__ == "__main__":
     for line in sys.stdin:
-        while True:
+        for _ in range(100):
             try:
                 double.apply_async((int(line),), task_id=line.strip())
                 break
             except Exception as error:  # the task is idempotent, so the application sends it again
                 print(repr(error), file=sys.stderr)
                 time.sleep(0.1)
+        else:
+            sys.exit(1)
         print(flush=True)
 """
 
@@ -59,7 +61,8 @@ def run_celery(nodes: Sequence[Node], directory: Path, packages: Path) -> Iterat
                 nodes[step // 2 - 1].wait_until_serving()
             print(number, file=producer.stdin, flush=True)
             if not producer.stdout.readline():
-                break
+                yield f"celery cannot submit tasks: {(directory / 'producer.log').read_text('utf-8')[-600:]}"
+                return
         deadline = time.monotonic() + READY_TIMEOUT_S
         while finished() < TASKS and time.monotonic() < deadline:
             time.sleep(0.5)
