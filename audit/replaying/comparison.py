@@ -51,6 +51,7 @@ _FROM_OUTSIDE: Final = frozenset(
         "ExpectPauses",
         "ConfirmUsers",
         "PeerFeatures",
+        "TopologyChanged",
         "Traffic",
         "TopologyChanged",
     }
