@@ -19,6 +19,8 @@ class Following:
         self._core: Final = core
         self._checked_at = _NEVER
         """The time at which the last LeaderCheck was sent."""
+        self._confirm_from = _NEVER
+        """The earliest time for the next reply that bypasses the log store; two per heartbeat interval are enough."""
 
     def check_leader(self) -> None:
         """Send LeaderCheck to test whether the leader is alive, at most once per heartbeat interval.
@@ -101,7 +103,8 @@ class Following:
             introduced=core.is_introduced,
         )
         core.log_store.tell(Acknowledge(reply=reply))
-        if core.now < core.disk_works_until and core.hard_state_is_durable:
+        if self._confirm_from <= core.now < core.disk_works_until and core.hard_state_is_durable:
+            self._confirm_from = Instant(core.now + core.settings.heartbeat_ms / 2000)
             core.datagrams.send(replace(reply, match_index=LogIndex(0)))
 
     def _reject(self, message: AppendEntries) -> None:

@@ -25,6 +25,7 @@ def test_a_follower_in_a_long_write_confirms_its_leader_but_acknowledges_no_entr
     replica = voter(1, prompt_disk=False)
     replica.tell(DiskWorking(at=replica.now))
     replica.hears(append(B, term=1, prev=(1, 1), entries=entries(1), at=7.0))
+    replica.hears(append(B, term=1, prev=(2, 1), at=7.001))  # too soon for another such reply
     assert [(reply.match_index, reply.at) for reply in replica.says(AppendAccepted)] == [(0, 7.0)]
     replica.disk()
     assert replica.says(AppendAccepted)[-1].match_index == 2
