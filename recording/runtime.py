@@ -115,7 +115,10 @@ class Tap(Generic[M]):
 
 
 class ReaderTap(Generic[M]):
-    """A `Tap` for the socket reader, which also accepts datagrams from the network; those have no cause."""
+    """Records each message for the socket reader in the trail, and then delivers it, as `Tap` does for other actors.
+
+    It also accepts datagrams from the network, which are recorded without a sending actor.
+    """
 
     def __init__(self, name: str, handle: Handler[Datagrams | M], recorder: Recorder) -> None:
         self._name: Final = name

@@ -23,7 +23,8 @@ from messages.sizes import PART_BYTES_MAX
 
 DIFFERENCES: Final = {
     "Connections and server": (
-        "`HELLO` and `INFO` report version 7.2.4, role master and mode standalone on every node, since clients check.",
+        "`HELLO` and `INFO` report version 7.2.4 and mode standalone, since clients check. Followers report role "
+        "master too, [while they reach a majority](connecting.md#what-a-node-tells-its-clients).",
         "`SENTINEL`, `CLUSTER` and `ROLE` serve [failover](connecting.md), and are in the ACL category `@connection`.",
         "`READONLY` enables [stale reads](clients.md#stale-reads) without cluster mode; writes still work.",
         "`CLIENT SETINFO` works as in Redis 7.2.",

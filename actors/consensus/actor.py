@@ -243,7 +243,11 @@ class Consensus(Actor):
             self._requests.redirect_by_hearsay(message.leader)
 
     def _introduced(self, message: Introduced) -> None:
-        """Count a reply to Introduce. Once allowed to vote, campaign after a short delay that lets peers finish too."""
+        """Count a peer's reply to this replica's request to register its disk ID.
+
+        Once enough peers have registered it, the replica may vote. Without a leader, it then campaigns after a short
+        delay, in which the peers can complete their own registration.
+        """
         if self._disk_identity.answered(message) and self._core.leader is None:
             self._core.restart_election_timer_short()
 

@@ -102,7 +102,10 @@ class Matching:
             self._sendings[source].add(clock, position, way)
 
     def received(self, position: int, source: str, clock: int, node: str, kind: str) -> Message | None:
-        """Match a datagram received by `node`. Return None if it is not from a replica, or if `rest` will report it."""
+        """Pair a datagram that `node` received with the record of its sending.
+
+        Return None if the sender is not a replica, or if that record has not been read yet; `rest` then tries again.
+        """
         if source not in self._replicas or not 0 <= clock <= _CLOCK_MAX:
             return None
         receipt = _Receipt(position, source, clock, node, kind)

@@ -41,7 +41,7 @@ class Keyspace:
         self._by_prefix[database.collections.prefix] = database.collections
 
     def database(self, db: int) -> Database:
-        """Return the current generation of a database. The result is valid only until the next change."""
+        """Return the committed records of database `db`, valid until the next change: a flush replaces the object."""
         return self._databases[db]
 
     def apply(self, changes: Iterable[Change]) -> None:

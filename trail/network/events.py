@@ -139,7 +139,7 @@ class Judgement(msgspec.Struct, kw_only=True, frozen=True):
 
 
 class RunJudged(msgspec.Struct, kw_only=True, tag_field="event", tag="run.judged"):
-    """The last line: the simulator's verdict. It has no time."""
+    """The last line of `network.jsonl`: the simulator's verdict. Unlike the other events, it has no timestamp."""
 
     passed: bool
     checks: tuple[Judgement, ...]

@@ -37,8 +37,9 @@ class Votes:
         self._not_forgotten(replica, state.term, here)
 
     def restored(self, replica: Replica, state: HardState, here: Place) -> None:
-        """Handle a restart: discard votes of the earlier process that were neither durable nor sent, then check this
-        one.
+        """Handle a replica's restart with the term and vote in `state`.
+
+        Votes that it neither made durable nor sent before the restart are discarded. The restored vote is then checked.
         """
         is_same_disk = self._restored_from.get(replica.node, replica.disk) == replica.disk
         self._restored_from[replica.node] = replica.disk

@@ -87,7 +87,7 @@ class Damage:
             del self._rows[row]
 
     def keep_entries(self, first: int, last: int) -> None:
-        """Clear the corruption of the log entries outside the index range `first` to `last`, which were deleted."""
+        """Forget the injected damage of deleted log entries: those outside the index range `first` to `last`."""
         for row in [row for row in self._rows if isinstance(row.at, int) and not first <= row.at <= last]:
             del self._rows[row]
 

@@ -1,6 +1,8 @@
-"""Situation `latecomers`: replies, leadership confirmations and key expiry arrive late at nodes with Redis clients.
+"""Situation `latecomers`: fuzzing scenarios with Redis clients in which a message is outdated when it arrives.
 
-Each matters only while one node stays leader, or believes that it does, and clients contend for a few keys.
+The message is a reply to a node that has since restarted, a confirmation for a leader that has since been replaced, or
+the expiry of a key that is being rewritten. These expose bugs only while one node stays leader, or believes that it
+does, and clients contend for a few keys.
 """
 
 from __future__ import annotations
