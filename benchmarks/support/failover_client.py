@@ -75,7 +75,8 @@ def _django_store(caches: dict[str, Any]) -> Any:  # noqa: ANN401  # Django is n
 
     cache = CacheHandler(caches)["default"]
     cache.set("greeting", {"text": "hello"})
-    assert cache.get("greeting") == {"text": "hello"}
+    if cache.get("greeting") != {"text": "hello"}:
+        raise AssertionError("the Django cache did not return the stored value")
     return cache._cache.get_client(write=True)
 
 

@@ -131,4 +131,4 @@ def test_a_node_leaves_old_reads_to_the_leader_whose_answers_no_client_could_be_
         reads = tuple(call("GET", "a") for _ in range(count))
         store.on_receive(Look(connection=1, calls=reads, applied=0, unix_ms=NOW_MS, at=Instant(1.0)))
     few, many = (message for message in gateway.take() if isinstance(message, Seen))
-    assert (len(few.answers), many.answers) == (2, ())  # the gateway asks for the other five next
+    assert (len(few.answers), many.answers) == (3, ())  # the gateway asks for the other four next

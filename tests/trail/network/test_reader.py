@@ -30,8 +30,8 @@ def test_a_last_line_that_is_cut_off_is_left_out(tmp_path):
 @pytest.mark.parametrize(
     ("content", "sentence"),
     [
-        (BEGAN + NOTED[:-9] + b"\n" + NOTED, f"{FILE}:2: this line is no event"),
-        (BEGAN + b'{"event":"run.danced","at":1}\n', f"{FILE}:2: this line is no event"),
+        (BEGAN + NOTED[:-9] + b"\n" + NOTED, f"{FILE}:2: not a valid network event"),
+        (BEGAN + b'{"event":"run.danced","at":1}\n', f"{FILE}:2: not a valid network event"),
         (NOTED, "is not a run.began event"),
         (BEGAN.replace(b'"format":1', b'"format":2'), "is of format 2; this program reads 1."),
     ],
