@@ -132,7 +132,7 @@ class _Scenario:
             node.wait_until_serving()
 
     def _away(self, node: Node, do: Callable[[], object]) -> None:
-        """Call `do`, and do not count the waiting time of the node's clients meanwhile."""
+        """Call `do`, which makes `node` unavailable; meanwhile, its clients' waits do not count against the limit."""
         waits = next(clients.gaps for each, clients in self._groups if each is node)
         waits.suspend([node])
         do()

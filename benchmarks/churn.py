@@ -27,7 +27,7 @@ from benchmarks.support.nodes import READY_TIMEOUT_S, Client, Node, Nodes
 
 MEMORY_MB: Final = (2.5, 100)
 DISK_MB: Final = (2, 1000)
-"""The documented sizing: a multiple of the data, plus a constant."""
+"""Limits on memory and disk usage from `docs/operations.md`, as (multiple of the data size, additional MB)."""
 
 SMALL_RECORDS: Final = 40_000
 AT_ONCE: Final = 1000
@@ -87,7 +87,7 @@ class Peaks:
 
 
 class Churn:
-    """The workload, paced by the CPU time that it and the nodes have used."""
+    """The workload that creates, overwrites and deletes data, throttled to an average CPU usage of `--cores`."""
 
     def __init__(self, nodes: Nodes, options: argparse.Namespace) -> None:
         self.peaks: Final = Peaks()

@@ -38,7 +38,9 @@ CLIENTS: Final = (*COUNTING, "celery")
 ACKNOWLEDGED_MIN: Final = 5
 """Increments that each client must complete before a fault, and again during it."""
 SETTLE_S: Final = 1.2
-"""Seconds after a fault by which the other nodes have announced it; that may interrupt a client once more."""
+"""Seconds after a fault within which the other nodes announce the failed node to their clients. The announcement may
+interrupt a client a second time.
+"""
 PROXY_PORT: Final = 6379
 
 
@@ -177,7 +179,7 @@ def _print_table(trial: Trial, clients: Sequence[str], faults: Sequence[str]) ->
 
 
 def _missing(clients: Sequence[str], packages: Path) -> Iterator[str]:
-    """Yield what these clients need and is not installed."""
+    """Yield a description of each prerequisite of `clients` that is missing on this machine."""
     if not namespaces_available():
         yield "permission to create network namespaces"
     if set(clients) & set(NODE_JS) and not (shutil.which("node") and (packages / "node_modules").exists()):

@@ -72,8 +72,9 @@ def _run(options: argparse.Namespace, directory: Path) -> bool:
 
 
 def _check_plaintext_is_captured(directory: Path, links: Machines) -> Iterator[str]:
-    """Run the control without TLS, and yield a message for each word that the capture misses: its absence with TLS
-    would prove nothing.
+    """Check that the packet capture sees keys, values and the password when nodes run without TLS.
+
+    Yields a message for each one that it misses, since not seeing it with TLS would then prove nothing.
     """
     password = directory / "certificates" / "password"
     endpoints = [

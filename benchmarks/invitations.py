@@ -104,8 +104,9 @@ class _Scenario:
             return not wrong
 
     def _run_steps(self, asking: ExitStack) -> tuple[CheckedClients, ...]:
-        """Run all steps and return the clients. Each step has its own packet capture, which needs the secrets in
-        advance.
+        """Run all steps and return the clients.
+
+        Each step has its own packet capture, because a capture must know at its start which secrets to search for.
         """
         one, two, three = self._nodes
         self._step("the first node creates the CA", self._begin)

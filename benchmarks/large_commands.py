@@ -1,10 +1,9 @@
-"""Every command on the largest thing that it can take, while other clients use the cluster.
+"""Stability of a cluster while every command runs on its largest possible input and other clients are active.
 
 Three nodes on loopback get 1,000,000 small keys, a string of 8 MB, and a hash, set, sorted set and list of 500,000
-members each. The commands run one by one, at each node in turn; then ten large ones run at once. Meanwhile a bystander
-at each node writes and reads a key of its own. The RAFT commands that change the cluster are left out.
-
-The exit code is 1 if there was an election, or if a bystander or a command got an error.
+members each. The commands run one by one, at each node in turn; then ten large ones run at once. Meanwhile another
+client at each node, the bystander, writes and reads a key of its own. The RAFT commands that change the cluster are
+left out. The exit code is 1 if there was an election, or if a bystander or a command got an error.
 """
 
 import re
@@ -87,7 +86,10 @@ def _steps(text: str) -> list[str]:
 
 
 def commands_of(step: str, size: int) -> Iterator[tuple[str, ...]]:
-    """Yield the commands of a step, which commas separate. One that starts with `*` is sent `size / 10` times."""
+    """Yield the arguments of each command in `step`, a comma-separated list of command lines.
+
+    A line that starts with `*` is yielded `size / 10` times.
+    """
     for line in step.split(", "):
         words = words_of(line.removeprefix("*"), size)
         yield from [words] * (size // _PER_QUEUED_COMMAND if line.startswith("*") else 1)
@@ -99,7 +101,10 @@ def names_in(steps: Sequence[str]) -> set[str]:
 
 
 def plan(*, is_quick: bool = False) -> list[list[str]]:
-    """Return the steps in groups that run at once. A command without a large form runs its case on the large keys."""
+    """Return the benchmark's steps (comma-separated command lines), in groups whose steps run concurrently.
+
+    A command that has no step of its own here uses its line from `command_cases.CASES`, on the large keys.
+    """
     before, after = _steps(_FILL + _READ + _LOCAL), _steps(_WRITE)
     covered = names_in([*before, *after, *_steps(_WRITE_VARIANTS + _REMOVE)])
     others = [case.line for case in CASES if not names_in([case.line]) <= covered]
@@ -148,7 +153,7 @@ class Bystanders:
         self.longest_s = 0.0
 
     def run(self, node: Node, is_over: threading.Event) -> None:
-        """Use one node until the event is set."""
+        """Write and read a small key at `node` until `is_over` is set, recording errors and the longest latency."""
         while not is_over.wait(0.05):
             for words in (("SET", node.name, "v"), ("GET", node.name)):
                 began = time.monotonic()

@@ -32,7 +32,9 @@ from server.net.hello import BackupRequest, HelloReader, LinkRequest, decode_hel
 LINK_STATES: Final[tuple[LinkState, ...]] = get_args(LinkState)
 
 CLOSE_DELAY_S: Final = 0.15
-"""Seconds after which a silent connection on a closed link is closed anyway, then between two frames."""
+"""Seconds after a link is set to `closed` at which a connection that has sent no data is closed too. Unlike an active
+one, it ends between two frames.
+"""
 
 HOST: Final = "127.0.0.1"
 

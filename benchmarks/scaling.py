@@ -30,13 +30,15 @@ from messages.versions import NEWEST
 FACTOR: Final = 10
 TOLERANCE: Final = 3.0
 SMALL: Final = 10
-"""The size of the dimension that is not being varied."""
+"""The number of keys while the size of a key is varied, and the size of a key while their number is varied."""
 KEYS_PER_MEMBER: Final = 4
 RUNS: Final = 5
 MEASURED_S: Final = 0.05
-"""A case runs `RUNS` times, or until it has taken this long in total; its shortest time counts."""
+"""Total measured CPU seconds after which a command is not repeated, even before `RUNS` runs. Its shortest run
+counts.
+"""
 CASE_S: Final = 0.5
-"""CPU time, including that for restoring the data, after which a case is not repeated either."""
+"""Total CPU seconds after which a command is not repeated, including the time to restore the data between runs."""
 
 _FILLED_BY: Final = {
     "string": "SET string {text} EX 99999",
@@ -49,7 +51,10 @@ _FILLED_BY: Final = {
 
 
 class Dataset:
-    """An applied state with `keys` small keys, and a string and collections of `size`, which cases leave unchanged."""
+    """An in-memory store on which commands are timed: `keys` small keys, and a string and collections of `size`.
+
+    The data is restored after each command.
+    """
 
     def __init__(self, *, size: int, keys: int) -> None:
         self._size: Final = size
@@ -123,7 +128,10 @@ class Dataset:
 
 
 def verdict(case: Case, by_size: float, by_keys: float) -> str:
-    """Judge the factors by which a case's time grew: `ok`, `WORSE`, or the case's excuse."""
+    """Compare the growth of a command's time, by key size and by number of keys, with Redis' documented complexity.
+
+    Returns `ok`, `WORSE`, or the documented reason why this command is allowed to be slower.
+    """
     size = max(case.size, bool(case.excuse))
     if by_size > TOLERANCE * FACTOR**size or by_keys > TOLERANCE * FACTOR**case.keys:
         return "WORSE"

@@ -31,10 +31,14 @@ REQUESTS_MAX: Final = 100
 """Maximum number of distinct requests that are tracked; the oldest is dropped first."""
 
 PENDING: Final = "the leader is being asked"
-"""The reason reported before a first ruling. The CLI of every release compares against this exact text."""
+"""The reason given to a caller until Consensus has first replied to its membership request. The CLI of every release
+compares against this exact text.
+"""
 
 FRESH_S: Final = 3.0
-"""Maximum age of a ruling in seconds. An older one belongs to an earlier caller, and is ignored."""
+"""Maximum age in seconds of a ruling (the reply of Consensus to a membership request). An older one was meant for an
+earlier caller, and is ignored.
+"""
 
 SendToConsensus: TypeAlias = Callable[[ChangeMembers | Upgrade | HandOver], None]
 GetLeader: TypeAlias = Callable[[], tuple[Term, NodeId | None]]
@@ -44,9 +48,9 @@ GetUnreachable: TypeAlias = Callable[[], Collection[NodeId]]
 class MembershipAdmin:
     """Handles membership requests without blocking, on the core thread. Callers poll until `done` or `refused`.
 
-    Each call resubmits the request to Consensus and returns its latest ruling, so callers see progress. `tell` sends to
-    Consensus, `leads` returns the term and leader, `identity` the known members, `silent` the unreachable nodes, and
-    `met` the hello of each reachable peer.
+    Each call resubmits the request to the Consensus actor and returns that actor's latest reply (its ruling), so
+    callers see progress. `tell` sends to Consensus, `leads` returns the term and leader, `identity` the known members,
+    `silent` the unreachable nodes, and `met` the handshake information of each reachable peer.
     """
 
     def __init__(
@@ -71,7 +75,9 @@ class MembershipAdmin:
         """Replication progress of the other members; only meaningful while this node is leader."""
 
     def on_ruling(self, message: Ruled) -> None:
-        """Record the latest ruling of Consensus on a tracked request."""
+        """Store the reply of Consensus to a membership request, for the caller's next poll; ignore an unknown
+        request.
+        """
         if message.number in self._asked.values():
             self._ruled[message.number] = now(), message
 
@@ -90,8 +96,8 @@ class MembershipAdmin:
     # --- joining nodes -----------------------------------------------------------------------------------------
 
     def join(self, joiner: JoinRequest, founded: Callable[[], ClusterInfo]) -> HelloReply:
-        """Handle a join request: reply `founded()` once the node is a member, and until then retry-later or a
-        refusal.
+        """Handle a new node's join request. Once the node is a member, reply with the member list from `founded()`;
+        until then, with `RetryLater` or `Refusal`.
         """
         if joiner.disk in self._identity().disks.values():
             return founded()
@@ -150,8 +156,9 @@ class MembershipAdmin:
         return self._ask((verb, node, request_id), lambda number: kind(number=number, node=node, at=now()))
 
     def _upgrade(self, request_id: str) -> tuple[str, str]:
-        """Request the newest data version. Refuse locally if the leader runs an older release, which lacks the
-        request.
+        """Request an upgrade of the cluster to the newest data format version.
+
+        If the leader runs an older release, this node refuses by itself, since that release lacks the upgrade request.
         """
         _, leader = self._leads()
         met = None if leader is None else self._met().get(leader)
@@ -210,7 +217,7 @@ class MembershipAdmin:
     # --- shared by both ----------------------------------------------------------------------------------------
 
     def _ask(self, key: tuple[str, ...], make: Callable[[int], ChangeMembers | Upgrade]) -> tuple[str, str]:
-        """Submit a request to Consensus, and return the ruling and reason from its previous submission.
+        """Submit a membership request to Consensus, and return the outcome and reason of its previous submission.
 
         A refusal is reported only once, because the caller may have fixed the cause before retrying.
         """

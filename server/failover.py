@@ -1,4 +1,6 @@
-"""The failover policy: which node this one names to its clients, what it announces, and when it sends them away."""
+"""The client failover policy: decides which node is reported to Sentinel and Cluster clients as the master, which nodes
+are announced as down or up, and when clients are disconnected so that they move to another node.
+"""
 
 from collections.abc import Collection
 from dataclasses import dataclass, replace
@@ -9,8 +11,8 @@ from messages.ids import Instant, NodeId
 from messages.topology import Dismissal, NodeAddress, Topology, TopologyChanged
 
 DOWN_AFTER_S: Final = 0.5
-"""Seconds for which a peer, or the majority, must stay unreachable before clients are told. Moving a client costs it
-its requests in flight, so a brief stall must not.
+"""Seconds for which a peer, or the majority, must stay unreachable before clients are told. A client that switches
+nodes loses its requests in flight, so a brief stall must not cause a switch.
 """
 
 DISMISS_AFTER_S: Final = 2.5
@@ -23,8 +25,10 @@ STOPPING: Final = "this node is shutting down"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Observation:
-    """What a node knows at one instant. `is_up` of the `others` is their reachability; `missing` is empty if a majority
-    is reachable.
+    """This node's view of the cluster at one instant.
+
+    `is_up` of each of the `others` is True if it is reachable. `missing` describes the loss of quorum, and is empty if
+    a majority is reachable.
     """
 
     cluster: str
@@ -35,7 +39,9 @@ class Observation:
 
 
 class FailoverPolicy:
-    """Turns periodic observations into messages for the gateway. It has no clock and does no I/O."""
+    """Turns periodic observations of reachability into `TopologyChanged` messages, from which the gateway tells clients
+    which node to use. It has no clock and does no I/O.
+    """
 
     def __init__(self, wait_scale: float = 1.0) -> None:
         self._down_after_s: Final = DOWN_AFTER_S * wait_scale
@@ -44,12 +50,15 @@ class FailoverPolicy:
         self._failing_since: dict[NodeId, Instant] = {}
         """By node, since when it has been unreachable; for this node, since when it has had no majority."""
         self._may_dismiss = False
-        """True if this node has had a majority since it last sent its clients away."""
+        """True if this node has reached a majority since it last disconnected its clients for a loss of quorum."""
         self.is_stopping = False
-        """Set when the node is told to stop: it then names another node."""
+        """Set when shutdown begins; from then on, another node is reported to clients as the master."""
 
     def observe(self, seen: Observation, at: Instant, *, closes_all: bool = False) -> TopologyChanged | None:
-        """Return the message for the gateway, or None if nothing has changed. `closes_all` ends a stop."""
+        """Update the topology, and return the message for the gateway, or None if nothing has changed.
+
+        `closes_all` makes the gateway close all client connections, as the last step of a shutdown.
+        """
         nodes = (replace(seen.me, is_up=not seen.missing), *seen.others)
         self._failing_since = {each.node: self._failing_since.get(each.node, at) for each in nodes if not each.is_up}
         before = {} if self._topology is None else {n.node: n for n in (self._topology.me, *self._topology.others)}
@@ -67,7 +76,7 @@ class FailoverPolicy:
         return TopologyChanged(topology=topology, lost=lost, returned=returned, dismissal=dismissal)
 
     def _debounced(self, node: NodeAddress, before: NodeAddress | None, at: Instant) -> NodeAddress:
-        """Keep a node up that was up, until it has been failing for `DOWN_AFTER_S`."""
+        """Return `node`, still marked as up if it was up `before` and has been down for less than `DOWN_AFTER_S`."""
         if node.is_up or before is None or not before.is_up:
             return node
         return replace(node, is_up=at - self._failing_since[node.node] < self._down_after_s)
@@ -82,7 +91,10 @@ class FailoverPolicy:
         return Topology(cluster=seen.cluster, me=me, others=others, quorum=quorum, master=master, trouble=trouble)
 
     def _dismissal(self, seen: Observation, at: Instant) -> Dismissal:
-        """Send the clients away once per loss of the majority."""
+        """Decide which clients to disconnect: all but `READONLY` ones after `DISMISS_AFTER_S` without a majority.
+
+        This happens only once per loss of the majority.
+        """
         if not seen.missing:
             self._may_dismiss = True
         elif self._may_dismiss and at - self._failing_since[seen.me.node] >= self._dismiss_after_s:

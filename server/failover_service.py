@@ -21,7 +21,10 @@ DRAIN_POLL_S: Final = 0.01
 
 
 class FailoverService:
-    """Keeps the gateway informed of the topology. `missing` describes the loss of the majority, if any."""
+    """Runs the `FailoverPolicy` periodically, to tell the gateway which nodes are up and which one clients should use.
+
+    `missing` returns a description of the loss of quorum, or an empty string.
+    """
 
     def __init__(
         self, address: Address, network: Network, serving: ServingActors, missing: Callable[[], str], wait_scale: float
@@ -40,7 +43,7 @@ class FailoverService:
         threading.Thread(target=self._run, name="failover", daemon=True).start()
 
     def announce_stop(self) -> None:
-        """Name another node from now on, so that clients can leave by themselves."""
+        """Report another node as the master from now on, so that clients can switch before this node shuts down."""
         with self._lock:
             self._policy.is_stopping = True
         self._update()
@@ -63,7 +66,9 @@ class FailoverService:
                 self._serving.to_gateway.tell(message)
 
     def _observe(self) -> Observation:
-        """Read the members and their reachability. Older releases, which lack both protocols, are left out."""
+        """Read the members and their reachability. Peers of older releases, which support neither the Sentinel nor the
+        Cluster protocol, are left out.
+        """
         identity, silent, met = self._network.registry.identity, self._network.silent(), self._network.met()
         return Observation(
             cluster=identity.cluster,

@@ -20,7 +20,9 @@ from util.threads import stop_on_thread_failure
 Format: TypeAlias = Literal["text", "json"]
 
 _CONTROL: Final = re.compile(r"[\x00-\x1f\x7f-\x9f]")
-"""Characters that are escaped in text: messages quote peers, which must not forge lines or control a terminal."""
+"""Control characters, which the text format escapes. Log messages may quote text from a peer, which must not be able to
+forge log lines or control a terminal.
+"""
 
 
 class Log:
@@ -69,7 +71,7 @@ class Log:
 
 @contextlib.contextmanager
 def process_log(log_format: Format) -> Iterator[Log]:
-    """A log that also takes `sys.stderr`, the module `logging`, and the exceptions that end threads."""
+    """Yield a `Log` that also captures `sys.stderr`, the `logging` module, and uncaught exceptions of threads."""
     log = Log(log_format)
     handler, hook = _Handler(log), threading.excepthook
     logging.root.addHandler(handler)
@@ -85,7 +87,7 @@ def process_log(log_format: Format) -> Iterator[Log]:
 
 
 class _Handler(logging.Handler):
-    """Forwards the records of the module `logging`; the logger's name is the event."""
+    """A `logging` handler that forwards records to the node's `Log`, with the logger's name as the event name."""
 
     def __init__(self, log: Log) -> None:
         super().__init__(logging.WARNING)
@@ -117,7 +119,7 @@ def _traceback(error: BaseException) -> str:
 
 
 def _text(_logger: object, _method: str, event: EventDict) -> str:
-    """Time, level and message; a traceback follows on further lines."""
+    """Render a log event as a text line with time, level and message; a traceback follows on further lines."""
     message = _CONTROL.sub(lambda found: f"\\x{ord(found[0]):02x}", event["message"])
     line = f"{event['timestamp']} {event['level'].upper():<7} {message}"
     return f"{line}\n{event['exception']}" if "exception" in event else line

@@ -34,10 +34,11 @@ QUORUM_CACHE_S: Final = 0.1
 
 
 class NodeInfo:
-    """Implements the node interface of client sessions.
+    """Provides client sessions with data about this node, for `INFO`, `CONFIG GET`, `CLIENT LIST` and `RAFT`.
 
-    The gateway calls it, possibly while detached from the core loop. So a method that reads Consensus or changes the
-    administration's state goes through `_on_loop`. Of the store, which may be running, only counters are read.
+    The gateway may call it from a thread other than the core thread. So methods that read Consensus or change
+    `MembershipAdmin` run on the core thread, through `_on_loop`. The store may be running concurrently, so only its
+    counters are read.
     """
 
     serving: ServingActors
@@ -46,7 +47,7 @@ class NodeInfo:
     network: Network
     guests: InviteService
     gateway: DetachableActor | None = None
-    """These attributes are assigned during wiring, once the components exist."""
+    """The gateway actor. It and the attributes above are assigned at start-up, once those components exist."""
 
     def __init__(self, identity: Identity, address: Address, memory_max: int | None) -> None:
         self.identity = identity

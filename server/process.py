@@ -94,7 +94,9 @@ GIL a dozen times per transaction, and would delay every write while the core th
 """
 
 LONG_WRITE_CPU_S: Final = 0.005
-"""CPU time from which an operation of the log store is reported as long, while it goes on using CPU."""
+"""CPU seconds after which a running log store operation counts as long. While it keeps using CPU, Consensus is told
+that the disk is making progress (`DiskWorking`).
+"""
 
 HOUSEKEEPING_S: Final = 1.0
 """Interval in seconds of the periodic work: garbage collection, and polling the members' progress."""
@@ -222,8 +224,8 @@ class NodeProcess:
             self._exit(0)
 
     def tell(self, message: ForSuperior, /) -> None:
-        """Handle a notification from Consensus: a transfer result, a configuration, a ruling or the members'
-        progress.
+        """Handle a notification from Consensus: the result of a leadership transfer or of a membership request, a new
+        configuration, or the members' replication progress.
         """
         match message:
             case HandedOver():

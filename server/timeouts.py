@@ -10,10 +10,11 @@ from server.net.hello import ELECTION_TIMEOUT_MS, PeerInfo
 from util.log_message import LogMessage
 
 ELECTION_TIMEOUTS_MS: Final = (ELECTION_TIMEOUT_MS, 10_000)
-"""Minimum and maximum of `--election-timeout`.
+"""Minimum and maximum of `--election-timeout`, in milliseconds.
 
-The default is also the minimum, and no lease is longer. So every node of any release refuses votes for as long as any
-leader's lease lasts, whatever options the two were started or restarted with (thesis §6.4.1).
+The minimum is also the default, and no leader's read lease is longer. After hearing from a leader, a node refuses votes
+for its election timeout. That therefore outlasts the lease, whatever release and options either node was started or
+restarted with (Raft thesis §6.4.1).
 """
 
 HEARTBEAT_MIN_MS: Final = 10
@@ -57,10 +58,10 @@ class TimeoutComparison:
     def __init__(self, settings: Settings) -> None:
         self._own: Final = (settings.election_timeout_min_ms, settings.heartbeat_ms)
         self._compared: Final[dict[str, str]] = {}
-        """The process that was last compared, by node id."""
+        """For each peer, the id of the process whose timeouts were last compared; a restart changes that id."""
 
     def warnings(self, peers: Iterable[PeerInfo]) -> list[LogMessage]:
-        """Return a warning for each of `peers` that is new and differs."""
+        """Return a warning for each peer whose timeouts differ from this node's, once per start of that peer."""
         found = []
         for peer in peers:
             if self._compared.get(peer.node) != peer.process and _timeouts_of(peer) != self._own:

@@ -1,7 +1,7 @@
-"""A case for every command that touches data, with the complexity that Redis documents; and its placeholders.
+"""An example command line (a case) for every command that touches data, with the complexity that Redis documents.
 
-A case is a command on the keys `string`, `number`, `hash`, `set`, `zset`, `lex` (equal scores) and `list`. A word in
-braces is a placeholder: see `words_of`.
+A case uses the keys `string`, `number`, `hash`, `set`, `zset`, `lex` (equal scores) and `list`. A word in braces is a
+placeholder: see `words_of`.
 """
 
 import hashlib
@@ -14,7 +14,9 @@ STRING_BYTES_PER_MEMBER: Final = 16
 
 
 class Case(NamedTuple):
-    """A command line, and the exponents with which Redis' time grows with the size of a key and the number of keys."""
+    """A command line and its complexity in Redis, as exponents of the key's size (`size`) and of the number of keys
+    (`keys`): 0 is constant, 1 is linear.
+    """
 
     line: str
     size: int = 0
@@ -116,4 +118,6 @@ CASES: Final = (
     *_cases("RENAME string new; RENAMENX string new", excuse="logs the string under its new name"),
     *_cases("ZLEXCOUNT zset [{middle} +", excuse="compares every member if the scores differ"),
 )
-"""A command that returns a string counts as linear in its length, although Redis documents O(1)."""
+"""The cases of all commands. One that returns a string counts as linear in its length, although Redis documents
+O(1).
+"""

@@ -17,7 +17,9 @@ from simulator.real.processes import waited_s
 
 SAMPLE_S: Final = 0.25
 STALL_S: Final = 0.25
-"""A stall of this length within two samples excuses an election: half the least election timeout of a node."""
+"""Minimum stall in seconds, within two sampling intervals, for an election to be blamed on the machine rather than on a
+defect. It is half of a node's minimum election timeout.
+"""
 
 
 class UnexpectedElectionError(AssertionError):
@@ -27,8 +29,8 @@ class UnexpectedElectionError(AssertionError):
 class Stalls:
     """Measures the longest stall of the processes that `pids` returns, on a thread, until `stop`.
 
-    A stall is time that a process waits for a processor or for the disk, or that the whole machine stands still.
-    Without /proc, only the last is measured.
+    A stall is time in which a process waits for a processor or for the disk, or in which the whole machine is paused.
+    Without /proc, only pauses of the whole machine are measured.
     """
 
     def __init__(self, pids: Callable[[], Iterable[int]]) -> None:
@@ -67,7 +69,10 @@ class Stalls:
 
 
 def _blocked_threads(pid: int) -> list[str]:
-    """The threads that wait for the disk, each with its scheduler counters: equal ones mean that it has not run."""
+    """Return the id and scheduler counters of each thread of `pid` that is waiting for the disk.
+
+    If a thread's counters are equal in two samples, it has not run in between.
+    """
     found = []
     with suppress(OSError):
         for thread in Path(f"/proc/{pid}/task").iterdir():
@@ -77,9 +82,9 @@ def _blocked_threads(pid: int) -> list[str]:
 
 
 class ElectionCheck:
-    """Compares a cluster's term at `begin` and at `end`; `verify` raises if it has grown without an excuse.
+    """Detects unexpected elections: `verify` raises if the term grew between `begin` and `end` and no process stalled.
 
-    `term` returns the current term, or None if it cannot be read; then there is no verdict. `measure` starts measuring
+    `term` returns the current term, or None if it cannot be read; then the check is skipped. `measure` starts measuring
     stalls, and returns the function that stops it.
     """
 
@@ -115,7 +120,7 @@ class ElectionCheck:
             self._failure = f"{grown}, and the longest stall was {stall_s:.2f} s. {hint}"
 
     def verify(self) -> None:
-        """Stop checking; raises UnexpectedElectionError if there was an election that nothing excuses."""
+        """Stop checking; raises UnexpectedElectionError if there was an election that no stall explains."""
         self.end()
         failure, self._failure = self._failure, ""
         if failure:

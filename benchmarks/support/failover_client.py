@@ -22,7 +22,9 @@ HEARD_WITHIN_S: Final = 6.0
 
 
 class SnippetClient:
-    """The `store` of a snippet, synchronous or not."""
+    """Blocking wrapper for the Redis client, synchronous or asyncio, that a code example of `docs/connecting.md`
+    creates as `store`.
+    """
 
     def __init__(self, name: str, snippet: str) -> None:
         self._loop: Final = asyncio.new_event_loop()
@@ -48,7 +50,10 @@ class SnippetClient:
         return str(self._result(store.info("raft"))["address"]).partition(":")[0]
 
     def increment(self, key: str, field: int) -> object:
-        """Increment a field. The subscriber succeeds only if it also hears a message that it publishes."""
+        """Increment a field of the hash `key`, and return the reply.
+
+        The client named `subscriber` also publishes a message, and raises TimeoutError if it does not receive it.
+        """
         reply = self._result(self._store.hincrby(key, field, 1))
         if self._subscriber is not None:
             self._subscriber.get_message()  # reconnects after an error

@@ -1,4 +1,4 @@
-"""Client processes that run the snippets of `docs/connecting.md`, and the check of what they counted."""
+"""Client processes that run the code examples of `docs/connecting.md`, and the check of their increments."""
 
 import re
 import subprocess
@@ -19,17 +19,17 @@ NODE_JS: Final = ("ioredis-sentinel", "ioredis-cluster", "node-redis-sentinel", 
 COUNTING: Final = (*REDIS_PY, *NODE_JS, "subscriber", "django", "haproxy")
 
 _PARTS: Final = {"subscriber": ("redis-py-sentinel",), "django": ("redis-py-sentinel", "django")}
-"""The snippets of the clients that are not simply the snippet of their name."""
+"""The names of the code examples that make up a client, where that is not just the one with the client's name."""
 
 
 def snippets() -> dict[str, str]:
-    """Return the code blocks of the guide, by the name in the comment before each."""
+    """Return the code examples of `docs/connecting.md`, by the name in the `<!-- snippet: NAME -->` before each."""
     text = (ROOT / "docs" / "connecting.md").read_text("utf-8")
     return dict(re.findall(r"^<!-- snippet: (\S+) -->\n```\w+\n(.*?)^```", text, re.DOTALL | re.MULTILINE))
 
 
 def source_of(name: str) -> str:
-    """Return the code that defines a client's `store`."""
+    """Return the source code, from `docs/connecting.md`, that creates the Redis client `name`."""
     found = snippets()
     if name in NODE_JS:
         return f"{found['js']}{found[name]}export {{ store }};\n"
@@ -43,7 +43,7 @@ class Round:
 
     key: str
     acknowledged: dict[str, tuple[float, str]] = field(default_factory=dict)
-    """By field, the time and the reply."""
+    """The time and the reply of each acknowledged increment, by hash field."""
     errors: list[str] = field(default_factory=list)
     is_ready: bool = False
     is_done: bool = False

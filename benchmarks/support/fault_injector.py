@@ -89,7 +89,9 @@ class FaultInjector:
         node.start()
 
     def _come_back(self, nodes: Sequence[Node]) -> None:
-        """Wait until the nodes run, count their clients' reply gaps again from then on, and wait until they serve."""
+        """End a fault: wait until `nodes` run, resume measuring their clients' waits, and wait until they serve
+        reads.
+        """
         for node in nodes:
             node.wait_until_running()
         self._clients.gaps.resume(nodes)

@@ -19,8 +19,9 @@ QUIET_S: Final = (0.0, 1.5)
 
 
 class RandomIsolation(Background):
-    """Context manager that keeps isolating random machines. `waits` lists the candidates in machine order, each with
-    its clients' reply gaps.
+    """Context manager that repeatedly cuts a random machine off from the network.
+
+    `waits` maps each node that may be isolated, in machine order, to the tracker of its clients' gaps between replies.
     """
 
     def __init__(self, links: Links, waits: Mapping[Node, ReplyGaps], random: Random) -> None:

@@ -92,7 +92,7 @@ class Node:
         self._more: Final = (*(() if cluster is None else ("--cluster", cluster)), *more)
         self._process: subprocess.Popen[bytes] | None = None
         self.before_signal: Callable[[], None] = lambda: None
-        """Called before each signal, which is a fault for the cluster."""
+        """Callback run before each signal is sent to the process; the cluster uses it to stop its election check."""
 
     def start(self, *more: str) -> None:
         """Start the node with its configured options and `more`, without waiting for it."""

@@ -10,7 +10,9 @@ from benchmarks.support.nodes import Node
 
 
 class ReplyGaps:
-    """Tracker of the longest gap between successful replies at any node, excluding periods in which it is suspended."""
+    """Tracker of the longest gap between successful replies at any node. A node's gaps do not count between `suspend`
+    and `resume`.
+    """
 
     def __init__(self) -> None:
         self.during = ""

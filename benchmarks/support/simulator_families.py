@@ -24,7 +24,9 @@ _MANY_PACKETS: Final = 100_000
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Family:
-    """One simulator configuration that is run with several seeds, and the parts of the benchmark that it serves."""
+    """A scenario family: one simulator configuration that is run with several seeds. `parts` are the sections of the
+    benchmark, such as `latency`, that use its results.
+    """
 
     name: str
     parts: tuple[Part, ...]
@@ -38,7 +40,7 @@ class Family:
     cores_max: int | None = None
     """Maximum number of cores for all processes of a run; None for no limit."""
     whole: bool = True
-    """True if the runs have their full length, which the target for messages assumes."""
+    """True unless `--seconds` has shortened the runs; the limit on messages applies only to full-length runs."""
 
     @property
     def loses_its_leader(self) -> bool:

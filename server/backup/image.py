@@ -53,7 +53,9 @@ class LogPosition:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Image:
-    """All records as of the entry `last`, except the membership record. `rows` can be iterated only once."""
+    """A point-in-time view of a replica's data: all records as of the log entry `last`, except the one that stores the
+    cluster membership. `rows` can be iterated only once.
+    """
 
     identity: Identity
     configuration: Configuration | None

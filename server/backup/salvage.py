@@ -12,9 +12,10 @@ from storage.schema import replicas_in
 
 @contextmanager
 def open_newest_image(directories: Collection[Path], *, incomplete: bool) -> Iterator[Image]:
-    """Open the image of the most up-to-date replica, which in a majority has all acknowledged writes (Raft §5.4.1).
+    """Open the data of the replica with the most up-to-date log among `directories`.
 
-    Raises BackupError, also if the directories hold fewer than a majority of the voters and `incomplete` is false.
+    If they hold a majority of the voters, that log has all acknowledged writes (Raft §5.4.1). Raises BackupError if
+    they cannot be read, or if they hold no majority and `incomplete` is false.
     """
     places = [place for directory in directories for place in _replicas(directory)]
     ends = {}

@@ -195,9 +195,11 @@ class InitialClusterBootstrap:
         return None
 
     def _handle_conflict(self, objection: str) -> None:
-        """Fail on a conflict in the first round, and only log it later.
+        """Handle a node with which no cluster can be formed: raise ClusterError in the first round, and only log it
+        later.
 
-        So the node that starts last exits, and those already waiting keep waiting for a correctly configured one.
+        So of two nodes with conflicting options, the one that starts last exits, and the other keeps waiting for a
+        correctly configured one.
         """
         if not self._is_waiting:
             raise ClusterError(f"{objection}.")

@@ -61,7 +61,11 @@ class BootstrapResponder:
         return self._link_request
 
     def reply(self, hello: Hello, owner: str | None = None) -> HelloReply:
-        """Reply to a bootstrap request, and refuse all others. A link request may come from a faster node."""
+        """Reply to a bootstrap request, and refuse any other hello.
+
+        A request for a Raft connection is also kept for `wait_for_link`. It may come from a node that has finished
+        bootstrap sooner.
+        """
         del owner
         if isinstance(hello, BootstrapRequest):
             return self._me

@@ -28,7 +28,7 @@ class ReadinessState:
     at: Instant
     standing: RaftStatus
     serves: Term
-    """The latest term whose leader the store knows and whose first entry it has applied."""
+    """The latest term in which the store can serve: it knows that term's leader, and has applied its first entry."""
     applied: LogIndex
     leader_timeout_s: float
     """Maximum seconds without contact to the leader; after that, a follower starts an election."""

@@ -36,7 +36,9 @@ class ConnectionSlots:
         self._slots: Final = threading.Semaphore(CONNECTIONS_MAX)
         self._lock: Final = threading.Lock()
         self._unauthenticated: Final[dict[object, socket.socket]] = {}
-        """A duplicate of each unauthenticated connection's socket, oldest first. TLS detaches the original."""
+        """A duplicate of each unauthenticated connection's socket, oldest first, through which it can be evicted. The
+        original socket object becomes unusable when it is wrapped in TLS.
+        """
 
     def enter(self, address: object, stream: socket.socket) -> bool:
         """Acquire a slot for a new connection, evicting another if necessary; False if none can be had."""
@@ -106,10 +108,11 @@ IsOpen: TypeAlias = Callable[[], bool]
 
 
 class MetricsServer:
-    """Serves GET and HEAD requests for the paths in `routes` on `listener`.
+    """An HTTP server for GET and HEAD requests to the paths in `routes`, on the socket `listener`.
 
     With a `guard`, requests need authentication unless `is_open`, which is evaluated per request. Until `knows_users`
-    is true, all requests are rejected, except that `/livez` returns its status code.
+    reports that a leader has confirmed the node's ACL users, all requests are rejected, except that `/livez` returns
+    its status code.
     """
 
     def __init__(
@@ -240,7 +243,10 @@ class _Handler(BaseHTTPRequestHandler):
         return route(dict(self.headers.items()))
 
     def _too_early(self) -> Response:
-        """Respond while the users are unconfirmed. `/livez` must not fail for that reason: a restart would not help."""
+        """Return 503 while no leader has confirmed that this node's ACL users are current.
+
+        `/livez` keeps its real status code: a failure would get the node restarted, which would not help.
+        """
         path, status = self.path.partition("?")[0], HTTPStatus.SERVICE_UNAVAILABLE
         if path == "/livez" and path in self._routes:
             status = self._routes[path]({}).status

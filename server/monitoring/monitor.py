@@ -53,8 +53,8 @@ class MonitoredRuntime(HandoverRuntime):
 class Monitor:
     """Serves metrics, health checks and the dashboard. `build` has the version, cluster and node labels.
 
-    `sources` is read only on the core thread. The store or the gateway may be running meanwhile, so only their counters
-    are read. `stuck` returns the reason if one of them makes no progress.
+    `sources` is read only on the core thread. The store and gateway actors may be running on other threads meanwhile,
+    so only their counters are read. `stuck` returns the reason if one of those two makes no progress.
     """
 
     def __init__(

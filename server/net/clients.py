@@ -19,7 +19,9 @@ from server.net.poller import READ, WRITE, Poller, poller
 from server.net.streams import SLICE_BYTES, WOULD_BLOCK, Outbox, remote_address
 
 UNIDENTIFIED_MAX: Final = 64
-"""Maximum number of connections beyond the client limit. Their first bytes may yet show that they are peers."""
+"""Maximum number of connections accepted beyond the client limit. Peers share the port with clients, and can be told
+apart only by their first bytes.
+"""
 
 RESERVED_FILES: Final = UNIDENTIFIED_MAX + 128
 """File descriptors that clients cannot use up: they are reserved for the node's own files and for peer connections."""
@@ -214,7 +216,10 @@ class ClientConnections:
             self._identify(client, bytes(self._view[:size]), at)
 
     def _end_input(self, client: ClientConnection) -> None:
-        """Handle end of file. A full close looks the same, until a reply is answered with a reset."""
+        """Handle end of file from a client as a half-close, so that pending replies are still sent.
+
+        A fully closed connection looks the same, until sending a reply causes a TCP reset.
+        """
         if not client.number or (client.is_closing and client.outbox is None):
             self._drop(client)
             return

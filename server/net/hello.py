@@ -54,7 +54,7 @@ HELLO_BYTES_MAX: Final = 64 * 1024
 
 ELECTION_TIMEOUT_MS: Final = 500
 HEARTBEAT_MS: Final = 100
-"""The default timeouts of a node, which are also those of the releases that do not report theirs."""
+"""The default election timeout and heartbeat interval; also assumed for older peers, which do not report theirs."""
 
 Lane: TypeAlias = Literal["urgent", "bulk"]
 """The two connections to each peer: `urgent` for small messages that must not wait, `bulk` for large ones."""
@@ -81,7 +81,7 @@ class PeerInfo(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def wait_scale(self) -> float:
-        """The factor by which the node's waits are longer than with the default election timeout."""
+        """The node's election timeout divided by the default one; its other timeouts are scaled by this factor."""
         return self.election_timeout_ms / ELECTION_TIMEOUT_MS
 
 
@@ -115,7 +115,9 @@ class BootstrapRequest(msgspec.Struct, frozen=True, kw_only=True, tag="founder")
 
 
 class BackupRequest(msgspec.Struct, frozen=True, kw_only=True, tag="backup"):
-    """Request for a backup, from a client with a user's password. After `BackupReady`, one more byte starts it."""
+    """A client's request for a backup, with its credentials. The node replies `BackupReady`, and starts sending the
+    backup when the client has sent one more byte.
+    """
 
     protocol: tuple[int, int] = PROTOCOL
     user: str = "default"

@@ -60,7 +60,7 @@ class SelectorPoller:
             self._selector.unregister(fd)
 
     def poll(self, timeout: float | None = None, maxevents: int = -1) -> list[tuple[int, int]]:
-        """Return all ready descriptors. `maxevents` is ignored, since a cut could starve the same ones every time."""
+        """Return all ready descriptors. `maxevents` is ignored: truncating the list could always omit the same ones."""
         del maxevents
         return [
             (key.fd, (READ if events & selectors.EVENT_READ else 0) | (WRITE if events & selectors.EVENT_WRITE else 0))

@@ -1,4 +1,4 @@
-"""The clocks of a running node: cluster time for its store, and warnings about clock skew between nodes."""
+"""The clocks of a running node: cluster time, by which keys expire, and warnings about clock skew between nodes."""
 
 import threading
 import time
@@ -16,7 +16,9 @@ from util.log_message import LogMessage
 
 SKEW_WARNING_MS: Final = 1000
 SAMPLES: Final = 30
-"""Clock reports per skew estimate. The largest offset counts, since delay makes a peer's clock seem behind."""
+"""Number of a peer's clock reports per skew estimate. The largest offset among them is used, since network delay makes
+the peer's clock seem behind.
+"""
 
 
 def wall_ms() -> int:
@@ -25,7 +27,10 @@ def wall_ms() -> int:
 
 
 class Timekeeper:
-    """Runs a `ClusterClock` on this machine's clocks, and logs steps and loss of agreement; thread-safe."""
+    """Maintains cluster time, the time by which keys expire, from the voters' wall clocks (`ClusterClock`).
+
+    Logs when that time jumps, and when the clocks stop agreeing. Thread-safe.
+    """
 
     def __init__(
         self, me: NodeId, configuration: Configuration, audit: FilteringBoundLogger, log: Callable[[str], None]
@@ -39,7 +44,7 @@ class Timekeeper:
         """Callback that sends the cluster time to the store actor; must be set before the first `update`."""
 
     def configure(self, configuration: Configuration) -> None:
-        """Count the clocks of this configuration's voters from now on."""
+        """Use the wall clocks of this configuration's voters to determine cluster time from now on."""
         with self._lock:
             self._clock.set_voters(_voters(configuration))
 
@@ -50,7 +55,10 @@ class Timekeeper:
         self.update()
 
     def update(self) -> tuple[int, int]:
-        """Read the clocks, and send the store the time if that is due; returns wall and cluster time for a report."""
+        """Update cluster time from the local clocks, and send it to the store actor when due.
+
+        Returns the wall clock and the cluster time in milliseconds, for the next report to the peers.
+        """
         with self._lock:
             wall = wall_ms()  # first: a delay before the next line makes it appear behind, which steps nothing
             at = now()

@@ -1,4 +1,4 @@
-"""Tracks from the handshakes whether all members support the features that need every node."""
+"""Tracking of features that can be used only if every member supports them, such as pub/sub subscriber counts."""
 
 import threading
 from collections.abc import Callable, Collection
@@ -9,7 +9,10 @@ from server.net.hello import SUBSCRIBER_COUNTS, PeerInfo
 
 
 class FeatureTracker:
-    """The members that lack a feature, by their latest handshakes; thread-safe. `tell_gateway` gets each change."""
+    """Tracks the members whose latest handshake lacks the feature `SUBSCRIBER_COUNTS`; thread-safe.
+
+    `tell_gateway` is called whenever the feature becomes, or ceases to be, supported by all members.
+    """
 
     def __init__(self) -> None:
         self.tell_gateway: Callable[[PeerFeatures], None] = lambda _: None
@@ -17,7 +20,7 @@ class FeatureTracker:
         self._lock: Final = threading.Lock()
 
     def met(self, peer: PeerInfo) -> None:
-        """Record the handshake of a member."""
+        """Record whether a member listed the feature in the handshake that it has just completed."""
         with self._lock:
             others = self._lacking - {peer.node}
             self._update(others if SUBSCRIBER_COUNTS in peer.features else others | {peer.node})

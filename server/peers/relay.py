@@ -28,10 +28,10 @@ _Milliseconds: TypeAlias = Annotated[int, msgspec.Meta(ge=-(2**53), le=2**53)]
 
 
 class ReachabilityReport(msgspec.Struct, frozen=True, kw_only=True):
-    """A node's periodic report of connectivity, and of its clocks.
+    """A node's periodic report to its peers of its connectivity and its clocks.
 
-    `hears` maps the sender, and each peer that it receives reports from, to the nodes that this one receives reports
-    from.
+    `hears[n]` lists the nodes whose reports reach node `n`. It has an entry for the sender, and for each peer whose
+    reports reach the sender.
     """
 
     node: WireNodeId
@@ -43,7 +43,7 @@ class ReachabilityReport(msgspec.Struct, frozen=True, kw_only=True):
     is_working: bool = False
     """True if the sender is busy and making progress; older releases ignore it."""
     may_pause: bool = False
-    """True if the sender has large work, which can pause its whole process; older releases ignore it."""
+    """True if the sender is doing an operation large enough to stall its whole process; older releases ignore it."""
 
 
 _decode: Final = msgspec.json.Decoder(ReachabilityReport).decode

@@ -68,23 +68,25 @@ URGENT_BYTES_MAX: Final = 64 * 1024
 """Maximum size in bytes of a message on the urgent connection; larger ones use the bulk connection."""
 
 MANY_CHANGES: Final = 20_000
-"""Number of changes in an entry from which it is encoded on the bulk link's thread, even if all are short."""
+"""Minimum number of record changes in a log entry for it to be encoded on the bulk connection's thread instead of the
+core thread, even if every change is small.
+"""
 
 CHANGE_BYTES: Final = 64
-"""Assumed size of each of them in the send queue; adding up their lengths would delay the core thread."""
+"""Assumed size in bytes of one record change in the send queue; adding up real sizes would delay the core thread."""
 
 QUEUE_BYTES_MAX: Final[Mapping[Lane, int]] = {"urgent": 4 * 1024 * 1024, "bulk": 32 * 1024 * 1024}
 """Maximum bytes queued for each outbound connection, by lane; one frame may exceed it."""
 
 
 class Network:
-    """The network of a server node: the core thread's `Intake`, and the `Datagrams` port for messages to peers.
+    """A node's network layer: delivers input to the core thread (`Intake`), and sends messages to peers (`Datagrams`).
 
-    `connections` is the port to clients. `address` is the advertised address, and `listener` the listening socket.
-    `cluster` has fallback addresses for peers that have moved. `save` persists changed members and addresses
-    (`IdentityFile.save`). `log` receives messages for the operator, without repetitions. `join` handles join requests,
-    and `removed` is called when this node has been removed from the cluster. Set `read` and `clients`, then call
-    `start`.
+    `connections` is the interface to the client sockets. `address` is the advertised address, and `listener` the
+    listening socket. `cluster` has fallback addresses for peers that have moved. `save` persists changed members and
+    addresses (`IdentityFile.save`). `log` receives messages for the operator, without repetitions. `join` handles join
+    requests, and `removed` is called when this node has been removed from the cluster. Set `read` and `clients`, the
+    receivers of peer messages and client events, then call `start`.
     """
 
     def __init__(
@@ -190,7 +192,11 @@ class Network:
         return link
 
     def _reconnect_bulk(self, node: NodeId, since: float) -> None:
-        """Reconnect the bulk lane after the urgent lane has: that one is the first to notice an outage and its end."""
+        """Reopen the connection for large messages (bulk) to `node`, if it was opened before `since`.
+
+        Called when the connection for small messages (urgent) has reconnected, which notices an outage and its end
+        first.
+        """
         if (link := self._links["bulk"].get(node)) is not None:
             link.reconnect_if_older(since)
 
@@ -376,7 +382,9 @@ class Network:
 
 
 def _size_if_many_changes(message: Outbound) -> int:
-    """Return the approximate size of an AppendEntries in which an entry has `MANY_CHANGES`; 0 for other messages."""
+    """Return the approximate size in bytes of an AppendEntries that has an entry with at least `MANY_CHANGES` record
+    changes; 0 for other messages.
+    """
     if type(message) is AppendEntries:
         for entry in message.entries:
             if entry.batch is not UNSET and len(entry.batch.changes) >= MANY_CHANGES:

@@ -83,10 +83,10 @@ class JoinByInvitation:
         return f"{self.invitation.address}: {reason}"
 
     def _wrong_node_error(self, address: Address) -> ClusterError:
-        """Build the error for a node at the invitation's address that is not its issuer.
+        """Build the error for the case that the node at the invitation's address did not issue the invitation.
 
-        The request is repeated without the secret, so that the other node logs the refusal too, and can name the
-        issuer.
+        The join request is first resent without the secret, so that the other node logs the refusal too, and can name
+        the issuer.
         """
         try:
             self._ask(self._request(address, ""), _PinnedTls(""))
