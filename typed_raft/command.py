@@ -54,7 +54,7 @@ SUBCOMMANDS = (
     Subcommand("audit", "audit.__main__", "main", "inspect, replay and verify audit trails"),
     Subcommand("node", "node", "main", "run one replica under a network simulator"),
 )
-"""Modules are named as in a checkout, and imported only when their subcommand runs."""
+"""All subcommands. Each module is given by its name in the source tree, and imported only when its subcommand runs."""
 
 _NODES = frozenset({"start", "node"})
 

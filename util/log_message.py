@@ -14,7 +14,7 @@ class LogMessage(str):
     fields: Mapping[str, object]
 
     def __new__(cls, level: Level, event: str, text: str, /, **fields: object) -> Self:
-        """Make the message; `event` and the names of `fields` are an interface, and `text` is not."""
+        """Create the message. Log consumers may rely on `event` and the names of `fields`; `text` may change."""
         message = super().__new__(cls, text)
         message.level, message.event, message.fields = level, event, fields
         return message

@@ -39,8 +39,8 @@ def _dropped_line(count: int) -> str:
 class LogStream(io.TextIOBase):
     """A text stream with a bounded queue, which a background thread writes to `descriptor`.
 
-    Text is dropped and counted when the queue is full or the write fails. As soon as a write succeeds again, the gap is
-    reported in its place, with the line that `report` makes from the count.
+    Text is dropped and counted when the queue is full or the write fails. As soon as writing works again, the line
+    `report(count)` is written where the dropped lines would have been.
     """
 
     def __init__(
@@ -57,7 +57,7 @@ class LogStream(io.TextIOBase):
         self._bytes_max: Final = bytes_max
         self._changed: Final = threading.Condition()
         self._queue: Final[deque[tuple[int, bytes]]] = deque()
-        """Each text, with the number of lines that were dropped just before it."""
+        """The texts that wait to be written, each with the number of lines that were dropped just before it."""
         self._queued_bytes = 0
         self._overflowed = 0
         """Lines dropped after the last queued text."""
@@ -72,7 +72,7 @@ class LogStream(io.TextIOBase):
             signal.pthread_sigmask(signal.SIG_SETMASK, mask)
 
     def write(self, text: str, /) -> int:
-        """Queue `text`, or drop it; for any thread."""
+        """Queue `text`, or drop it if the queue is full; thread-safe."""
         data = _encoded(text)
         with self._changed:
             if self._queued_bytes + len(data) > self._bytes_max:
@@ -114,7 +114,10 @@ class LogStream(io.TextIOBase):
                     self.dropped += lines
 
     def _take(self) -> tuple[int, bytes] | None:
-        """Wait for the next text or gap; None once the stream is stopped."""
+        """Wait for work, and return the number of lines just dropped and the next text, which may be empty.
+
+        Returns None once the stream is stopped and its queue is empty.
+        """
         with self._changed:
             self._is_writing = False
             self._changed.notify_all()

@@ -17,14 +17,17 @@ from server.net.tls_handshake import ONLY_TLS
 TIMEOUT_S: Final = 5.0
 PING_TIMEOUT_S: Final = 1.0
 TIMEOUTS_MAX: Final = 20
-"""Maximum number of times that `TIMEOUT_S` is waited for one reply: enough for the longest `--election-timeout`."""
+"""Maximum wait for one reply, as a multiple of `TIMEOUT_S`: enough for the longest `--election-timeout`."""
 
 LOADING: Final = "LOADING "
 """Prefix of the error reply from a node that has not joined a cluster yet."""
 
 
 class UnconfirmedError(ClusterError):
-    """A node rejects all logins until a leader confirms its users. `missing` describes the loss of quorum, if known."""
+    """A node rejects all logins until a leader has confirmed that its ACL users are current.
+
+    `missing` describes the loss of quorum, if known.
+    """
 
     def __init__(self, address: Address, missing: str) -> None:
         super().__init__(f"{address} cannot confirm the current users{': ' if missing else ' yet'}{missing}.")
@@ -67,7 +70,10 @@ class NodeClient:
             return self._context.wrap_socket(stream, server_hostname=self._address.host)
 
     def _receive(self) -> bytes:
-        """Receive some bytes. A node with a long election timeout may reply late, so wait while it answers PING."""
+        """Receive the next bytes of a reply.
+
+        A node with a long election timeout may reply late, so keep waiting while it answers PING on another connection.
+        """
         for _ in range(TIMEOUTS_MAX - 1):
             try:
                 return self._stream.recv(65_536)

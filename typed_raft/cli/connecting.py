@@ -7,9 +7,10 @@ from server.net.address import Address
 
 
 def failover_hint(addresses: Iterable[Address], *, is_protected: bool = False) -> str:
-    """Return a redis-py expression that connects to any of these nodes.
+    """Return a line with a redis-py expression that connects to any of these nodes.
 
-    With `is_protected`, it takes the password and TLS options from a dictionary `access`, as the guide shows.
+    With `is_protected`, the expression takes the password and TLS options from a dictionary `access`, as in
+    `docs/connecting.md`.
     """
     nodes = [(address.host, address.port) for address in addresses]
     access = ", **access" if is_protected else ""

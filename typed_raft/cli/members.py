@@ -24,7 +24,7 @@ CHANGE_TIMEOUT_S: Final = 30.0
 
 RETRY_S: Final = 0.02
 UNREACHABLE_MS: Final = 1000
-"""Milliseconds without contact after which the table shows a member's last contact."""
+"""Milliseconds without contact after which the `members` table shows how long a member has been unreachable."""
 
 _TITLES: Final = ("node", "address", "role", "lag", "last contact", "release", "max data version")
 _ROLES: Final = {"voter": "voter", "newcomer": "joining", "learner": "learner"}

@@ -297,7 +297,9 @@ def _stored_identity(directory: Path) -> Identity | None:
 def _address(
     parsed: argparse.Namespace, cluster: tuple[Address, ...], known: Identity | None, invitation: Invitation | None
 ) -> Address:
-    """Choose the node's address: `--address`, the stored one, the route to the inviter, `--cluster`, or the default."""
+    """Choose the node's address. In order of precedence: `--address`, the stored address, the local IP address that
+    reaches the inviting member, the only address in `--cluster`, or the default.
+    """
     if parsed.address:
         return Address.parse(parsed.address)
     if known is not None:

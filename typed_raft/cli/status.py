@@ -38,7 +38,7 @@ class NodeStatus:
     """The newest data version that the node can read; None if it does not report one."""
     trouble: str = ""
     is_unconfirmed: bool = False
-    """True if the node is running, but rejects logins until a leader has confirmed its users."""
+    """True if the node is running, but rejects logins until a leader has confirmed that its ACL users are current."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

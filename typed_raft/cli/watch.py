@@ -22,13 +22,15 @@ BLOCK_MS: Final = CURSOR_BLOCK_MS_MAX
 """Maximum wait for a change in milliseconds; the empty reply after it shows that the node is alive."""
 RETRY_S: Final = 0.2
 MEMBERS_EVERY_S: Final = 0.25
-"""Interval at which the member list is read while changes keep arriving."""
+"""Interval in seconds at which the member list is refreshed while changes keep arriving."""
 ROUNDS_MAX: Final = 5
-"""Maximum number of tries of an unavailable node after another node has refused the position."""
+"""Maximum attempts to reach each unavailable node, once another node has refused to resume the change feed at the
+watcher's position. After them, the watcher gives up.
+"""
 
 _INITIAL: Final = "INITIAL"
 _NO_CURSORS: Final = ("ERR syntax error", "ERR value is not an integer")
-"""The errors with which a node of an earlier release replies to a cursor."""
+"""Prefixes of the errors with which a node of an earlier release rejects a cursor in `CHANGES`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -52,22 +54,27 @@ class Checkpoint:
     index: int
     cursor: str
     complete: bool
-    """True if no page of keys or members is outstanding, so that a copy equals the state at `index`."""
+    """False while keys or collection members at `index` are still to be sent in further pages. If True, a copy built
+    from the changes so far equals the store's state at `index`.
+    """
 
 
 class NotKeptError(ClusterError):
-    """No node can continue from the position: the changes after it are not kept, or it is from another history."""
+    """No node can resume the change feed at the requested position: the changes after it are no longer kept, or the
+    position is from another cluster's log.
+    """
 
 
 class _NoCursorsError(ClusterError):
-    """The node runs a release whose feed has only plain indexes."""
+    """The node runs an earlier release, whose change feed can resume only at a log index, not at a cursor."""
 
 
 class Watcher:
-    """Reports each change once, and continues at another member when a node is lost or cut off.
+    """A change feed client that reports each change once, and switches to another member when its node is lost.
 
-    It starts after the index `since`, at a `cursor`, with the current state (`initial`), or else now. The attributes
-    `since` and `cursor` hold the position reached. `say` is called once with the reason when the feed stalls.
+    It starts after the log index `since`, at a `cursor`, with all current keys (`initial`), or else with the next
+    change. The attributes `since` and `cursor` hold the position reached. `say` is called once with the reason when the
+    feed stalls, such as a loss of quorum.
     """
 
     def __init__(
@@ -143,7 +150,10 @@ class Watcher:
             raise
 
     def _learn_members(self, facts: dict[str, str]) -> None:
-        """Replace the addresses by those of the members; the current node and the given address stay."""
+        """Update the addresses to fail over to from the member list in the `INFO` fields `facts`.
+
+        The current node's address and the one that the user gave are always kept.
+        """
         if facts:
             members = (Address.parse(each.split("=", 1)[1]) for each in facts["members"].split(","))
             wanted = dict.fromkeys((self._places[0], self._address, *members))
@@ -204,8 +214,9 @@ class Watcher:
                 return
 
     def _next(self, client: NodeClient, *, has_cursors: bool) -> tuple[int | str, list[Change]]:
-        """Fetch the next position and the changes up to it. A plain index is first exchanged for a cursor, without
-        blocking.
+        """Send one `CHANGES` request, and return the new feed position and the changes up to it.
+
+        If the position is only a log index, the request asks for a cursor too, and does not block.
         """
         block = ("BLOCK", str(BLOCK_MS))
         if not has_cursors:
@@ -249,7 +260,7 @@ def main(arguments: list[str]) -> int:
     parsed = _parser().parse_args(arguments)
 
     def do() -> int:
-        """Watch until the position is refused."""
+        """Print changes until no node can resume the feed at the position reached, and then return exit code 1."""
         access, address = access_from(parsed), Address.parse(parsed.address)
         watcher = Watcher(
             address,
