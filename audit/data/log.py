@@ -64,7 +64,10 @@ def run(parsed: argparse.Namespace) -> int:
 
 
 def _show(directory: Path, parsed: argparse.Namespace) -> int:
-    """Print one replica's state, after the file faults that SQLite ignores and before any loss of acknowledged data."""
+    """Print one replica's stored state and return the exit code.
+
+    File damage that SQLite does not detect is reported before the state, and any loss of acknowledged data after it.
+    """
     try:
         found = list(faults_of_files(directory))
         if found and not _has_content(directory / DATABASE):

@@ -45,7 +45,10 @@ def _heading(shown: StoredState) -> Iterator[str]:
 
 
 def _known_disks(identity: Identity | None, state: State) -> str:
-    """List the known disk ids of the other replicas, and this replica's own if it differs from its current disk id."""
+    """Format the disk ids (ids of data directories) that this replica has stored, each with the replica it belongs to.
+
+    The replica's own is left out if it equals the id in its identity file.
+    """
     own = None if identity is None else (identity.replica, identity.disk)
     return ", ".join(f"{disk} of {replica}" for replica, disk in sorted(state.disks) if (replica, disk) != own)
 

@@ -156,7 +156,9 @@ _CALLS: Final[dict[tuple[str, str], Callable[[msgspec.Raw], object]]] = {
     ("timer", "set"): msgspec.json.Decoder(TimerSet).decode,
 }
 CALLS: Final = frozenset({("datagrams", "send"), *_CALLS})
-"""All (port, call) pairs that can appear in an actor's output records."""
+"""All (port, method) pairs that a trail can record. A port is an actor's interface to the network, storage or a
+timer.
+"""
 
 
 def content_of(record: Record) -> object:

@@ -71,9 +71,10 @@ class _SendLog:
 
 
 class Matching:
-    """Matcher that is fed all records in causal order and determines the outcome of each datagram between `replicas`.
+    """Pairs each datagram sent between `replicas` with its receipt, to determine which were lost or duplicated.
 
-    A broadcast (hello) is meant primarily for the network, so it does not count as lost if no replica receives it.
+    It must be fed all records in causal order. A broadcast (the hello that a replica sends at startup) is meant
+    primarily for the simulator, so it does not count as lost if no replica receives it.
     """
 
     def __init__(self, replicas: Collection[str]) -> None:

@@ -60,7 +60,10 @@ class _Process:
 def bands_and_endings(
     located: Sequence[Located], whose: Sequence[Incarnation]
 ) -> tuple[tuple[Band, ...], tuple[Ending, ...]]:
-    """Return the role bands and the ending of every process. Each starts as a follower (Raft §5.2) in term 0."""
+    """Return, for every replica process, its intervals of constant role and term (bands) and how it ended.
+
+    Each process starts as a follower (Raft §5.2) in term 0.
+    """
     processes: dict[Incarnation, _Process] = {}
     own = {node for node, number in whose if number > SEEN}
     for position, (each, who) in enumerate(zip(located, whose, strict=True)):

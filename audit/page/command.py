@@ -95,7 +95,10 @@ def page_of(trails: Trails, out: Path, *, title: str, begin: float | None = None
 
 
 def _shown(trails: Trails, begin: float | None, end: float | None) -> tuple[list[Located], str]:
-    """Return the records for the page and a warning; if they exceed the size limit, only the named events."""
+    """Return the records for the page, and a warning if some were left out.
+
+    If the records exceed the size limit, only the events (such as role changes) are kept, without the messages.
+    """
     how = f"browsers cannot open a page with more than {RECORDS_BYTES_MAX / 1e6:.0f} MB of records"
     try:
         return select_records(trails, begin=begin, end=end), ""

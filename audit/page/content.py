@@ -82,7 +82,7 @@ class Content:
     lost: str = ""
     """The reason why the sent datagram was lost, if the record gives one."""
     verdict: str = ""
-    """The error that a client found in the sent reply, if any."""
+    """If the record sends a reply that the simulated client found incorrect, the reason; otherwise empty."""
 
 
 def content_of(record: Record) -> Content:  # noqa: PLR0911  # a case for each record

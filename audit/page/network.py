@@ -21,7 +21,7 @@ class NetworkInfo:
     times: Times
     losses: Losses
     firsts: Mapping[str, str]
-    """Mapping from the MID of each retry to the MID of the operation's first attempt."""
+    """Mapping from the MID (message id) of each client retry to the MID of the operation's first attempt."""
 
     def reason(self, message: Message, located: Located, content: Content) -> str:
         """Return why the network lost `message`, sent in record `located`, or an empty string if it did not."""

@@ -41,9 +41,10 @@ class _Table:
 class Picture(msgspec.Struct, kw_only=True, frozen=True):
     """The diagram data that `assets/data.js` reads.
 
-    `records` has these columns: time (microseconds since the previous record), form, lane, kind, actor, distance back
-    to the causing record (0: none), term, first index, last index, file, line. `messages`, `bands`, `endings` and
-    `requests` hold positions in the causal order and indexes into the name lists; `data.js` names their columns.
+    `records` has these columns: time (microseconds since the previous record), form (record class), lane (replica),
+    kind, actor, distance back to the causing record (0: none), term, first and last log index, file, line. `messages`,
+    `bands`, `endings` and `requests` hold positions in the causal order and indexes into the name lists; `data.js`
+    names their columns.
     """
 
     start_s: float
@@ -137,7 +138,7 @@ def _assemble(
 
 
 def _request_row(tables: _Tables, request: Request, firsts: Mapping[str, str]) -> tuple[int | str, ...]:
-    """Return the table row of a request, which ends with its MID and the MID of the operation's first attempt."""
+    """Return a client request's row in the diagram data. It ends with its message id and that of the first attempt."""
     names = tables.kinds.number(request.kind), tables.answers.number(request.answer)
     mids = request.MID, firsts.get(request.MID, request.MID)
     return tables.lanes.number(request.node), request.came, request.answered, *names, request.row, *mids

@@ -35,7 +35,9 @@ class Request:
 
 
 def requests(located: Sequence[Located], contents: Sequence[Content], times_us: Sequence[int]) -> tuple[Request, ...]:
-    """Return the requests in arrival order, from datagrams or, if only events were recorded, from named events."""
+    """Return the client requests in arrival order, read from datagram records or, if there are none, from event
+    records.
+    """
     found: dict[tuple[str, str], Request] = {}
     for position, (each, content) in enumerate(zip(located, contents, strict=True)):
         node = each.record.node

@@ -14,8 +14,9 @@ from audit.reading.times import lifetimes_of, offsets_of
 from audit.reading.trails import NodeTrail
 
 _APART_MAX_S: Final = 60.0
-"""Maximum gap in seconds between trails of one run. They normally overlap, but at level `events` the trail of an idle
-replica can end long before its process does.
+"""Maximum gap in seconds between trails that still count as one run.
+
+Trails normally overlap, but if only events are recorded, an idle replica's trail can end long before its process does.
 """
 
 
@@ -104,7 +105,7 @@ _PER_NODE: Final = frozenset({"lease_reads", "lease_max_ms", "wait_scale_percent
 _TIMEOUTS: Final = frozenset(
     {"election_timeout_min_ms", "election_timeout_max_ms", "heartbeat_ms", "campaign_retry_ms", "probe_max_ms"}
 )
-"""The settings that the options of `typed-raft start` change, one node at a time."""
+"""Settings that may differ between the servers of one run, because `typed-raft start` options set them per node."""
 
 
 def _policy(opened: Opened) -> Hashable:

@@ -8,7 +8,9 @@ from audit.reading.records import Event, Located, Record, Took
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Gap:
-    """A range of missing deliveries of `actor`, `first` to `last` inclusive, detected at the record at `place`."""
+    """Messages to `actor` that are missing from the trail: sequence numbers `first` to `last`, noticed at line
+    `place`.
+    """
 
     place: str
     actor: str
@@ -30,10 +32,11 @@ class Gap:
 
 
 class Continuity:
-    """Checker of the delivery sequence numbers of each actor of one incarnation, across all parts of its trail.
+    """Checks that the messages delivered to each actor are numbered consecutively, across all trail files of one
+    process.
 
-    The sequence number in a damaged record is not trusted at once: the actor's next delivery shows whether deliveries
-    are missing or only that number was corrupted.
+    The sequence number in a damaged record is not trusted at once: the actor's next record shows whether messages are
+    missing or only that number was corrupted.
     """
 
     def __init__(self) -> None:
@@ -74,8 +77,9 @@ class Continuity:
         self._last[record.actor] = record.n
 
     def _decide(self, doubtful: Gap, last: int, n: int) -> int:
-        """Return the actor's true last sequence number, given that delivery `n` follows a damaged,
-        out-of-sequence one.
+        """Decide whether a damaged record's unexpected sequence number `last` was real, and return the true number.
+
+        It was real if the actor's next number, `n`, follows it; any skipped numbers are then reported as a gap.
         """
         if n != last + 1:
             return doubtful.first

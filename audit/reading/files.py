@@ -22,7 +22,10 @@ class Listing:
 
 
 def listing(directory: Path, wanted: str = "the directory that holds all trails of the run") -> Listing:
-    """List `directory`. Raises ReadError if that fails; for a plain file, the message asks for `wanted` instead."""
+    """List the files in `directory`. Raises ReadError if that fails.
+
+    `wanted` describes the expected argument, for the error message if `directory` is a plain file.
+    """
     try:
         names = sorted(path.name for path in directory.iterdir())
     except FileNotFoundError:

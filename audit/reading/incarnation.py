@@ -87,8 +87,10 @@ class IncarnationReader:
             self._problems.append(note(self._files[0].name, sentence))
 
     def _miss_parts(self, file: TrailFile, expected: int) -> None:
-        """Report missing parts before `file`. Parts from 2 on may have been deleted by rotation, which is not
-        damage.
+        """Report the part files that are missing before `file`, from number `expected` on.
+
+        A gap that begins at part 1 or 2 is only a note, not damage: trail rotation deletes the oldest parts after the
+        first.
         """
         missing = f"part {expected}" if file.part == expected + 1 else f"parts {expected} to {file.part - 1}"
         verb = "is" if file.part == expected + 1 else "are"

@@ -85,7 +85,11 @@ class LineDecoder:
         return self._checksum is not None and line.endswith(CHECKSUM % crc32(line[:-_CHECKSUM_BYTES], self._checksum))
 
     def _take_doubtful(self, line: bytes) -> Record | None:
-        """Decode a line whose checksum is not the expected one, trying the alternative chain left by a damaged line."""
+        """Decode a line whose checksum differs from the expected one, and report it if it is damaged.
+
+        Each checksum is chained from the previous line's. If that line was damaged, its recomputed checksum is tried
+        too.
+        """
         body, expected, second = line[:-_CHECKSUM_BYTES], self._checksum, self._second_guess
         written = _written_checksum(line)
         fits = written is not None and (expected is None or (second is not None and crc32(body, second) == written))

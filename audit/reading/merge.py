@@ -60,8 +60,9 @@ class ReorderBuffer:
         self._waiting: list[tuple[_Rank, Located]] = []
 
     def add(self, batch: Iterable[Located]) -> list[Located]:
-        """Add a batch of new records. Return, in order, the buffered records up to the last one of the earlier
-        batches.
+        """Buffer a batch of new records, and return those that can now be emitted, in causal order.
+
+        These are the records held from earlier batches, and the new ones that sort before the last of them.
         """
         settled = max((rank for rank, _ in self._waiting), default=None)
         for located in batch:

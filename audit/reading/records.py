@@ -48,13 +48,16 @@ class Event(msgspec.Struct, frozen=True, kw_only=True, tag_field="record", tag="
 
 
 class Took(written.Took, frozen=True, kw_only=True, tag_field="record", tag="took"):
-    """An actor's delivery number `n`: a message of class `type`, sent during the delivery `by` (None if external)."""
+    """Record of a delivery: an actor received its `n`th message, of class `type`.
+
+    `by` identifies the delivery that the sending actor was handling, or is None for external input.
+    """
 
     message: msgspec.Raw
 
 
 class Did(written.Did, frozen=True, kw_only=True, tag_field="record", tag="did"):
-    """A call that an actor made on a port (network, storage or timer) while handling its delivery number `n`."""
+    """Record of a network, storage or timer call that an actor made while handling its `n`th message."""
 
     value: msgspec.Raw
 

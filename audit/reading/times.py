@@ -100,7 +100,10 @@ class Times:
 
 
 def incarnation_of(located: Located) -> Incarnation:
-    """Return the incarnation that wrote a record. Network events get the number `SEEN`, captured output `PRINTED`."""
+    """Return the replica name and incarnation (process) number to which a record belongs.
+
+    Records from the simulator get a placeholder number: `SEEN` for network events, `PRINTED` for stdout and stderr.
+    """
     file = trail_file(located.file)
     if file is None:
         return located.record.node, SEEN if located.file == FILE else PRINTED

@@ -42,7 +42,10 @@ def _merged(trails: Trails, network: NetworkTrail) -> Iterator[Located]:
 
 
 def _since(trail: NodeTrail, told: deque[Located]) -> deque[Located]:
-    """Remove from `told` and return the network records from this process's start on; earlier ones stay in `told`."""
+    """Remove and return those of the simulator's records `told` that are not older than the process that wrote `trail`.
+
+    Older ones stay in `told`, for the replica's earlier processes. The first process takes all that remain.
+    """
     begins = trail.records[0].record.at if trail.incarnation > 1 else float("-inf")
     found = deque[Located]()
     while told and told[-1].record.at >= begins:

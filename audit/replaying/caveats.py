@@ -38,11 +38,15 @@ class Caveats:
             yield f"its trail ends at {end:.3f} s, before this point: its last known state is shown"
 
     def clock(self, trail: NodeTrail) -> str:
-        """Describe the replica's clock reading at second 0, needed to interpret times in its state (`core.now`)."""
+        """Describe what the replica's clock read at second 0 of the run, so that timestamps in its state can be
+        interpreted.
+        """
         return f"its clock was {self._times.at(trail.node, 0):.3f} when {self._times.zero}"
 
     def _at(self, cut: Cut) -> float:
-        """Return the time of the point in seconds. For a record, this is the latest timestamp in the cut."""
+        """Return the time of the point `cut` in seconds: the time given by the user, or else the latest timestamp up to
+        it.
+        """
         if cut.seconds is not None:
             return cut.seconds
         lasts = (last.record for trail in self._trails.nodes if (last := cut.last(trail)) is not None)

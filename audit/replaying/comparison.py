@@ -108,7 +108,10 @@ def _not_run(trail: NodeTrail, why: str) -> ReplayResult:
 
 
 class _Pending(msgspec.Struct, Generic[D], frozen=True, kw_only=True):
-    """Output of the replayed delivery number `n` (record `by`) that has not yet been matched with a trail record."""
+    """A replayed send or port call (`done`) that has not yet been matched with a trail record.
+
+    The actor produced it while handling its `n`th message, whose record is `by`.
+    """
 
     by: Located
     n: int
@@ -229,10 +232,10 @@ class _Comparison:
             raise self._diverged(located, pending.by, expected, describe_send(sender, n, took))
 
     def _check_all_arrived(self) -> None:
-        """Check that no message undelivered at the end of the trail was overtaken by a later one: mailboxes are FIFO.
+        """Check that each message still undelivered at the end of the trail can be in flight, rather than lost.
 
-        A message is certainly later if the delivery that sent it began after the first sender started its next
-        delivery.
+        Mailboxes are FIFO, so it is lost if its receiver got a later message. Another message is certainly later if its
+        sender began handling the input that caused it after the first sender had moved on to its next input.
         """
         lost = [(receiver, waiting[0]) for (_, receiver), waiting in self._told.items() if waiting]
         deliveries = self._deliveries() if lost else []

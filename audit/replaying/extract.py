@@ -110,7 +110,10 @@ def extract_range(trail: NodeTrail, actor: str, first: int, last: int | None) ->
 
 
 def _restored(trail: NodeTrail) -> tuple[Took, ...]:
-    """Return the start-up messages that hold the storage contents. Consensus receives them, not the log store."""
+    """Return the start-up messages that carry the stored snapshot and log, from which a test can rebuild the storage.
+
+    They are delivered to the Consensus actor, so they are not among the log store's own messages.
+    """
     taken = (each.record for each in trail.records if isinstance(each.record, Took))
     return tuple(took for took in taken if took.type in {"RestoredChunk", "Restored"})
 

@@ -95,7 +95,10 @@ def _object(value: object, seen: set[int]) -> Plain | _Nothing:
 
 
 def _is_shown(value: object, seen: set[int]) -> bool:
-    """Return True if this actor component was already visited, else mark it. Dataclasses and enums always repeat."""
+    """Return True if `value` is a helper object of an actor that is already in `seen`, so that it is output only once.
+
+    A new one is added to `seen`. Dataclasses, enums and built-in values are output every time.
+    """
     if not type(value).__module__.startswith(_INSPECTED_MODULES) or is_dataclass(value) or isinstance(value, Enum):
         return False
     if id(value) in seen:

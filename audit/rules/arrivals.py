@@ -100,8 +100,9 @@ class Arrivals:
         self._sent: Final[defaultdict[str, SentIndex]] = defaultdict(SentIndex)
         self._mismatches: Final[list[_Mismatch]] = []
         self._awake: Final[dict[str, tuple[float, float]]] = {}
-        """For each file, two recent record times at least `UNREAD_MAX_S` apart, the later one first; used to detect
-        stalls.
+        """For each trail file, two recent record times at least `UNREAD_MAX_S` apart, the later one first.
+
+        They bound how long a datagram can have waited in the socket, even if the receiver was stalled.
         """
         self._violations: Final = Violations()
         self._heard_until_s: Final[dict[str, float]] = {}
@@ -113,7 +114,9 @@ class Arrivals:
 
     @property
     def unchecked(self) -> tuple[str, ...]:
-        """One sentence for each trail that ends although other replicas kept receiving datagrams from its process."""
+        """One warning for each truncated trail: other replicas received datagrams from the process after its trail
+        ended.
+        """
         return tuple(
             f"the end of the trail of {name} is missing: others received datagrams from it until {until_s:.3f} s"
             for name, until_s in sorted(self._heard_until_s.items())
@@ -144,7 +147,9 @@ class Arrivals:
                 self._note(located, payload.encode())
 
     def _is_as_sent(self, payload: str) -> bool:
-        """Return True if the payload is a seal (clock and checksum) followed by the exact bytes of a recorded send."""
+        """Return True if a received payload, apart from its checksum, equals what its sender recorded at that logical
+        clock.
+        """
         found = _BEGINNING.match(payload)
         if found is None:
             return False

@@ -7,7 +7,10 @@ from audit.rules.verify import Verdict
 
 
 def first_finding(verdict: Verdict) -> str | None:
-    """Return the top finding, or None. The priority is damage, divergences, rule violations, then unchecked parts."""
+    """Return the most serious problem that verification found, as one line, or None.
+
+    The order is trail damage, replay divergences, rule violations, then anything that could not be checked.
+    """
     return next(_findings(verdict), None)
 
 

@@ -133,8 +133,9 @@ def verify(trails: Trails) -> Verdict:
 
 
 def _divided(trails: Sequence[NodeTrail]) -> tuple[list[NodeTrail], list[NodeTrail]]:
-    """Split the trails into those replayed here, after the rules, and those for the second process, balancing
-    the load.
+    """Split the trails into two lists to replay, for this process and for a second one, so that both finish together.
+
+    This process gets fewer records, because it also checks the rules.
     """
     here, there = list[NodeTrail](), list[NodeTrail]()
     load_here, load_there = _RULES_COST * sum(len(trail.records) for trail in trails), 0.0

@@ -24,10 +24,15 @@ from audit.timeline.text import name_of
 Names: TypeAlias = tuple[str, ...]
 
 _ENDED: Final = {"killed": "killed", "lost": "lost"}
-"""Endings that only the simulator's network trail reports, because a replica cannot record them itself."""
+"""The ways in which a process can end that only the simulator reports, because the replica cannot record them
+itself.
+"""
 
 _FRESH_MAX_S: Final = 5.0
-"""Maximum age, in seconds, of a running replica's trail file. Only a replica without traffic writes less often."""
+"""Maximum seconds since a trail file was last written for its replica to count as still running.
+
+Only a replica without traffic writes less often.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -38,9 +43,10 @@ class IncarnationSummary:
     began_at: float
     ended_at: float
     ending: str
-    """`stopped` after a clean shutdown, `failed: <error>`, `running` if the file was just written, else `cut off`.
+    """How the process ended: `stopped` (clean shutdown), `failed: <error>`, `running` (file just written) or `cut off`.
 
-    A replica known only from the network trail can also be `killed`, or `lost` if others sent to it before its hello.
+    A replica known only from the simulator's trail can also be `killed`, or `lost` if peers sent it messages before it
+    had announced its start with a hello.
     """
     level: str
     records: int

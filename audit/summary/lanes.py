@@ -59,7 +59,10 @@ def _legend(columns: int) -> Iterator[str]:
 
 
 def _lane(life: IncarnationSummary, turns: list[RoleChange], scale: _Scale) -> str:
-    """Render one replica's line: the highest role in each column, and the term number where it becomes leader."""
+    """Render one replica's line of the role chart, with the term number at each point where it becomes leader.
+
+    If it had several roles within one column, the one closest to leader is shown.
+    """
     lane = [" "] * scale.columns
     begins = [RoleChange(at=life.began_at, role="follower", term=0), *turns]
     ends = [turn.at for turn in turns] + [life.ended_at]

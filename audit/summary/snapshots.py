@@ -72,8 +72,9 @@ class Snapshots:
                 pass
 
     def _moves(self, name: str, last_included: int, first: int | None) -> None:
-        """Advance the replica's snapshot position. Two actors report it, so an older value that comes later is
-        ignored.
+        """Update the replica's latest snapshot index and first log index, unless a later snapshot is already known.
+
+        Two actors report snapshots, so the events can be out of order.
         """
         node = self._of(name)
         if last_included >= node.last_included:

@@ -28,8 +28,8 @@ def text_of(
 ) -> str:
     """Render the summary for `width` columns. With `folds`, long sentences are wrapped; tables never are.
 
-    The sections of the network summary `seen` surround those from the replicas' trails, or replace them if the replicas
-    wrote no trails.
+    `seen` is what the simulator observed on the network. Its sections come before and after those from the replicas'
+    trails, or replace them if the replicas wrote no trails.
     """
     return "\n".join(_lines(summary, seen, width, painter, folds=folds)) + "\n"
 

@@ -237,9 +237,10 @@ def _show(directory: Path, view: View) -> int:
 
 
 def _known(order: Iterable[Located], story: RequestTrace) -> tuple[RequestTrace, int]:
-    """Run the trace over all records once to learn its log indexes and the datagrams that arrived.
+    """Make a first pass with the request filter `story`, to learn the request's log indexes and which datagrams
+    arrived.
 
-    Returns a restarted trace with that knowledge, and the number of records that matched.
+    Returns a fresh filter with that knowledge for the second pass, and the number of records that matched.
     """
     belonging = sum(story.has(located, content_of(located.record)) for located in order)
     return story.again(), belonging

@@ -32,7 +32,9 @@ class Filter:
     events_only: bool = False
 
     def matches_header(self, record: Record, at: float) -> bool:
-        """Check the criteria that need no decoding of the record: replica, actor, time `at` and events only."""
+        """Check the criteria that need no decoding of the payload: replica, actor, the record's time `at`, and
+        `events_only`.
+        """
         return (
             (not self.events_only or isinstance(record, Event))
             and (not self.nodes or record.node in self.nodes)
@@ -53,7 +55,10 @@ class Filter:
         return not self.terms or not self.terms.isdisjoint(terms_of(content))
 
     def relevant_in(self, record: Record) -> Relevant:
-        """Return a predicate for the messages to show from a batch; all of them if the record itself matched."""
+        """Return a predicate that selects which messages to show of a record that contains several.
+
+        All are shown if no term is filtered for and the record's own kind matches the filter.
+        """
         by_itself = not self.kinds or any(_matches(kind, self.kinds) for kind in own_kinds_of(record))
         if by_itself and not self.terms:
             return everything

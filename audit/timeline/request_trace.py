@@ -45,8 +45,9 @@ class RequestTrace:
         self.mids: Final = set(mids)
         self.indexes: Final = set(indexes)
         self._requested: Final = frozenset(indexes)
-        """The indexes given by the user, whose requests are traced too. `indexes` also gains those of traced
-        requests.
+        """The log indexes given by the user; the requests stored at them are traced too.
+
+        Unlike `indexes`, this set does not grow when the index of a traced request is discovered.
         """
         self.arrived: set[tuple[str, int]] = set()
         """The traced datagrams that arrived, as (sender, logical clock)."""
@@ -107,8 +108,10 @@ class RequestTrace:
         return bool(relevant)
 
     def _receives(self, node: str, message: object) -> bool:
-        """Select a received message: always if it carries or rejects the entry, but only once if it reports
-        progress.
+        """Return True if a message that `node` received belongs to the trace.
+
+        One that carries or rejects a traced entry always does. An acknowledgement, commit notice or snapshot does only
+        the first time for each replica.
         """
         match message:
             case AppendEntries() if not self._carries(message.prev_log_index + 1, message.entries):
@@ -134,10 +137,10 @@ class RequestTrace:
                 return self._learns(message) and self.is_relevant(message)
 
     def _accepts(self, node: str) -> bool:
-        """Return True for a replica's first acknowledgement of the entry.
+        """Return True if an acknowledgement of the traced entry that `node` sends is shown: only its first one is.
 
-        If the replica has already applied the entry, its acknowledgement is not selected at the receiver, and is
-        skipped entirely if one has already arrived.
+        If `node` has already applied the entry, the leader's receipt is not shown; nor is the send, if the leader has
+        already received an acknowledgement from it.
         """
         if not self._is_first("accepts", node):
             return False
@@ -249,7 +252,11 @@ class RequestTrace:
     # --- entries ---------------------------------------------------------------------------------------------------
 
     def _carries(self, first: int, entries: tuple[Entry, ...]) -> bool:
-        """Return True if `entries`, starting at index `first`, include a traced one; learn its index or its MID."""
+        """Return True if `entries`, starting at log index `first`, include a traced entry.
+
+        Also adds the index of each traced request to `indexes`, and the message id at each index given by the user to
+        `mids`.
+        """
         carries = False
         for index, entry in enumerate(entries, first):
             mid = None if entry.write is None else entry.write.MID

@@ -112,8 +112,8 @@ class NetworkOnlyConverter:
         )
 
     def _did(self, at: float, message: Carried) -> Did:
-        """Build the record of a sent message. Its delivery number is 0, since the network cannot see what caused the
-        send.
+        """Build the record of a message that a replica sent. `n` is 0, since the simulator cannot see which input
+        caused it.
         """
         node, raw = message.src, msgspec.Raw(msgspec.json.encode(message))
         return Did(at=at, clock=self.clock(), node=node, actor=ACTOR, n=0, port=PORT, call="send", value=raw)
@@ -165,7 +165,10 @@ class _Ends(msgspec.Struct):
 
 
 def _ends(message: msgspec.Raw, which: str = "src") -> tuple[str, str]:
-    """Return the client (the field `which`) and the type of a message, or empty strings if it cannot be decoded."""
+    """Return the client id and the type of a request or reply, or empty strings if it cannot be decoded.
+
+    `which` names the field that holds the client id: `src` or `dst`.
+    """
     try:
         found = msgspec.json.decode(message, type=_Ends)
     except (msgspec.MsgspecError, ValueError):

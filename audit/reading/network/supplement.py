@@ -12,10 +12,10 @@ from trail.network.events import Event
 
 
 class SupplementConverter:
-    """Converter of the network events that no replica records, such as a killed process or an incorrect reply.
+    """Builds trail records for events that only the simulator observes, such as a killed process or an incorrect reply.
 
-    The network sees every message, so its logical clock is the highest clock seen in one (Lamport 1978). Its records
-    therefore sort after everything that was sent before them.
+    Each record gets the highest logical clock seen in any message so far (Lamport 1978). As the simulator sees every
+    message, the record sorts after everything that was sent before it.
     """
 
     def __init__(self) -> None:

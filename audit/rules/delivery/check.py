@@ -40,8 +40,8 @@ class DeliveryCheck:
             is_whole = trail.level == "full" and trail.is_complete_from_start and not trail.has_gaps
             whole[trail.node] = whole[trail.node] and is_whole
         self._whole: Final = frozenset(node for node, is_whole in whole.items() if is_whole)
-        """The replicas with complete trails at level `full`. Only their datagrams can be compared with the
-        network's.
+        """The replicas whose trails are complete and record every message. Only these can be compared with the
+        simulator's.
         """
 
     @property
@@ -101,8 +101,9 @@ class DeliveryCheck:
             )
 
     def _check_sent(self, node: str, by_replica: Sequence[Sighting], by_network: Sequence[Sighting]) -> None:
-        """Report sends that only one side recorded. If both sides have one, they are reported as one altered
-        datagram.
+        """Report the datagrams of `node` whose send only the replica or only the simulated network recorded.
+
+        If each has such a send, the two are reported together as one altered datagram.
         """
         for mine, seen in zip_longest(by_replica, by_network):
             if mine is not None and seen is not None:
@@ -114,8 +115,9 @@ class DeliveryCheck:
                 self._report(f"{what} that is not in the sender's trail", seen)
 
     def _check_received(self, node: str, taken: Sequence[Sighting], delivered: Sequence[Sighting]) -> None:
-        """Report receipts without a matching delivery, unless corrupted in transit, and unexplained unread
-        deliveries.
+        """Report datagrams that `node` read but the simulated network never delivered, and the reverse.
+
+        A datagram that was corrupted in transit, or left unread for a known harmless reason, is not a violation.
         """
         unread = deque(sorted(delivered, key=lambda each: (bool(each.reason), each.at_s)))
         for mine in sorted(taken, key=lambda each: each.reason != DAMAGED):

@@ -39,7 +39,10 @@ Side: TypeAlias = tuple[str, bool]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Sighting:
-    """One side's record of a datagram, at `at_s` seconds. `reason`, if set, explains why the other side lacks it."""
+    """A record of a datagram in either a replica's trail or the simulator's, at `at_s` seconds.
+
+    `reason`, if set, explains why the other trail lacks the datagram.
+    """
 
     at_s: float
     place: str
@@ -113,7 +116,11 @@ class Discrepancies:
         socket.lost += len(sightings) <= abs(self._balance[hash(datagram)])
 
     def _sort(self, datagram: Datagram, sightings: list[Sighting]) -> None:
-        """Select as many sightings of a duplicated datagram as one side has in excess, preferring explained ones."""
+        """Add the unmatched records of `datagram` to `missing_from_network` or `missing_from_replica`.
+
+        Copies of a datagram are indistinguishable, so if one trail has N more than the other, any N may be picked.
+        Those with an explanation are preferred.
+        """
         surplus = self._balance[hash(datagram)]
         untold = self.missing_from_network if surplus > 0 else self.missing_from_replica
         found = sorted(sightings, key=lambda each: not each.reason)[: abs(surplus)]

@@ -21,7 +21,10 @@ of one that is missing from the end of that trail.
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _PendingOk:
-    """A put that was answered `ok` in Consensus delivery `n`, and whose entry has not yet been seen applied."""
+    """A put that was answered `ok`, but whose log entry has not yet been seen applied.
+
+    The Consensus actor sent the reply while handling its `n`th message.
+    """
 
     put: ClientRequest
     n: int
@@ -50,14 +53,19 @@ class Effects:
         self._brought: Final[set[int]] = set()
         """Writes that were already in a log before any trail began."""
         self._denied: Final[dict[int, tuple[Located, bool]]] = {}
-        """Rejected puts, each with the location of the reply and whether an unobserved earlier attempt is possible."""
+        """Rejected puts by id: the trail location of the reply, and whether the trails may lack an earlier attempt."""
         self._doubtful: Final[list[tuple[str, str, tuple[Located, ...]]]] = []
-        """Possible violations by client, which are reported only if that client never retries a request."""
+        """Suspected violations that an unrecorded retry would explain, as (client, description, trail locations).
+
+        They are reported at the end, and only for clients that never retried a request.
+        """
         self._promises: Final[defaultdict[str, list[_PendingOk]]] = defaultdict(list)
         self._latest_end = -math.inf
         """The time of the last record of the trail that ended most recently, on that replica's clock."""
         self._installed_in: Final[dict[str, int]] = {}
-        """For each replica, the Consensus delivery in which it last installed a snapshot."""
+        """For each replica, the sequence number of the message that Consensus was handling when it last installed a
+        snapshot.
+        """
 
     def times(self, name: int) -> int:
         """Return the number of times that the put with id `name` was observed to take effect."""
@@ -77,8 +85,10 @@ class Effects:
         self._denied[name] = (here, is_doubtful)
 
     def _may_have_come_before(self, put: ClientRequest, here: Located) -> bool:
-        """Return True if an earlier attempt at this put may be unobserved. A put with `since` may be a very
-        late retry.
+        """Return True if the client may have sent this put before, in a request that the trails do not show.
+
+        A put with a `since` index may be retried at any later time (`docs/contract.md`), so any incomplete trail may
+        hide it.
         """
         if (
             put.since is not None
@@ -139,8 +149,8 @@ class Effects:
             self._check_requested(replica, name, write, here)
 
     def _take_effect(self, index: int, name: int) -> None:
-        """Advance to the put at `index`, which takes effect unless it is a duplicate within the deduplication
-        window.
+        """Count the put with id `name`, applied at log `index`, as taking effect, unless deduplication
+        suppresses it.
         """
         self._last_index = index
         while self._in_order and self._in_order[0][0] + DEDUPLICATION_WINDOW < index:
@@ -163,10 +173,11 @@ class Effects:
     # --- acknowledged puts -------------------------------------------------------------------------------------
 
     def check_pending_oks(self, replica: ObservedProcess, took: Took) -> None:
-        """Check, after a delivery to the state machine, that all puts answered `ok` before it have been applied.
+        """Check that every put that a replica answered `ok` has been applied, once its state machine has handled
+        `took`.
 
-        Consensus replies `ok` and sends the entry to the state machine in the same delivery. Any later message to the
-        state machine therefore follows that entry, or follows a snapshot that includes it. The contents of such a
+        Consensus replies `ok` and sends the entry to the state machine in one step. Any message that it sends to the
+        state machine later therefore follows that entry, or follows a snapshot that includes it. The contents of such a
         snapshot are known only from what other replicas applied (Raft §7).
         """
         told_in = took.by[1] if took.by is not None and took.by[0] == "consensus" else 0

@@ -34,8 +34,8 @@ _answer: Final = msgspec.json.Decoder(_Answer).decode
 class History:
     """Checker of the client requests and replies in the replicas' records, fed in causal order.
 
-    `cluster` and `gaps` are as for `Invariants`. Each reply is checked when it is sent. Call `conclude` after the last
-    record to check linearizability.
+    `cluster` names the replicas, and `gaps` maps each incomplete trail to the reason. Each reply is checked when it is
+    sent. Call `conclude` after the last record to check linearizability.
     """
 
     def __init__(self, cluster: Collection[str], gaps: Mapping[str, str] | None = None) -> None:
@@ -45,7 +45,9 @@ class History:
         self._requests: Final = Requests(self._lines)
         self._effects: Final = Effects(self._requests, self._replicas, self._violations)
         self._reading: Final[dict[str, int]] = {}
-        """For each replica, the Consensus delivery that sent the message its state machine is currently handling."""
+        """For each replica, the origin of the message that its state machine is handling: the sequence number of the
+        input that Consensus was handling when it sent that message.
+        """
         self._seen_at: Final[dict[str, float]] = {}
         """The time of each replica's latest record."""
         self._unchecked: Final[list[str]] = []
@@ -107,7 +109,9 @@ class History:
             self._effects.check_pending_oks(replica, record)
 
     def _consensus_took(self, replica: ObservedProcess, record: Took, here: Located) -> None:
-        """Register incoming requests, and the writes that a replica's first observed incarnation loads from storage."""
+        """Process a message to the Consensus actor: register client requests, and stored writes that predate all
+        trails.
+        """
         if record.type == "Inbound":
             self._requests.came(replica.name, record, here)
         elif record.type in {"RestoredChunk", "Restored"} and self._replicas.before(replica) is None:
@@ -184,7 +188,7 @@ class History:
 
     @property
     def _has_gaps(self) -> bool:
-        """True if any trail is missing or has a gap. Records lost at the very end of a killed replica's do not
-        count.
+        """True if any trail is missing or has a gap. The unflushed last records of a killed replica do not count as a
+        gap.
         """
         return bool(self._replicas.unseen) or any(each.gap_reason is not None for each in self._replicas)

@@ -66,7 +66,7 @@ def _put(sendings: Sequence[Request], returned_at: float | None) -> Operation:
 
 
 def _unseen(requests: Requests) -> Iterator[Operation]:
-    """Yield the writes without an observed request, as puts that may take effect at any time from the start."""
+    """Yield a put operation for each write whose request is in no trail. It may take effect at any time in the run."""
     start = requests.began_at
     for write in requests.unasked:
         yield _begun_before(write.client, write.MID, write.key, write.value, start)

@@ -41,7 +41,11 @@ def name_of(client: str, mid: str) -> int:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Arrival:
-    """A request's arrival: the Consensus delivery `n`, the time `at` of the socket read, and the encoded trail line."""
+    """The arrival of a client request at a replica.
+
+    `n` is the sequence number of the message that carried it to the Consensus actor, `at` the time of the socket read,
+    and `line` the record's location, encoded by `PlaceTable`.
+    """
 
     n: int
     at: float
@@ -50,7 +54,10 @@ class Arrival:
 
 @dataclass(slots=True, kw_only=True)
 class Request:
-    """A request to one replica, and its reply. Lines are encoded by `PlaceTable`; times are on the replica's clock."""
+    """A client request to one replica, and its reply.
+
+    Times are on the replica's clock. Trail locations (`came.line`, `answered_in`) are integers encoded by `PlaceTable`.
+    """
 
     asked: ClientRequest
     came: Arrival
@@ -96,7 +103,7 @@ class Requests:
         """For each replica, the number and time of the socket reads whose requests have not yet reached Consensus."""
 
     def read(self, replica: str, took: Took) -> None:
-        """Note the time of a socket read, which Consensus uses as the arrival time of its requests however late it gets
+        """Note the time of a socket read. It counts as the arrival time of its requests, however late Consensus gets
         them.
         """
         self._read[replica].append((took.n, took.at))
@@ -112,8 +119,8 @@ class Requests:
                 known.again = (*known.again, arrival)
 
     def _read_at(self, replica: str, took: Took) -> float:
-        """Return the time of the socket read behind a Consensus delivery, or the delivery's own time if that is
-        unknown.
+        """Return when the requests in `took`, a message to Consensus, were read from the socket; if unknown, the time
+        of `took`.
         """
         waiting = self._read[replica]
         while waiting and took.by is not None:
@@ -131,10 +138,10 @@ class Requests:
             self.repeating.add(asked.src)
 
     def answered(self, replica: str, request: Request, told_in: int) -> None:
-        """Handle a reply that was caused by Consensus delivery `told_in`, turning later duplicates into a new request.
+        """After a reply to `request`, track the duplicates that may have arrived after that reply as a new request.
 
-        A duplicate from a later delivery arrived after the reply, and one from the same delivery may have. It can
-        therefore get a reply of its own.
+        Consensus caused the reply while handling its message number `told_in`. A duplicate in a later message arrived
+        after the reply, and one in the same message may have. Either can therefore get a reply of its own.
         """
         later = [arrival for arrival in request.again if arrival.n >= told_in]
         if later:
@@ -145,7 +152,10 @@ class Requests:
         return self._by_replica.get((replica, client, mid))
 
     def times_asked(self, name: int) -> int:
-        """Return the number of requests with id `name` on all replicas. The simulator protocol allows one."""
+        """Return how often the request with id `name` was received, over all replicas.
+
+        A client of the simulator protocol sends each request only once.
+        """
         return self._times_asked.get(name, 0)
 
     def unseen(self, write: LoggedWrite) -> None:

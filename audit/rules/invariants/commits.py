@@ -25,8 +25,9 @@ class _SuspectCommit(NamedTuple):
     sentence: str
     here: Place
     entries_left: int = 2
-    """Maximum number of further entries before the explaining membership change. The store has one in flight at
-    a time.
+    """Maximum number of other entries that the leader may append before a membership change that explains this commit.
+
+    The limit is small because the key-value store has only one entry in flight at a time.
     """
 
 
@@ -52,7 +53,9 @@ class Commits:
         self._places: Final = places
         self._violations: Final = violations
         self.log: Final = LogTerms()
-        """The terms of the known prefix of the committed log. After the model's base, it is observed entry by entry."""
+        """The term of each entry known to be committed: from a snapshot up to `model.base`, then from the applied
+        entries.
+        """
         self._terms: Final = array("q")
         """For each observed entry, the term of the replica that applied it first. It was committed in that term or
         earlier.
@@ -184,11 +187,10 @@ class Commits:
             self._suspects.setdefault(term, []).append(_SuspectCommit(frozenset(holders | unseen), sentence, here))
 
     def appended(self, term: int, membership: Membership | None) -> None:
-        """Re-check the suspect commits of `term` when its leader's storage appends an entry, which may be a new
-        membership.
+        """Re-check the commits of `term` that seemed to lack a majority, now that its leader has stored another entry.
 
-        A leader uses a new configuration as soon as it hands it to its storage, so the append can be recorded after a
-        commit that relied on it.
+        `membership` is the entry's configuration, if any. A leader uses a new configuration as soon as it hands it to
+        its storage, so the append can be recorded after a commit that relied on it.
         """
         left = []
         for doubt in self._suspects.pop(term, ()):

@@ -39,7 +39,10 @@ class Completeness:
         """For each term, the highest index that any replica applied while in that term, and where that was observed."""
 
     def elected(self, replica: Replica, term: int, here: Place) -> None:
-        """Check a new leader's log. Its storage is up to date, because it wrote the log before its vote for itself."""
+        """Check that a new leader's log contains all entries applied in earlier terms.
+
+        Its stored log is up to date at this point, because it wrote the log before its vote for itself.
+        """
         if replica.gap_reason is not None:
             return
         election = _Election(term=term, leader=replica.node, log=replica.log.copy(), place=here)

@@ -27,9 +27,10 @@ class Members:
         return self._everybody if latest is None else latest[1]
 
     def may_have_committed(self, said: tuple[int, Membership] | None) -> Iterator[Membership]:
-        """Yield the memberships under which an entry may have been committed; `said` is the latest committed one.
+        """Yield the cluster configurations whose majority may have committed an entry.
 
-        Later configurations are included, because a leader uses a configuration as soon as it has appended it.
+        `said` is the latest committed configuration with its log index. Later ones are included, because a leader uses
+        a configuration as soon as it has appended it.
         """
         if said is None:
             yield self._everybody
@@ -77,7 +78,10 @@ class Members:
             self._violations.report(Rule.ONE_NAME, sentence, here)
 
     def _votes(self, replica: Replica, newcomer: str, here: Place) -> None:
-        """Check that a promoted member stores at least the entry that added it. An incomplete trail is assumed to."""
+        """Check that a learner that is promoted to voter stores the log entry that added it to the cluster.
+
+        The check passes if the learner's trail is incomplete.
+        """
         since = replica.memberships.newcomer_since(newcomer)
         if since is None or newcomer in self._replicas.unseen:
             return

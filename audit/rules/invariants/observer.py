@@ -150,8 +150,9 @@ class Invariants:
 def _led(replica: Replica, apply: Took) -> int | None:
     """Return the term in which the replica, as leader, committed the entries in `apply`, or None if it was not leader.
 
-    Consensus sends a commit as one batch while handling the delivery that completed the majority. Leadership is tested
-    at that delivery, since the replica may have stepped down before the state machine received the batch.
+    Consensus sends committed entries to the state machine as one batch, while handling the message that completed the
+    majority. Its role at that moment counts, since it may have stepped down before the state machine received the
+    batch.
     """
     is_told = apply.by is not None and apply.by[0] == "consensus" and replica.leadership.covers(apply.by[1])
     return replica.leadership.term if is_told else None

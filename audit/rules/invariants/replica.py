@@ -23,7 +23,9 @@ class Leadership:
         self.ended_in = ended_in
 
     def covers(self, delivery: int) -> bool:
-        """Return True if the replica was leader both before and after it handled that Consensus delivery."""
+        """Return True if the replica was leader both before and after its Consensus actor handled message number
+        `delivery`.
+        """
         return self.began_in < delivery and (self.ended_in is None or delivery < self.ended_in)
 
 
@@ -41,7 +43,9 @@ class Replica(ObservedProcess):
         self.snapshot_index = 0
         """The last index included in the stored snapshot."""
         self.writes: Final[dict[str, int]] = {}
-        """The snapshot's deduplication records, each with the highest log index in it."""
+        """For each snapshot record that lists applied writes for deduplication, by name, the highest log index that it
+        lists.
+        """
         self.taken: Final[set[int]] = set()
         """The last included indexes of snapshots that the state machine has loaded but the storage has not yet
         installed.
@@ -114,8 +118,10 @@ class Replica(ObservedProcess):
         self.synced()
 
     def replaced(self, *, is_lost: bool) -> None:
-        """Hand the storage over to the next incarnation. If it was lost instead, its acknowledged entries still
-        count.
+        """Mark this process as succeeded by a restart, and empty its log so that the same disk is not counted twice.
+
+        If the storage was lost in the restart (`is_lost`), the log is kept: entries that it acknowledged still count
+        towards a majority.
         """
         self.is_replaced = True
         if not is_lost:

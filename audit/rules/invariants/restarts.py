@@ -12,11 +12,11 @@ from audit.rules.model.processes import ObservedProcesses
 
 
 class Restarts:
-    """Checker that compares the state loaded at startup with the durable state of the previous incarnation.
+    """Checker that compares the state loaded at startup with the durable state of the replica's previous process.
 
-    More may be loaded than was known to be durable, since a write can reach the disk without a recorded sync. If the
-    previous trail has ended, its log may have changed afterwards, but its term cannot have decreased nor its vote
-    changed. Nothing is checked if the replica restarts with a different disk.
+    More may be loaded than was known to be durable, since a write can reach the disk without a recorded sync. The
+    previous process may have run on after the end of its trail and changed its log, but it cannot have lowered its term
+    or changed its vote within a term. Nothing is checked if the replica restarts with a different disk.
     """
 
     def __init__(self, replicas: ObservedProcesses[Replica], logs: Logs, violations: Violations) -> None:

@@ -76,8 +76,10 @@ class Snapshots:
         *,
         is_believed: bool,
     ) -> None:
-        """Check a full snapshot. With `is_believed`, one beyond the known log is accepted as covering unobserved
-        commits.
+        """Check a full snapshot against the committed log.
+
+        With `is_believed`, a snapshot that extends beyond the known log is trusted to contain commits that no trail
+        shows.
         """
         read = parse_records(records)
         if last > self._model.last_index and is_believed:
@@ -93,8 +95,9 @@ class Snapshots:
         replica.snapshot_replaced(last, term, read)
 
     def _begin(self, replica: Replica, last: int, term: int, read: SnapshotContent, here: Place) -> None:
-        """Adopt a snapshot of unobserved entries as the new base, unless it contradicts itself or the known log
-        terms.
+        """Restart the model of the committed log from a snapshot whose entries no trail shows.
+
+        If the snapshot is malformed or its terms contradict the known log, report a violation instead.
         """
         known = self._commits.log
         new = LogTerms.of(last, read.terms)

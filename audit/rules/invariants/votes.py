@@ -100,7 +100,9 @@ class Votes:
         self._violations.report(Rule.AMNESIA, sentence, here)
 
     def _not_with_another_disk(self, replica: Replica, disk: str, term: int, here: Place) -> None:
-        """Report a vote by a replica that voted with another disk before, and has therefore lost its earlier votes."""
+        """Report a replica that votes with a different data directory than before: it has lost the record of its
+        earlier votes.
+        """
         first = self._disks.setdefault(replica.node, disk)
         if first != disk:
             sentence = f"{replica.node} votes in term {term} with disk {disk}, but has voted with disk {first} before"

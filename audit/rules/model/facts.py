@@ -59,7 +59,7 @@ class LoggedConfiguration(Protocol):
 
     @property
     def next(self) -> int:
-        """The number from which the next new member's name is formed."""
+        """The counter from which the next member to join gets its name, so that names are never reused."""
 
     @property
     def version(self) -> int | UnsetType:

@@ -12,8 +12,9 @@ CONFIGURATION: Final = "c/members"
 """Name of the snapshot record that holds the cluster configuration."""
 
 _GUARD: Final = "!"
-"""Suffix of a configuration record that has a data version. It makes releases without data versions reject the
-record.
+"""Suffix of a snapshot's configuration record if it includes a data format version.
+
+It makes the JSON invalid for older releases, which know no such versions, so that they reject the record.
 """
 
 _encode: Final = msgspec.json.Encoder().encode

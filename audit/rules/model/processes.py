@@ -44,8 +44,9 @@ class ObservedProcess:
 
     @property
     def may_hold_unseen(self) -> bool:
-        """True if the process may hold unobserved log entries: its trail is incomplete and no successor took its
-        storage.
+        """True if the process may store log entries that its trail does not show.
+
+        That is the case if the trail has a gap or has ended, until a restarted process takes over the storage.
         """
         return not self.is_fully_observed and not self.is_replaced
 
@@ -55,7 +56,9 @@ class ObservedProcess:
             self.gap_reason = reason
 
     def open(self, opened: Opened) -> None:
-        """Process the header of a part, marking a gap if the previous part is missing or messages were not recorded."""
+        """Process the header of a trail file. Mark a gap if the preceding file is missing or messages were not
+        recorded.
+        """
         if opened.part != self._part + 1:
             self.mark_gap(f"part {self._part + 1} of its trail is missing")
         if opened.level != "full":
@@ -155,7 +158,10 @@ class ObservedProcesses(Generic[W]):
 
     @property
     def _never_met(self) -> set[str]:
-        """The members without any observed process. Empty with `sees_all`, where such members have not started yet."""
+        """Return the members for which no process was observed.
+
+        Empty if every process is observed directly (`sees_all`): the missing members then simply have not started yet.
+        """
         return set() if self._sees_all else set(self.cluster) - {observed.node for observed in self}
 
     @property

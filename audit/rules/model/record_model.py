@@ -32,7 +32,7 @@ _GONE: Final = 0
 _EDIT: Final = "e"
 _EDIT_FORMAT: Final = re.compile(r"e(?P<head>\d+:\d*:)(?P<base>\d+):(?P<ranges>(?:\d{1,9}\+\d{1,9}(?:,|(?=:)))*):")
 _EDITED_MIN: Final = 32 * 1024
-"""Minimum length of a record that an edit may change."""
+"""Minimum length of a record that a log entry may change by a partial update (an edit) instead of replacing it."""
 
 
 class RecordModel:
@@ -76,7 +76,11 @@ class RecordModel:
         self._owners.commit(index)
 
     def _whole(self, name: str, content: str | None) -> str | None:
-        """Return a key's record after a change. An edit without a base is returned as it is: no snapshot has that."""
+        """Return the full content of a key's record after a change, which may be a partial update (an edit) of a large
+        string.
+
+        An edit of an unknown value is returned unchanged, so it matches no valid snapshot.
+        """
         old = self._large.pop(name, None)
         if content is not None and old is not None and content.startswith(_EDIT):
             content = _edited(old, content)
@@ -161,7 +165,10 @@ class CollectionIds:
 
 
 def _edited(record: str, edit: str) -> str:
-    """Return a string's record after an edit; or the edit itself, if it is malformed or for another version."""
+    """Apply the partial update `edit` to a string's record and return the new record.
+
+    Return `edit` itself if it is malformed or refers to another version of the record.
+    """
     found = _EDIT_FORMAT.match(edit)
     if found is None or not record.startswith(f"s{found['base']}:"):
         return edit
