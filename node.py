@@ -144,7 +144,7 @@ class Process:
         return storage, tuple(storage.restored())
 
     def _create_clock(self) -> LogicalClock:
-        """Create the logical clock: at 0, or with a data directory, above every value of the earlier processes."""
+        """Create the Lamport clock: at 0 or, with a data directory, above any value from before the restart."""
         if not self._data:
             return LogicalClock()
         bound = ClockBound(Path(self._data) / self._me)

@@ -48,26 +48,38 @@ class _CpuMeter:
 
 
 class DetachableActor:
-    """An actor on the core loop that the watchdog may leave running on its thread. Its messages then wait in order."""
+    """An actor that normally runs on the core loop, but is detached from it when a handler is slow.
+
+    The handler then keeps its thread while another thread takes over the loop. Later messages wait in order.
+    """
 
     def __init__(self, name: str, inbox: CoreInbox) -> None:
         self.name: Final = name
         self.handle: Callable[[Any], object]
         self.is_detached = False
-        """True from the handover until the loop has seen the handler return. The actor's ports are in use meanwhile."""
+        """True from when a slow handler is taken off the core loop until the loop has seen it return.
+
+        The handler may be using the actor's I/O ports meanwhile.
+        """
         self.cpu_s: float | None = None
-        """At the last tick, the handler's CPU time since the handover: 0 if inline, and None if idle or blocked."""
+        """CPU seconds that the handler had used since it was detached, at the watchdog's last check.
+
+        It is 0 while the handler runs on the core loop, and None if the actor is idle or blocked.
+        """
         self._inbox: Final = inbox
         self._inline: Final[list[None]] = []
-        """Holds a token while the handler runs on the loop. The atomic `pop` decides between it and the watchdog."""
+        """A list that holds one token while the handler runs on the core loop.
+
+        The returning handler and the watchdog race to `pop` it, which decides atomically whether the actor is detached.
+        """
         self._lock: Final = threading.Lock()
         self._backlog: Final[deque[tuple[Instant, object]]] = deque()
         self._is_behind = False
-        """True from the handover until the backlog is empty."""
+        """True from when the actor is detached until it has handled all the messages that queued up meanwhile."""
         self._thread: int | None = None
         """The thread of the detached handler, until that returns."""
         self._since: Instant | None = None
-        """The time since which the current message has waited or run; None if it has not left the loop."""
+        """The time at which the current message was queued or its handler detached; None while the actor keeps up."""
         self._awaits_loop = False
         self._meter: _CpuMeter
         self._blocked_ticks = 0
@@ -111,7 +123,10 @@ class DetachableActor:
             self._is_behind, self._since = False, None
 
     def call_on_loop(self, do: Callable[[], T]) -> T:
-        """Return the result of `do`, which may use the loop's state. For ports that the actor's handler calls."""
+        """Run `do` on the core loop's thread and return its result, even if the calling handler has been detached.
+
+        For I/O ports that the handler calls and that use state owned by the loop.
+        """
         with self._lock:
             is_inline = self._take_token()
             self._awaits_loop = self._thread == threading.get_ident()
@@ -234,7 +249,7 @@ class HandoverRuntime(ThreadRuntime):
         self._limits: Final = limits
         self._core: Callable[[Any], object]
         self._turns: Final[queue.SimpleQueue[None]] = queue.SimpleQueue()
-        """The standby thread that gets an item from here runs the loop."""
+        """A queue on which the standby threads wait. Putting an item makes one of them take over the core loop."""
         self._standby: Final = tuple(
             threading.Thread(target=self._guarded, args=(self._stand_by,), name=f"core {number}", daemon=True)
             for number in range(len(self.detachable) + 1)
@@ -254,7 +269,7 @@ class HandoverRuntime(ThreadRuntime):
     def spawn_beside(
         self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
-        """Create an actor on the core loop, which may be detached if its name is listed."""
+        """Create an actor on the core loop. One named in `detachable` is detached from the loop when it is slow."""
         if name not in self.detachable:
             return super().spawn_beside(name, actor, *args, **kwargs)
         self.detachable[name].handle = actor(*args, **kwargs).on_receive
@@ -263,13 +278,16 @@ class HandoverRuntime(ThreadRuntime):
     def spawn_core(
         self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
-        """Create the core actor. It has no thread of its own, but runs on whichever has the loop."""
+        """Create the core actor (Consensus), which runs on whichever thread currently runs the core loop."""
         del name
         self._core = actor(*args, **kwargs).on_receive
         return Mailbox(self._core_inbox)
 
     def run(self) -> None:
-        """Start the actors' threads, the watchdog, and a thread for the loop and for each detachable actor."""
+        """Start the actors' threads, the watchdog, and the threads that can run the core loop.
+
+        There is one of the latter for each detachable actor, and one more.
+        """
         super().run()
         for thread in self._standby:
             thread.start()

@@ -51,6 +51,6 @@ class LogSize:
         return LogIndex(self._found.start + len(self._found) * held // self._bytes_max)
 
     def _forget_oldest(self) -> None:
-        """Drop the oldest append from the retained range."""
+        """Stop counting the oldest appended batch of entries towards the log's size."""
         index, self._dropped = self._ends.popleft()
         self._first = LogIndex(index + 1)

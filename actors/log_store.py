@@ -72,7 +72,7 @@ class LogStore(Actor):
         self._unreported: list[SaveHardState | SaveDisk | SaveMembers | Append | StoreChunk | Acknowledge] = []
         self._is_full = False
         self._is_moving = False
-        """True if a `Flush` that continues the snapshot update is in the mailbox."""
+        """True if a `Flush` is queued that will write the next step of pending changes to the stored snapshot."""
 
     def on_receive(self, message: LogStoreMessage) -> None:
         """Handle a write, a read or a flush."""
@@ -125,7 +125,10 @@ class LogStore(Actor):
         self._audit.info("log.truncated", after=message.after, last=last)
 
     def _snapshot(self, message: SaveSnapshot | StoreChunk | DropChunks | ReadChunk) -> None:
-        """Handle a snapshot message. The acknowledgement of a leader's snapshot follows its last chunk in the queue."""
+        """Handle a request to update the snapshot, or to store, discard or read its chunks.
+
+        The acknowledgement of a leader's snapshot is queued after its last chunk, so it leaves once that is durable.
+        """
         match message:
             case SaveSnapshot():
                 self._snapshots.save(message)
@@ -141,9 +144,7 @@ class LogStore(Actor):
         self._move_on()
 
     def _store(self, message: StoreChunk) -> None:
-        """Stage a chunk of the leader's snapshot and sync early, so that the last chunk does not have to sync
-        it all.
-        """
+        """Store a chunk of the leader's snapshot. Chunks are synced as they come, to keep the final sync short."""
         if self._snapshots.store(message.chunk):
             if message.chunk.done:
                 self._report_later(message)

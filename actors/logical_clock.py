@@ -15,7 +15,10 @@ from typing import Final
 
 CREDIBLE: Final = 2**52
 JUMP_MAX: Final = 2**20
-"""Maximum jump of the clock above `CREDIBLE`. A timestamp that is further ahead is forged, and is ignored."""
+"""Maximum amount by which a received timestamp may exceed both the clock's value and `CREDIBLE`.
+
+A timestamp that is further ahead is taken to be forged, and is ignored.
+"""
 
 _UNBOUNDED: Final = 2**63
 
@@ -23,8 +26,8 @@ _UNBOUNDED: Final = 2**63
 class LogicalClock:
     """A thread-safe Lamport clock: it increases with each send, and past each timestamp received.
 
-    `reserve` is called with a new value before it becomes visible, and returns the bound up to which it need not be
-    called again.
+    `reserve` persists an upper bound on the clock. It is called with a new value before that is used, and returns the
+    value up to which the clock may advance without another call.
     """
 
     def __init__(self, begin: int = 0, reserve: Callable[[int], int] | None = None) -> None:

@@ -13,14 +13,17 @@ CHARACTERS_PER_S_MIN: Final = 10_000_000
 
 CHANGE_CHARACTERS: Final = 100
 ORDINARY_CHANGES: Final = 1000
-"""In an entry with more changes than this, each further one takes as long to process as `CHANGE_CHARACTERS` do."""
+"""Number of changes in one entry that need no extra timeout. Each further one adds `CHANGE_CHARACTERS` to its size."""
 
 SAMPLED_CHANGES: Final = 20_000
 """Approximate number of changes from which the size of a much larger entry is extrapolated."""
 
 
 def estimated_characters(entries: tuple[Entry, ...]) -> int:
-    """Return `characters_in(entries)`, sampled in huge entries: a full pass over one would delay the heartbeats."""
+    """Return the approximate total length of the keys and values in `entries`.
+
+    A huge entry is only sampled, because a full pass over it would delay the heartbeats.
+    """
     characters = 0
     for entry in entries:
         if entry.batch is not UNSET and (stride := len(entry.batch.changes) // SAMPLED_CHANGES) > 1:

@@ -102,8 +102,8 @@ class Storage(Protocol):
         """
 
     def read_snapshot(self, offset: int, after: str, count_max: int) -> tuple[Record, ...]:
-        """Return up to `count_max` snapshot records in name order, after the first `offset`, whose last is named
-        `after`.
+        """Return up to `count_max` snapshot records in name order, skipping the first `offset`.
 
-        The result is empty only at the end. After an OSError from this or from `read`, the replica must stop.
+        `after` is the name of the last skipped record. The result is empty only at the end of the snapshot. After an
+        OSError from this method or from `read`, the replica must stop.
         """

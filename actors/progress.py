@@ -117,8 +117,9 @@ class Progress:
         self._probe(now)
 
     def answered(self, now: Instant, sent_at: Instant) -> None:
-        """Record a reply and sample the round-trip time, capped at `probe_max_ms`: longer delays are not the
-        network's.
+        """Record a reply and sample the round-trip time.
+
+        The sample is capped at `probe_max_ms`, because a longer delay is not caused by the network.
         """
         self.heard(now)
         self._round_trip.sample(min(now - sent_at, self._settings.probe_max_ms / 1000))
@@ -160,10 +161,10 @@ class Progress:
         return self._in_flight[0].at + self._more_s + expected_s < now < self._overdue_at(now) - expected_s
 
     def go_along(self, now: Instant) -> None:
-        """Rewind so that the in-flight entries are resent with the next ones. The timeout still runs from the first
-        send.
+        """Move the next index back, so that unacknowledged entries are resent together with the next new ones.
 
-        Rejections of earlier requests become stale, unless the same probe is repeated.
+        The retransmission timeout still runs from the first send. Rejections of earlier requests are ignored from now
+        on, unless the match index is unknown, in which case the same probe is repeated.
         """
         self._waits_since = self._waiting_since()
         self.prev = self.resumption()

@@ -173,7 +173,7 @@ class Replicator(Actor):
         self._log_store.tell(wanted)
 
     def _entries_read(self, message: EntriesRead) -> None:
-        """Send the entries that the log store has read, unless the request is from another term or was overtaken."""
+        """Send the entries that the log store has read, unless the term or the next index has changed since."""
         if message.term != self._term or not self._reading:
             return
         self._reading = False
@@ -202,8 +202,9 @@ class Replicator(Actor):
     def _heartbeat(self, message: Heartbeat) -> None:
         """Send the entries that the follower lacks, or else an empty AppendEntries.
 
-        While a request is in flight or entries are being read, the empty one uses the match index as prevLogIndex, so
-        it is never rejected and takes no window slot. A pending read that was to request a reply still does.
+        While a request is in flight or entries are being read, the empty AppendEntries uses the match index as
+        prevLogIndex, so it is never rejected and does not count as in flight. If the entries being read were to request
+        a reply, they still do, even if this heartbeat needs none.
         """
         if self._term is None:
             return

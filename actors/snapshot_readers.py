@@ -7,31 +7,38 @@ from messages.ids import LogIndex, NodeId
 
 HELD_BACK_MAX: Final = 1000
 HELD_BACK_ENTRIES_MAX: Final = 100_000
-"""Maximum number of entries by which snapshot readers may delay log compaction.
+"""Maximum number of entries by which followers that download the snapshot may delay log compaction.
 
-Once more than `HELD_BACK_MAX` snapshots and this many entries are deferred, the snapshot is updated and its readers
-start over. A follower that has the snapshot loses its retained entries if it falls this far behind.
+Once more than `HELD_BACK_MAX` snapshot updates and this many entries are deferred, the snapshot is updated and the
+downloads start over. Entries kept for a follower that has finished its download are discarded if it falls this far
+behind.
 """
 
 PATIENCE: Final = 200
 PATIENCE_ENTRIES: Final = 2000
-"""Idle limit in entries: a reader that is idle for more than this and `PATIENCE` snapshots is no longer waited for."""
+"""Idle limit, in log entries, for a follower that downloads the snapshot or the entries after it.
+
+It stops delaying log compaction once it has read nothing for more than this many entries and `PATIENCE` snapshots.
+"""
 
 IDLE_BYTES_MAX: Final = 32_000_000
-"""Idle limit in bytes of deferred changes, which wait in memory: large values reach it long before the other limits."""
+"""Maximum bytes of snapshot changes that wait in memory for a follower whose snapshot download is idle.
+
+With large values, this limit is reached long before those that count entries and snapshots.
+"""
 
 
 @dataclass(slots=True)
 class _IdleTime:
-    """Elapsed time, measured as the number of snapshots taken since log index `since`."""
+    """A duration measured in log activity: the snapshots taken since log index `since`, and their bytes of changes."""
 
     since: LogIndex
     count: int = 0
     bytes: int = 0
 
     def exceeds(self, index: LogIndex, count: int, entries: int) -> bool:
-        """Return True if more than `count` snapshots and more than `entries` entries have passed by log index
-        `index`.
+        """Return True if more than `count` snapshots were taken, and `index` is more than `entries` entries past
+        `since`.
         """
         return self.count > count and index - self.since > entries
 
@@ -59,7 +66,7 @@ class SnapshotReaders:
         self._reading: dict[NodeId, _IdleTime] = {}
         self._reading_on: dict[NodeId, _CatchingUp] = {}
         self._total = _IdleTime(index)
-        """Elapsed time since the stored snapshot was last up to date."""
+        """The log activity since the stored snapshot was last up to date; it limits how long updates wait."""
 
     @property
     def are_waited_for(self) -> bool:

@@ -65,9 +65,15 @@ class Snapshots:
         self._backlog = 0
         """Estimated memory use of `_held_back` in bytes."""
         self._tolerated = 0
-        """The backlog that was left by the last update or caused by readers. It is worked off in small steps."""
+        """Bytes of pending changes that may remain even above `BACKLOG_BYTES_MAX`, and are saved in small steps.
+
+        This is what the last update left, or what built up while followers were downloading the snapshot.
+        """
         self._due = LogIndex(0)
-        """The index up to which the snapshot is updated despite readers, because earlier readers used up the wait."""
+        """The log index up to which the stored snapshot is updated even while followers download it.
+
+        It is set when earlier downloads have delayed the update for as long as is allowed.
+        """
         self._staged: dict[str, str] = {}
         self._come = 0
         """Number of records received so far of a leader's snapshot."""
@@ -107,7 +113,10 @@ class Snapshots:
         return bool(self._held_back) and not self._must_stay
 
     def move_on(self) -> None:
-        """Save the next step of pending changes to the snapshot, and more steps if a large backlog would still grow."""
+        """Write the next group of pending changes to the stored snapshot, and further groups if too many are pending.
+
+        This keeps the backlog from growing once it exceeds `BACKLOG_BYTES_MAX`.
+        """
         self._save(self._held_back.popleft())
         while self._backlog > max(BACKLOG_BYTES_MAX, self._tolerated) and self.can_move_on:
             step = self._held_back.popleft()

@@ -14,7 +14,10 @@ class WatchdogLimits:
     """Maximum time that a message may take, including its wait for the actor. This also bounds the actor's backlog."""
 
     def stuck(self, name: str, *, blocked_s: float, age_s: float) -> str:
-        """Return why the actor `name` is stuck, or "". It has used no CPU for `blocked_s`; `age_s` is its message's."""
+        """Return the reason why the actor `name` counts as stuck, or "" if it does not.
+
+        Its handler has used no CPU for `blocked_s` seconds, and its current message is `age_s` seconds old.
+        """
         if blocked_s >= self.blocked_s:
             return f"the {name} has been blocked for {self.blocked_s:g} s"
         if age_s >= self.message_s:

@@ -127,7 +127,10 @@ def _spawn_log_store_and_timer(
 def _spawn_replicator(
     runtime: Runtime, replica: Replica, to: Addresses, peer: NodeId, *, is_beside: bool
 ) -> Address[ReplicatorMessage]:
-    """Spawn a replicator, on the core thread if `is_beside`: under load, waking two threads per entry costs 10 %."""
+    """Spawn the replicator for `peer`: on the core thread if `is_beside`, otherwise on a thread of its own.
+
+    Under load, waking two replicator threads for each entry costs 10 %.
+    """
     name = f"replicator/{peer}"
     myself: Forward[ReplicatorMessage] = Forward()
     spawn = runtime.spawn_beside if is_beside else runtime.spawn

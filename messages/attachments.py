@@ -54,7 +54,7 @@ class Attached:
         return f"{_PLACEHOLDER}{len(data)}"
 
     def behind(self, json: bytes) -> tuple[bytes, ...]:
-        """Return `json` followed by the attachments and trailer, as separate pieces so that nothing is copied early."""
+        """Return `json` followed by the attachments and their total size, as separate pieces to avoid copying them."""
         if not self.parts:
             return (json,)
         return json, *self.parts, self.size.to_bytes(_SIZE_BYTES, "big"), _END

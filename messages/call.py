@@ -53,7 +53,10 @@ class Call(Struct, frozen=True, kw_only=True):
     waits_ms: int | UnsetType = UNSET
     """Timeout of a blocking command in milliseconds; 0 blocks indefinitely."""
     is_retry: bool | UnsetType = UNSET
-    """True if the call uses Lua and was sent to an earlier leader, which it may have crashed. It then runs isolated."""
+    """True if the call runs Lua and was already sent to an earlier leader.
+
+    The script may have crashed that leader, so the retry runs in isolation.
+    """
 
     @property
     def characters(self) -> int:

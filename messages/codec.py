@@ -54,7 +54,7 @@ entry_bytes: Final = sizes.entry_bytes
 entry_bytes_bound: Final = sizes.entry_bytes_bound
 record_bytes: Final = sizes.record_bytes
 records_checksum: Final = sizes.records_checksum
-"""The size and checksum functions of `sizes`, also available from this module."""
+"""An alias of `sizes.records_checksum`. Like the size functions, it can also be imported from this module."""
 
 MID_BYTES_MAX: Final = 256
 """Maximum size of a JSON-encoded `MID` in bytes, so that every reply fits into a datagram."""

@@ -127,7 +127,10 @@ class DiskWorking(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ExpectPauses(Message):
-    """A notice that large work, which can pause a whole process, has begun or ended on this node or on a peer."""
+    """A notice that this node or a peer has begun (`is_on`) or finished processing very large data.
+
+    Such work can stall a whole process, so Consensus extends its election timeouts meanwhile.
+    """
 
     is_on: bool
 

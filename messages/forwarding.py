@@ -16,9 +16,10 @@ class Asked(Struct, frozen=True, kw_only=True):
     connection: int
     call: Call
     ends: WireIndex | UnsetType = UNSET
-    """The number of a blocked request to cancel. The reply to this request is then used as the reply to that one.
+    """If set, this request cancels the blocked request (such as a BLPOP) with this number.
 
-    The reply is empty if the blocked request was already served; its result is sent separately.
+    The reply to the cancellation serves as the reply to the blocked request. It is empty if that request was already
+    served, in which case its result is sent separately.
     """
 
 

@@ -23,7 +23,10 @@ class Connected(Message):
 
 @with_dataclass_fields
 class Received(Struct, frozen=True, kw_only=True):
-    """Bytes from a client, split at arbitrary points. Empty `data` means that its backlog of output has drained."""
+    """Bytes from a client, split at arbitrary points.
+
+    Empty `data` signals instead that the replies buffered for this client have been sent.
+    """
 
     connection: int
     data: bytes
@@ -71,7 +74,7 @@ class LeaderHeard(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Settled(Message):
-    """Requests of this node's process that a committed entry of `term` records as executed, with their replies."""
+    """The replies to requests that this process forwarded, as recorded in a committed log entry of `term`."""
 
     term: Term
     answered: tuple[Answered, ...]
@@ -96,7 +99,7 @@ class Followed(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CommitIndexNeeded(Message):
-    """A notice that the store holds a `Follow` until the gateway has fetched the leader's commit index."""
+    """A request that the gateway fetch the leader's commit index, for which a change feed request (`Follow`) waits."""
 
     connection: int
     number: int
@@ -125,21 +128,30 @@ class UsersChanged(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ConfirmUsers(Message):
-    """A request to confirm the user list with the leader, for a backup's login that arrived before `at`."""
+    """A request to check with the leader that this node's list of ACL users is current as of `at`.
+
+    It is sent before a backup request is authenticated.
+    """
 
     at: Instant
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Working(Message):
-    """A notice that at `at` there was a leader, and that it or this node was busy and making progress."""
+    """A notice that at time `at` a leader was known, and that the leader or this node was busy and making progress.
+
+    It tells the gateway that late replies are due to load, not to a failure.
+    """
 
     at: Instant
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PeerFeatures(Message):
-    """The features of all members, from their handshakes. Until this notice comes, all features are assumed."""
+    """The optional features that all members support, according to their connection handshakes.
+
+    Until this notice arrives, all features are assumed to be supported.
+    """
 
     count_subscribers: bool
 

@@ -37,9 +37,10 @@ class Propose(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Usable(Message):
-    """A notice that features up to this data `version` may be used, because all members support it.
+    """A notice that all members support data `version`, so the store may use its features.
 
-    `obstacle` is a sentence fragment that explains why no newer version is usable; empty if this replica supports none.
+    `obstacle` names the member that prevents a newer version, for error messages. It is empty if this replica itself
+    supports no newer one.
     """
 
     version: int = FIRST

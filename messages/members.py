@@ -12,7 +12,10 @@ from messages.versions import FIRST
 WireAddress: TypeAlias = Annotated[str, Meta(max_length=300)]
 
 Standing: TypeAlias = Literal["voter", "newcomer", "learner"]
-"""Voting status. A newcomer votes once it has kept up with the leader for a while, a learner only after promotion."""
+"""A member's voting status: `voter`, or one of two kinds of non-voter.
+
+A `newcomer` becomes a voter automatically once it keeps up with the leader; a `learner` only when it is promoted.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

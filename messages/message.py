@@ -1,8 +1,7 @@
-"""The base class of messages.
+"""The base class of messages. Messages are frozen, slotted, keyword-only dataclasses.
 
-Messages are frozen, slotted, keyword-only dataclasses. The exception is a record of which a batch holds one per client
-request, such as `Call` or `Entry`: it derives from `msgspec.Struct` instead of `Message`, because a struct is about ten
-times cheaper to create.
+Types that are created once per client request, such as `Call` and `Entry`, are the exception: they derive from
+`msgspec.Struct` instead of `Message`, because a struct is about ten times cheaper to create.
 """
 
 from dataclasses import dataclass

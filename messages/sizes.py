@@ -17,8 +17,9 @@ ENTRY_FRAME_BYTES: Final = 128
 """Upper bound, in bytes, on an encoded entry, not counting key, value and MID."""
 
 PART_BYTES_MAX: Final = 48_000_000
-"""Maximum bytes of one client request, of its changes, or of its reply; leaves space for others in a frame between
-nodes.
+"""Maximum size in bytes of one client request, of the changes that it makes, or of its reply.
+
+It is below the frame size limit between nodes, so that other requests fit in the same frame.
 """
 
 _TEXT_OVERHEAD_BYTES: Final = 4

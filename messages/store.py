@@ -19,9 +19,9 @@ class TimeOfDay(Message):
     at: Instant
     unix_ms: int
     uncertainty_ms: int = 0
-    """While the voters' clocks have not agreed yet, the true time may be up to this much later."""
+    """Maximum milliseconds by which the true time may be after `unix_ms`, until the voters' clocks agree."""
     has_majority: bool = True
-    """False until the clocks of a majority were compared: the time may be that of one wrong clock."""
+    """True once the clocks of a majority have been compared. Until then, `unix_ms` may come from one wrong clock."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -55,15 +55,21 @@ class Identified(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Cursor(Message):
-    """The rest of a position in the change feed, besides the log index. An empty field is not checked."""
+    """The parts of a client's change feed cursor other than the log index.
+
+    `cluster` and `term` detect a cursor from a different log; they are not checked if empty or 0.
+    """
 
     cluster: str = ""
     term: Term = Term(0)  # noqa: RUF009  # a NewType of int is immutable
-    """The term of the log entry at the position's index."""
+    """The term of the log entry at the cursor's log index."""
     pending: tuple[tuple[int, int], ...] = ()
-    """Half-open ranges of the `SCAN` order whose keys the client still lacks, in the order in which they are read."""
+    """The keys whose values the client has yet to receive, as half-open ranges of `SCAN` positions in read order."""
     member: int = 0
-    """The `SCAN` position of the first unread member of the key at the start of the first range."""
+    """Where to resume in a partly sent collection: the `SCAN` position of its first unsent member.
+
+    The collection is the key at the start of the first `pending` range.
+    """
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -7,7 +7,7 @@ from messages.ids import NodeId
 from messages.message import Message
 
 Dismissal: TypeAlias = Literal["none", "except_readonly", "all"]
-"""The client connections to close, each as soon as the requests received on it have their replies."""
+"""Which client connections to close after a topology change. Each first gets the replies to its pending requests."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

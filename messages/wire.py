@@ -293,9 +293,11 @@ class Introduced(FromReplica):
 class Forward(FromReplica):
     """Client requests forwarded to the leader of `term`, numbered from `first` on, without gaps within a term.
 
-    `asker` identifies the sending process; a restarted node is a new asker. It needs no more replies to requests up to
-    `settled`, except the blocked ones listed in `waiting`. A Forward without requests asks for the highest number that
-    the leader has accepted, and for its cached replies, unless it is a selective acknowledgement.
+    `asker` identifies the sending process, and changes when its node restarts. The sender needs no more replies to
+    requests up to number `settled`, except to the blocked ones listed in `waiting`.
+
+    A Forward with no requests and without `unanswered` is a poll: it asks for the highest number that the leader has
+    accepted, and for its cached replies.
     """
 
     type: Literal["forward"] = "forward"
@@ -306,14 +308,15 @@ class Forward(FromReplica):
     asked: tuple[Asked, ...]
     waiting: tuple[WireIndex, ...] | UnsetType = UNSET
     unanswered: tuple[WireIndex, ...] | UnsetType = UNSET
-    """If set, all requests before `first` whose replies have not arrived: a selective acknowledgement of the others."""
+    """If set, the numbers of all requests before `first` that still lack a reply; this acknowledges the others."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Answers(FromReplica):
-    """Replies, by request number, from the leader of `term`, which has accepted the requests up to `taken`.
+    """Replies to forwarded client requests, by request number, from the leader of `term`.
 
-    The replies reflect the log up to `applied` at most; older releases omit that field.
+    The leader has accepted the requests up to number `taken`. No reply depends on a log entry after index `applied`;
+    older releases omit that field.
     """
 
     type: Literal["answers"] = "answers"

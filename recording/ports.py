@@ -47,7 +47,10 @@ class RecordingTimer:
 
 
 class RecordingStorage:
-    """A `Storage` port that records writes. Reads are not recorded, nor is staging, which no actor depends on."""
+    """A `Storage` port that records each write in the audit trail and passes it on to the real storage.
+
+    Reads are not recorded. Neither is the staging of incoming snapshot records, since no actor depends on it.
+    """
 
     def __init__(self, storage: Storage, recorder: Recorder) -> None:
         self._storage: Final = storage

@@ -185,7 +185,10 @@ def record_rows(connection: sqlite3.Connection, after: str | None = None) -> Gen
 
 
 def records_of_other_types(connection: sqlite3.Connection) -> list[bytes]:
-    """Return the names of records with a column of the wrong SQLite type. No checksum covers the text/blob bit."""
+    """Return the names of snapshot records whose name or content has the wrong SQLite type, such as blob for text.
+
+    Row checksums cover only the bytes, so they miss corruption of the type.
+    """
     if version_of(connection) == migrate_v1.VERSION_1:
         return []
     rows: list[tuple[bytes]] = connection.execute(

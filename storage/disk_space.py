@@ -44,10 +44,10 @@ class DiskFullDetector:
         self._was_out_of_space = False
 
     def is_disk_full(self, error: sqlite3.Error) -> bool:
-        """Return True if `error` was caused only by a lack of disk space.
+        """Return True if `error` was caused only by a lack of disk space. An I/O error is checked with a test write.
 
-        Space may be freed between the failure and the test write, so an error right after a full disk also counts once.
-        Retrying is safe: the write changed nothing and was not acknowledged.
+        Space may be freed between the failure and the test write, so the error also counts if the previous test found
+        the disk full. Retrying is safe: the failed write changed nothing and was not acknowledged.
         """
         if is_full(error):
             return True

@@ -25,13 +25,13 @@ class WrongDirectoryError(StorageError):
     """The data directory is unsuitable, and choosing another one is a remedy."""
 
     def __init__(self, problem: str, remedy: str = "use another {}") -> None:
-        """In `remedy`, `{}` stands for the word by which the user knows the directory."""
+        """Build the message from `problem` and `remedy`, in which `{}` is a placeholder for the word "directory"."""
         self.problem: Final = problem
         self._remedy: Final = remedy
         super().__init__(self.explain("directory"))
 
     def explain(self, word: str) -> str:
-        """Return the message with `word` for the directory, such as the name of the setting that selects it."""
+        """Return the error message with `word`, such as a setting's name, in place of "directory" in the remedy."""
         return f"{self.problem}; {self._remedy.format(word)}."
 
 

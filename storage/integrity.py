@@ -106,9 +106,10 @@ def _fault_of_wal(directory: Path) -> str | None:
 
 
 def faults_of_end(state: State | None, at_least: int | None) -> Iterator[str]:
-    """Yield a fault if `state` has fewer transactions than the watermark `at_least`, or if that is None (unreadable).
+    """Yield a fault if the database has lost acknowledged transactions, or if that cannot be checked.
 
-    The caller must read the watermark before the state, because a running process may commit in between.
+    `at_least` is their count from the watermark file, or None if that is unreadable. The caller must read it before
+    `state`, because a running process may commit in between.
     """
     if at_least is None:
         yield f"{ACKNOWLEDGED} is missing or corrupt, so the end of the log cannot be verified"
@@ -197,9 +198,10 @@ def faults_of_records(rows: Iterator[RecordRow], state: State | None) -> Iterato
 
 
 def _faults_of_total(total: RecordsChecksum, state: State, *, is_whole: bool) -> Iterator[str]:
-    """Yield a fault if the count or combined checksum differs from `state`. Neither shows which record is wrong.
+    """Yield a fault if the snapshot's record count or combined checksum differs from the one stored in `state`.
 
-    The checksum is compared only if `is_whole`, since corrupt records were already reported.
+    Neither shows which record is wrong. The checksum is compared only if no record was corrupt (`is_whole`), since
+    corrupt records were already reported.
     """
     if total.records != state.records:
         yield f"the snapshot has {_records(total.records)}, and had {state.records} when it was written"

@@ -13,10 +13,10 @@ from storage.term_index import TermIndex
 from storage.vacuum import pages_in_use
 
 DROPPED_BYTES: Final = 1_000_000
-"""Approximate bytes of compacted entries deleted per transaction, or twice the bytes it adds if that is more.
+"""Approximate bytes of compacted entries that one transaction deletes, or twice the bytes that it writes if more.
 
-This keeps a transaction to milliseconds. Later transactions delete the rest; until then the database starts at an older
-entry.
+This keeps a transaction to milliseconds. Later transactions delete the rest; until then the database still holds
+entries from before the start of the log.
 """
 _DROPPED_PAGES: Final = DROPPED_BYTES // PAGE_BYTES
 _DROPPED_AT_ONCE: Final = 8
@@ -33,7 +33,7 @@ class Log:
         self._kept = state.last_index
         """The last index that is valid in the database. Rows after it were truncated and await deletion."""
         self._tail: list[Entry] = []
-        """The buffered entries after `_kept`. The first of them may already be compacted."""
+        """The entries not yet written to the database, which follow index `_kept`. Some may already be compacted."""
         self._is_replaced = False
         """True if an installed snapshot has made all entries in the database obsolete."""
 

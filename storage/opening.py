@@ -182,7 +182,7 @@ def _open_directory(
 
 
 def _is_unused(directory: Path) -> bool:
-    """Return True if the directory has never held data: it is empty, or has only a watermark of zero."""
+    """Return True if the directory has never held data: it has no data files, or only a transaction count of zero."""
     names = schema.data_files(directory)
     return not names or (names == (schema.ACKNOWLEDGED,) and not acknowledged(directory))
 

@@ -79,7 +79,7 @@ RECORDS_AT_ONCE: Final = 100
 WRITE_RECORDS: Final = WRITE_RECORD.replace(
     "? AS checksum", "? AS checksum UNION ALL VALUES " + ", ".join(["(?, ?, ?)"] * (RECORDS_AT_ONCE - 1))
 )
-"""`WRITE_RECORD` for `RECORDS_AT_ONCE` records."""
+"""The SQL statement that inserts or updates `RECORDS_AT_ONCE` snapshot records at once."""
 WRITE_STAGED: Final = "INSERT INTO staged" + _OR_CHANGE
 
 TABLES: Final = (

@@ -194,10 +194,10 @@ class SqliteStorage:
             return self._log.read(first, count_max)
 
     def read_snapshot(self, offset: int, after: str, count_max: int) -> tuple[Record, ...]:
-        """Return up to `count_max` snapshot records in name order, after the first `offset`, whose last is named
-        `after`.
+        """Return up to `count_max` snapshot records in name order, skipping the first `offset`.
 
-        Fewer are returned if they are large. Raises StorageError if they cannot be read.
+        `after` is the name of the last skipped record. Fewer are returned if they are large. Raises StorageError if
+        they cannot be read.
         """
         with self._lock:
             return self._snapshot.read(offset, after, count_max)
@@ -286,7 +286,10 @@ class SqliteStorage:
         self._durable_identity = self._identity
 
     def _write_all_but_snapshot(self) -> tuple[State, int]:
-        """Write the log and identity without the snapshot changes, keeping the entries that those would compact."""
+        """Write the buffered log and membership changes, but not those of the snapshot.
+
+        No entries are compacted, since the stored snapshot may not cover them yet.
+        """
         durable = self._transactions.durable
         first, written = self._log.write(self._connection, durable, durable.first_index)
         self._write_identity()

@@ -123,9 +123,9 @@ def _fault(file: BinaryIO, size: int) -> str | None:
 
 
 def _loss(frames: Iterable[_Frame], header: _Header, number: int, pages: set[int]) -> str | None:
-    """Return a fault if the invalid frame `number`, the first of `frames`, is not in the last transaction.
+    """Return a fault if another transaction follows the corrupt frame `number`, so that committed data would be lost.
 
-    `pages` are the pages that its transaction wrote before it.
+    `frames` start with that frame. `pages` are the pages that its transaction wrote before it.
     """
     fault = f"frame {number} of the write-ahead log is corrupt, and another transaction follows"
     has_ended = False

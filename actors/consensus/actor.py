@@ -325,7 +325,11 @@ class Consensus(Actor):
             self._leading.part_taken(message)
 
     def _commit_and_serve(self) -> None:
-        """Act on the state after a message: a leader commits, then serves reads and writes; a follower redirects."""
+        """Do the work that the last message may have made possible.
+
+        A leader commits entries, then serves waiting reads and writes. A follower redirects waiting clients to the
+        leader.
+        """
         if self._core.role is Role.LEADER:
             self._commit(self._leading.committable())
             self._transfer.go_on()
@@ -339,7 +343,10 @@ class Consensus(Actor):
         self._serving.tell()
 
     def _redirect(self) -> None:
-        """Redirect held requests only after fresh contact with the leader, so that no client is sent to a dead one."""
+        """Redirect waiting clients if the leader has just been heard from; otherwise ask the leader for a heartbeat.
+
+        This way no client is sent to a dead leader.
+        """
         if self._core.heard_at == self._core.now:
             self._requests.redirect_held()
         elif self._requests.has_held():
@@ -360,7 +367,11 @@ class Consensus(Actor):
             self._commit_and_serve()
 
     def _supervisor_request(self, message: ReplaceMembers | HandOver) -> None:
-        """Start a leadership transfer or replace the members. A new majority may at once win an election or commit."""
+        """Handle the hosting process's request to transfer leadership or to replace the member list.
+
+        With different members, the votes or acknowledgements already received may suffice to win an election or to
+        commit.
+        """
         self._core.note_time(message.at)
         if isinstance(message, HandOver):
             self._transfer.begin(None if message.to is UNSET else message.to)

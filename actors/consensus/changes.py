@@ -86,7 +86,10 @@ def voting(configuration: Configuration, node: NodeId) -> Configuration:
 
 
 def removed(configuration: Configuration, node: NodeId) -> Configuration:
-    """Return the configuration without `node` and without any pending replacement of it. Raises RefusedError."""
+    """Return the configuration without `node`, in which no other member is still marked as replacing `node`.
+
+    Raises RefusedError if `node` is the only voter or was never a member.
+    """
     known = _known(configuration, node)
     if known is None:
         return configuration

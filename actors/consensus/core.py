@@ -36,7 +36,10 @@ ToLogStore: TypeAlias = (
 """The messages that Consensus sends to the log store."""
 
 DISK_WORKING_S: Final = 2.0
-"""Seconds for which a sign of the log store's progress holds. A long write ends with an fsync, which gives none."""
+"""Seconds for which the disk counts as working, not stalled, after the log store has reported progress.
+
+This covers the fsync at the end of a long write, during which no progress is reported.
+"""
 
 
 class Core:
@@ -69,7 +72,7 @@ class Core:
         self.clients: Final[Clients] = datagrams if clients is None else clients
         self.framing: Final = framing
         self.knows = FIRST
-        """The newest version of the data that this replica can read and write."""
+        """The newest data version (format of log entries and records) that this replica can read and write."""
         self.log_store: Final = log_store
         self.log: Final = Log()
         self.now = Instant(0.0)
@@ -80,7 +83,7 @@ class Core:
         self.disk = ""
         """This replica's disk id. Empty for volatile storage."""
         self.is_introduced = True
-        """True if this replica may vote and campaign; see `disk_identity`."""
+        """True if this replica may vote and campaign: enough peers have registered its disk id, or none need to."""
         self.heard_at = Instant(0.0)
         """Time of the last contact with a valid leader. Startup counts too, because earlier contact is forgotten."""
         self.timer_epoch = 0
@@ -90,7 +93,10 @@ class Core:
         self._durable: tuple[Term, NodeId | None] = (Term(0), None)
         self._owed = 0
         self._owed_since: Instant | None = Instant(0.0)
-        """Start of the wait for the next disk report; None until a message carries the current time."""
+        """The time since which the log store's next write confirmation has been awaited, for disk stall detection.
+
+        None if the wait began at an unknown time; the next message with a current timestamp then sets it.
+        """
         self._is_now_current = True
         self._busy_until = Instant(0.0)
         """The time until which a large write may keep the disk busy without counting as a stall."""
@@ -105,7 +111,10 @@ class Core:
             self._owed_since = self.now
 
     def note_earlier_time(self, at: Instant) -> None:
-        """Advance to `at`, which lies in the past by an unknown amount: no wait for the disk is measured from it."""
+        """Advance `now` to `at`, a timestamp that may be long out of date.
+
+        A wait for the disk is not measured from such a timestamp, since the disk could then wrongly appear stalled.
+        """
         self.now = max(self.now, at)
         self._is_now_current = False
 
@@ -169,9 +178,10 @@ class Core:
     # --- the disk ----------------------------------------------------------------------------------------------
 
     def expect_report(self, characters: int = 0) -> None:
-        """Record a write of `characters` characters that the log store must confirm, for disk stall detection.
+        """Record that a write of size `characters` awaits the log store's confirmation, for disk stall detection.
 
-        A large write gets twice the extra time, because it goes to both the log and the snapshot.
+        A large write extends the stall timeout by twice its estimated duration: it goes to both the log and the
+        snapshot.
         """
         if more_s := 2 * extra_timeout_s(excess_characters(characters)):
             self._busy_until = Instant(max(self._busy_until, self.now + more_s))
@@ -180,8 +190,9 @@ class Core:
             self._owed_since = self.now if self._is_now_current else None
 
     def report_came(self) -> None:
-        """Record a confirmation from the log store. It has no timestamp, so the next wait starts with a later
-        message.
+        """Record that the log store has confirmed a write, for disk stall detection.
+
+        A confirmation has no timestamp, so the wait for the next one is measured from a later message that has one.
         """
         if self._owed <= 0:
             raise AssertionError("nothing is reported that was not told")

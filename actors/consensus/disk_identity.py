@@ -30,14 +30,14 @@ class DiskIdentityCheck:
     def __init__(self, core: Core) -> None:
         self._core: Final = core
         self._disk: DiskId | None = None
-        """This replica's disk id. None for volatile storage, which needs no introduction."""
+        """This replica's disk id. None for in-memory storage, which is exempt from the disk identity check."""
         self._disks: dict[NodeId, DiskId] = {}
         self._confirmed: set[NodeId] = set()
         self._refused: set[NodeId] = set()
         self._asked_at = _NEVER
 
     def restore(self, message: Restored) -> None:
-        """Load the known disk ids at startup. The replica may vote at once if it was introduced before."""
+        """Load the known disk ids at startup. The replica may vote at once if its own is registered, or need not be."""
         self._disk = message.disk
         self._disks = dict(message.disks)
         self._core.disk = message.disk or ""
@@ -57,12 +57,13 @@ class DiskIdentityCheck:
 
     @property
     def is_stranger(self) -> bool:
-        """True if too many peers know a different disk id for this replica, so that it can never be introduced."""
+        """True if so many peers know a different disk id for this replica that it can never be allowed to vote."""
         return len(self._core.peers) - len(self._refused) < self._needed
 
     def introduce(self, *, every_ms: int) -> None:
-        """Send Introduce to the peers that have not replied, at most once per `every_ms`. A single node admits
-        itself.
+        """Ask the peers that have not replied yet to register this replica's disk id, at most once per `every_ms`.
+
+        A replica without peers may vote at once.
         """
         core = self._core
         if self._disk is not None and not core.peers:
@@ -76,7 +77,10 @@ class DiskIdentityCheck:
                 core.datagrams.send(ask)
 
     def wait_for_others(self) -> None:
-        """Handle an election timeout while not yet allowed to vote: send Introduce again and restart the timer."""
+        """Handle an election timeout while not yet allowed to vote: ask peers again to register this replica's disk id.
+
+        The election timer is restarted.
+        """
         self.introduce(every_ms=self._core.settings.campaign_retry_ms)
         if self.is_stranger:
             self._core.restart_election_timer(self._core.now)
@@ -84,9 +88,10 @@ class DiskIdentityCheck:
             self._core.restart_election_timer_short()
 
     def asked(self, message: Introduce) -> None:
-        """Handle Introduce: register the first disk id seen for the peer, and reply once that is durable.
+        """Handle a peer's request to register its disk id: keep the first id seen for it, and reply once that is
+        durable.
 
-        If this replica is not introduced yet, it sends its own Introduce too, since its peers are evidently up.
+        If this replica's own id is not registered yet, it sends its own request too, since its peers are evidently up.
         """
         core = self._core
         if self._disk is not None and message.src not in self._disks:
@@ -100,14 +105,15 @@ class DiskIdentityCheck:
             self.introduce(every_ms=core.settings.campaign_retry_ms)
 
     def followed(self) -> None:
-        """Retry the introduction when a leader is heard from, which shows that peers are up, unless it cannot
-        succeed.
+        """Ask the peers again to register this replica's disk id, since a message from a leader shows that they are up.
+
+        Do nothing if the id is already registered, or if too many peers have refused it.
         """
         if not self._core.is_introduced and not self.is_stranger:
             self.introduce(every_ms=self._core.settings.election_timeout_max_ms)
 
     def answered(self, message: Introduced) -> bool:
-        """Count a peer's reply to Introduce. Return True if it completes this replica's introduction."""
+        """Count a peer's reply to the request to register this replica's disk id. Return True if it may now vote."""
         core = self._core
         if core.is_introduced or message.disk != self._disk:
             core.audit.info("message.outdated", type=message.type, peer=message.src)

@@ -182,8 +182,9 @@ class Election:
             self._retry_refused_pre_vote(message.src)
 
     def _retry_refused_pre_vote(self, voter: NodeId) -> None:
-        """Ask `voter` again if it refused the pre-vote: it now campaigns with an older log, so it has no leader
-        either.
+        """Request a pre-vote from `voter` again if it refused one earlier.
+
+        Called when `voter` itself campaigns with a less up-to-date log: it has no leader either, so it would now agree.
         """
         if self._ballot.forget_refusal(voter):
             self._request_vote(voter)

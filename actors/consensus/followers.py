@@ -31,7 +31,10 @@ class Followers:
         self._count(members)
         self._match: Final = dict.fromkeys(peers, LogIndex(0))
         self._stored: Final = dict.fromkeys(members.voting_peers, LogIndex(0))
-        """The match index of each voter, as far as it counts towards a majority."""
+        """The match index of each voter, for computing the commit index.
+
+        It advances only once the voter has passed the disk identity check.
+        """
         self._matched_at: Final = dict.fromkeys(peers, _NEVER)
         """The time at which each follower's match index last advanced."""
         self._disks: Final[dict[NodeId, str]] = {}
@@ -70,7 +73,8 @@ class Followers:
     def met(self, peer: NodeId, disk: str, *, introduced: bool) -> bool:
         """Record the disk id in a reply from `peer`. If it changed, reset the match index and return True.
 
-        A learner is treated like a replica that is not introduced: it counts towards no majority.
+        `introduced` is True if the peer has passed the disk identity check. If not, or if it is a learner, it counts
+        towards no majority.
         """
         introduced = introduced and peer not in self._voteless
         if introduced and peer in self._strangers:

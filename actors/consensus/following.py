@@ -20,7 +20,10 @@ class Following:
         self._checked_at = _NEVER
         """The time at which the last LeaderCheck was sent."""
         self._confirm_from = _NEVER
-        """The earliest time for the next reply that bypasses the log store; two per heartbeat interval are enough."""
+        """The earliest time for the next reply that confirms leadership without waiting for a busy disk.
+
+        Two such replies per heartbeat interval are enough.
+        """
 
     def check_leader(self) -> None:
         """Send LeaderCheck to test whether the leader is alive, at most once per heartbeat interval.

@@ -172,7 +172,10 @@ class SnapshotReceiver:
         return self._forward_chunk(message, taken)
 
     def _read(self, taken: _Snapshot, message: InstallSnapshot) -> bool:
-        """Add the chunk's metadata to `taken`. Return False if its records are invalid."""
+        """Update `taken`, the partly received snapshot, with a chunk's terms, configuration, record count and checksum.
+
+        Return False if the chunk's records are invalid or need a newer data version than this replica supports.
+        """
         runs = _runs(message.records)
         if runs is None:
             return False

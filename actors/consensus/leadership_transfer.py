@@ -39,9 +39,9 @@ class LeadershipTransfer:
         self._successor: NodeId | None = None
         self._told_at = Instant(0.0)
         self._missed: dict[NodeId, Instant] = {}
-        """The followers that missed a reply, with the time of their last confirmation at that point."""
+        """The followers whose reply was overdue once during this transfer, each with its time of last contact then."""
         self._gone: set[NodeId] = set()
-        """The followers that also missed the retry, and are no longer candidates for this transfer."""
+        """The followers whose reply was overdue twice in a row, and which are no longer targets of this transfer."""
         self._held: Propose | None = None
         self._removed_in = Term(0)
         """The latest term in which this replica began a transfer because it was no longer a voter."""
@@ -122,7 +122,10 @@ class LeadershipTransfer:
         core.datagrams.send(TimeoutNow(src=core.me, dst=successor, leader=core.me, term=core.term))
 
     def remind(self, message: HeartbeatDue | AnswerOverdue) -> bool:
-        """Handle a replicator's timeout. Return True if a transfer is in progress and should be advanced."""
+        """Note a replicator's heartbeat or retransmission timeout. Return True if it falls within the current transfer.
+
+        The caller should then advance the transfer.
+        """
         if not self.is_under_way or message.term != self._term:
             return False
         if isinstance(message, AnswerOverdue):
@@ -140,7 +143,10 @@ class LeadershipTransfer:
             self._leading.show(peer)
 
     def holds_back(self, message: Propose | Confirm) -> bool:
-        """Return True if a proposal of the store must wait for the transfer to end. Only the first such one is kept."""
+        """Return True if `message` is a proposed write batch that must wait for the leadership transfer to end.
+
+        The first such proposal is kept and submitted afterwards; later ones are dropped.
+        """
         if not self.is_under_way or isinstance(message, Confirm) or message.after != self._core.log.last_index:
             return False
         self._held = self._held or message
@@ -170,7 +176,7 @@ class LeadershipTransfer:
         self._report()
 
     def _report(self) -> None:
-        """Report the current leader to the supervisor, and submit the proposal that was held back."""
+        """End the transfer: tell the hosting process who leads now, and submit any write batch that had to wait."""
         self._term = None
         if self._superior is not None:
             self._superior.tell(HandedOver(leader=self._core.leader))

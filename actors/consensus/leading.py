@@ -231,10 +231,10 @@ class Leading:
         return is_same
 
     def _confirmed(self, message: Reply) -> bool:
-        """Count a reply towards the lease. If the follower's disk id changed, restart replication and return False.
+        """Count a follower's reply towards the lease. If its disk id changed, restart replication and return False.
 
-        A follower that is not introduced does not extend the lease, because elections do not need its vote (see
-        `disk_identity`).
+        A follower that has not passed the disk identity check (`disk_identity`) does not extend the lease, because
+        elections do not need its vote.
         """
         is_other = self._followers.met(message.src, message.disk, introduced=message.introduced)
         if message.introduced:
@@ -266,7 +266,10 @@ class Leading:
         self._resume_returned()
 
     def _resume_returned(self) -> None:
-        """Send missing entries at once to needed followers that respond again, and probe the other silent ones."""
+        """Send missing entries at once to the followers that respond again and are needed for a majority.
+
+        If the lease is running out, also send a heartbeat to the needed followers that are still silent.
+        """
         returned, self._returned = self._returned, []
         if not returned or self._core.role is not Role.LEADER:
             return

@@ -21,7 +21,10 @@ class Lease:
     """
 
     def __init__(self, peers: Iterable[NodeId], *, lease_s: float, since: Instant, contact_s: float = 0.0) -> None:
-        """`contact_s` is the time for which a peer counts as in touch, if that is longer than the lease."""
+        """Start with no confirmations.
+
+        A peer counts as reachable for `contact_s` seconds after a contact, or for `lease_s` if that is longer.
+        """
         self._lease_s: Final = lease_s
         self._contact_s: Final = max(contact_s, lease_s)
         self._since = since

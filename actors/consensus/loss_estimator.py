@@ -1,4 +1,7 @@
-"""Packet loss estimation on the leader, which sets how many followers and copies a thrifty replication uses."""
+"""Packet loss estimation on the leader, for thrifty mode, which sends new entries to as few followers as possible.
+
+The estimate decides how many followers get the entries at once, and how many copies each gets.
+"""
 
 from collections import deque
 from dataclasses import dataclass
@@ -72,7 +75,10 @@ class LossEstimator:
             self._record_sample(in_flight.popleft())
 
     def _is_settled(self, sending: _Transmission, sent_at: Instant, now: Instant) -> bool:
-        """Return True if all copies got a reply, or the missing replies are overdue and a later message got one."""
+        """Return True if no more replies to the message `sending` are expected.
+
+        Either every copy got a reply, or the missing replies are overdue and a later message got one.
+        """
         is_late = sending.at < sent_at and now - sending.at > self._round_trip.timeout_s
         return is_late or sending.answers >= sending.copies
 
@@ -87,7 +93,10 @@ class LossEstimator:
 
     @property
     def urgency(self) -> bool | UnsetType:
-        """The value for `Replicate.is_urgent`: True on a lossy network, else UNSET so that the field is omitted."""
+        """The value for `Replicate.is_urgent`, which makes a replicator resend sooner.
+
+        It is True on a lossy network, and otherwise UNSET so that the field is omitted.
+        """
         return self.is_lossy or UNSET
 
     def effort(self, needed: int, followers: int) -> FanOut:
@@ -111,6 +120,9 @@ def _cheapest_fan_out(share: float, needed: int, followers: int) -> FanOut:
 
 
 def _success_probability(share: float, needed: int, effort: FanOut) -> float:
-    """Return the probability that at least `needed` followers reply, if each copy does with probability `share`."""
+    """Return the probability that at least `needed` followers reply when a message is sent with the fan-out `effort`.
+
+    `share` is the probability that one copy of the message gets a reply.
+    """
     heard, asked = 1 - (1 - share) ** effort.copies, effort.followers
     return sum(comb(asked, count) * heard**count * (1 - heard) ** (asked - count) for count in range(needed, asked + 1))

@@ -77,8 +77,8 @@ class Membership:
     def restore(self) -> None:
         """Switch to the latest configuration loaded from disk at startup, and report it as uncommitted.
 
-        `superior` may know later changes than the snapshot has, so a configuration is reported as committed only after
-        a leader has sent its commit index.
+        The hosting process (`superior`) may know of later changes than the snapshot has. So a configuration is reported
+        to it as committed only after a leader has sent its commit index.
         """
         if (latest := self._adopted()) is not None:
             self._tell(latest, is_committed=False)

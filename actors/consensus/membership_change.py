@@ -134,7 +134,10 @@ class MembershipChange:
     # --- automatic changes -------------------------------------------------------------------------------------
 
     def tend(self) -> None:
-        """Promote new members that have caught up and remove the members they replace. A removed leader hands over."""
+        """Promote new members that have caught up, and remove the members that they replace.
+
+        If the leader itself is no longer a voter, start a leadership transfer instead.
+        """
         core = self._core
         if core.configuration is None or self._obstacle() is not None:
             return

@@ -43,7 +43,10 @@ class _Held(Struct, frozen=True, kw_only=True):
 
 @with_dataclass_fields
 class _Read(Struct, frozen=True, kw_only=True):
-    """A get or a store's Confirm request that waits until leadership is confirmed at or after `asked_at`."""
+    """A read that waits until leadership is confirmed at or after `asked_at`.
+
+    It is a client's get, or the `Confirm` that the store actor sends before it serves Redis reads.
+    """
 
     asked_at: Instant
     request: Get | Confirm
@@ -237,9 +240,10 @@ class Requests:
             self._state_machine.tell(Read(requests=tuple(ready), leader=self._core.leader_or_nobody))
 
     def hold_reads(self) -> None:
-        """Move unconfirmed reads back to the front of the held requests, after the leader has stepped down.
+        """Requeue unconfirmed reads ahead of the other requests that wait for a leader, after this leader stepped down.
 
-        A store's Confirm is dropped: the store is notified of the next leader, and asks again if that is this replica.
+        A `Confirm` from the store actor is dropped: the store is notified of the next leader, and asks again if that is
+        this replica.
         """
         while self._reads:
             read = self._reads.pop()

@@ -52,7 +52,7 @@ class Serving:
             core.audit.info("proposal.outdated", term=message.term, after=message.after)
 
     def tell(self) -> None:
-        """Notify the store if the term or leader has changed. The message follows all entries committed before."""
+        """Notify the store actor if the term or leader has changed, after all entries committed so far."""
         core = self._core
         if self._store is not None and self._told != (core.term, core.leader):
             self._told = (core.term, core.leader)

@@ -11,7 +11,7 @@ from actors.consensus.role import Role
 from actors.consensus.terms import Terms
 
 PAUSE_MAX_S: Final = 2.0
-"""Seconds of silence from the leader, or from a majority, that are tolerated while pauses are expected."""
+"""Seconds of silence from the leader, or from a majority, that are tolerated while a large request may stall a node."""
 
 
 class Timeouts:
@@ -33,7 +33,10 @@ class Timeouts:
         self._terms: Final = terms
         self._transfer: Final = transferring
         self.expects_pauses = False
-        """True during large work. Waiting longer then is safe, because leases do not depend on these timeouts."""
+        """True while this node or a peer processes data so large that its whole process may stall.
+
+        Election timeouts are then extended. That is safe, because leases do not depend on them.
+        """
 
     def rang(self) -> bool:
         """Handle an election timeout. Return True if it aborted a leadership transfer, so that writes resume.
@@ -70,9 +73,10 @@ class Timeouts:
 
     @property
     def _may_be_needed(self) -> bool:
-        """True if an uncommitted configuration removed this replica's vote, so that it must still campaign.
+        """True if an uncommitted configuration entry made this replica a non-voter, in which case it must still
+        campaign.
 
-        It may be the only one with that entry, and then only it can be elected (thesis §4.2.2).
+        It may be the only replica with that entry, and then no other can be elected (thesis §4.2.2).
         """
         core = self._core
         return core.role is not Role.LEADER and core.log.configurations.is_taking_vote_of(core.me)

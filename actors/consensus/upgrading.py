@@ -30,7 +30,7 @@ class Upgrading:
         self.tell()
 
     def tell(self) -> None:
-        """Notify the store if the usable data version has changed."""
+        """Notify the store actor if the newest data version that all members support has changed."""
         usable = self.usable()
         if self._store is not None and usable != self._told:
             self._told = usable
@@ -53,11 +53,12 @@ class Upgrading:
         return Usable(version=max(version, present), obstacle=obstacle)
 
     def make_way(self, needed: int) -> None:
-        """Append an entry that raises the data version, instead of a batch that needs it. The store re-executes the
-        batch.
+        """Append a configuration entry that raises the data version to `needed`, in place of the write batch that needs
+        it.
 
-        If a member that lacks the version has joined meanwhile, the version is not raised, and the store is notified
-        first. The store has applied the whole log, so the last membership change is committed.
+        The store actor then executes the batch again. If a member that lacks the version has joined meanwhile, the
+        version is not raised that far, and the store is notified first. Appending a configuration is safe here: the
+        store has applied the whole log, so the last membership change is committed.
         """
         configuration = self._core.configuration
         assert configuration is not None, "only then anything newer is usable"

@@ -64,7 +64,13 @@ class ReplicaEnded(_Event, kw_only=True, tag="replica.ended"):
     replica: str
     process: int
     how: str
-    """`killed` by an event, `died` by itself, `lost` if sent messages before its hello, or `ended` with the run."""
+    """Why the process ended.
+
+    - `killed`: by an injected fault.
+    - `died`: it exited on its own.
+    - `lost`: the simulator stopped it because it was sent a message before its `hello`.
+    - `ended`: the run was over.
+    """
     code: int
     last_words: str
 
@@ -80,7 +86,7 @@ class DatagramSent(_Event, kw_only=True, tag="datagram.sent"):
     """A datagram from one replica to another; a broadcast has one event per receiver."""
 
     number: int
-    """The sequence number of this copy, from 1."""
+    """The datagram's sequence number in the run, from 1. Each receiver's copy of a broadcast has its own."""
     src: str
     dst: str
     type: str
