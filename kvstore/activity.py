@@ -1,4 +1,8 @@
-"""Evidence for the gateway and for Consensus that a delay is due to work, and not to a failure."""
+"""Detection of busy nodes, so that the gateway and the Consensus actor do not mistake slow work for a failure.
+
+A watchdog thread samples the actors' message handlers. While this node or the leader is busy, the gateway extends its
+request deadlines, and after very long handlers Consensus is told to expect pauses.
+"""
 
 from collections.abc import Callable, Collection, Mapping
 from typing import Final, Protocol
@@ -9,17 +13,19 @@ from messages.ids import Instant, NodeId
 
 WINDOW_TICKS: Final = 8
 WORKING_TICKS_MIN: Final = 2
-"""A node is working if an actor was busy at this many of the last `WINDOW_TICKS` ticks of the watchdog."""
+"""Number of watchdog samples, out of `WINDOW_TICKS`, that must find an actor busy for the node to count as working."""
 
 LARGE_WORK_CPU_S: Final = 0.15
-"""CPU time from which one handler's work is large: its data is then big enough for C calls that hold the GIL long."""
+"""CPU seconds from which a message handler counts as large work: its data is big enough for C calls to hold the GIL
+long.
+"""
 
 LARGE_WORK_LASTS_S: Final = 3.0
-"""Seconds after large work during which pauses are expected; its entry is replicated and written meanwhile."""
+"""Seconds after a very long handler during which pauses are expected, while its log entry is replicated and written."""
 
 
 class Report(Protocol):
-    """The part of a peer's reachability report that concerns its work."""
+    """The fields of a peer's periodic reachability report that tell whether the peer is busy."""
 
     @property
     def node(self) -> NodeId:
@@ -31,11 +37,11 @@ class Report(Protocol):
 
     @property
     def is_working(self) -> bool:
-        """The sender's `Activity.is_working`."""
+        """True if the sender's actors were busy recently (its `Activity.is_working`)."""
 
     @property
     def may_pause(self) -> bool:
-        """The sender's `Activity.may_pause`."""
+        """True if the sender may stall because it recently ran a very long handler (its `Activity.may_pause`)."""
 
 
 class Activity:
@@ -53,9 +59,9 @@ class Activity:
         self.leader: NodeId | None = None
         """The leader according to Consensus. The gateway learns it through the store, which may be busy."""
         self.is_working = False
-        """True if this node worked during the last window; reachability reports carry it to the peers."""
+        """True if this node's actors were busy in the last sampling window. Reachability reports tell the peers."""
         self.may_pause = False
-        """True if this node has done large work recently; reachability reports carry that too."""
+        """True if a handler on this node recently reached `LARGE_WORK_CPU_S`. Reachability reports tell the peers."""
         self._large_until = self._peer_large_until = Instant(0.0)
         self._leader_is_working = self._expects_pauses = False
         self._ticks = self._working_ticks = 0

@@ -13,16 +13,22 @@ from messages.ids import Instant, NodeId
 from messages.store import TimeOfDay
 
 REPORT_VALID_S: Final = 0.4
-"""Maximum age of a peer's report: less than an election timeout, so no new leader uses one from before a VM pause."""
+"""Maximum age in seconds of a peer's clock report. It is below the election timeout, so a new leader never uses a
+report from before a VM pause.
+"""
 
 AGREEMENT_MS: Final = 1000
-"""Maximum distance between the bounds at which a node without cluster time takes it from the wall clocks."""
+"""Maximum disagreement of a majority's wall clocks, in milliseconds, at which a node initializes cluster time from
+them.
+"""
 
 DELAY_MS: Final = 100
 """Allowance for the network delay of a report, in milliseconds; the delay makes the peer's clock appear slow."""
 
 STEP_BACK_AFTER_S: Final = 3.0
-"""Time for which cluster time must be above the upper bound before it steps back: the reports may only be late."""
+"""Seconds for which cluster time must be ahead of a majority's wall clocks before it is set back. The wait is needed
+because delayed reports make those clocks appear slow.
+"""
 
 UPDATE_GAP_MAX_S: Final = 0.2
 """Maximum seconds that one gap between updates counts towards `STEP_BACK_AFTER_S`: the process may have been
@@ -65,7 +71,7 @@ class ClusterClock:
         its own.
         """
         self._last_bounds: _Bounds | None = None
-        """The bounds when a majority was last reachable."""
+        """The lower and upper bound of the true time, as computed when a majority was last reachable."""
         self._ahead_for_s = 0.0
         self._updated_at = Instant(0.0)
         self._announced: TimeOfDay | None = None
@@ -75,7 +81,7 @@ class ClusterClock:
         self._voters = frozenset(voters)
 
     def receive(self, peer: NodeId, *, wall_ms: int, cluster_ms: int, at: Instant) -> None:
-        """Record a report that arrived at `at`; 0 stands for a time that the peer did not report."""
+        """Record a peer's wall clock and cluster time, received at `at`; 0 stands for a time that it did not report."""
         if wall_ms:
             cluster = cluster_ms - at * 1000 if cluster_ms else None
             self._reports[peer] = _Report(at=at, wall=wall_ms - at * 1000, cluster=cluster)
@@ -107,7 +113,9 @@ class ClusterClock:
         return _Bounds(lower=walls[-majority], upper=walls[majority - 1]) if len(walls) >= majority else None
 
     def _follow_peers(self, reports: list[_Report], bounds: _Bounds | None) -> None:
-        """Catch up with the latest cluster time of a voter: a restart loses it, and a VM pause leaves it behind."""
+        """Advance cluster time to the latest one that a voter reports: a restart loses it, and a VM pause leaves it
+        behind.
+        """
         latest = max((report.cluster for report in reports if report.cluster is not None), default=None)
         if latest is None:
             return
@@ -117,7 +125,9 @@ class ClusterClock:
             self._offset = latest
 
     def _follow_majority(self, own: float, bounds: _Bounds, elapsed_s: float) -> None:
-        """Keep cluster time within the bounds, or start it if they are narrow."""
+        """Keep cluster time within the bounds of the true time; if it is unset, initialize it once they are close
+        enough.
+        """
         if self._offset is None:
             if bounds.upper - bounds.lower > AGREEMENT_MS:
                 return

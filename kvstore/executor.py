@@ -43,7 +43,9 @@ _REPLY_MAX: Final = PART_BYTES_MAX + 2 * KEY_BYTES_MAX
 """Maximum length of any reply: what `errors.bounded` allows, with headers and a key around it."""
 
 TOO_NEW: Final = "ERR '{}' is too new for a node of this cluster: {}"
-"""The error for a command that a member is too old for. Trails record it, so replay depends on its text."""
+"""The error for a command that some node's release does not support yet. Audit trails record the text, so changing it
+breaks their replay.
+"""
 
 
 class ScriptCalls:
@@ -161,9 +163,11 @@ class BatchExecutor:
         self._full = memory_max is not None and keyspace.bytes > memory_max
         self._usable: Final = usable
         self._work = -WORK.units
-        """The work counted here, less the meter's reading at the start."""
+        """The units of work that the executor counts itself, minus the initial `WORK.units`; `work` adds the current
+        value.
+        """
         self.needs = FIRST
-        """The data version that the batch's changes require."""
+        """The data version (of the replicated data's format) that a node must support to apply the batch's changes."""
         self.failures: list[Failure] = []
         self.blocked: BlockedCommand | None = None
         """The keys that the last call is blocked on; None if it did not block. Commands in transactions and scripts
@@ -178,9 +182,9 @@ class BatchExecutor:
         return self._state.changes
 
     def for_log(self) -> tuple[tuple[Change, ...], int]:
-        """Return the changes for the log entry, and the data version that they require.
+        """Return the changes for the log entry, and the data format version that a node needs to apply them.
 
-        Large strings are changed by edits if all members support them.
+        Large strings are logged as deltas (see `keyspace.edits`) if all nodes support that.
         """
         edits = self._state.edits() if self._usable.version >= EDITS else None
         if not edits:
@@ -266,8 +270,8 @@ class BatchExecutor:
         return answer
 
     def _check(self, command: Command, call: Call) -> None:
-        """Reject a command that the user may not run, that adds data at the memory limit, or that a member is too old
-        for.
+        """Reject a command that the user may not run, that adds data at the memory limit, or that a node's release
+        lacks.
         """
         if self._rights is not None:
             self._rights.check(command, call.arguments)
@@ -277,7 +281,7 @@ class BatchExecutor:
             raise CommandError(TOO_NEW.format(command.name, self._usable.obstacle))
 
     def _execute_all(self, call: Call, transaction: Transaction) -> str:
-        """Execute a transaction atomically, also if the memory limit is reached or a command has a bug."""
+        """Execute a transaction or a batched pipeline. It is all-or-nothing, even at the memory limit or on a bug."""
         if self._full and any(
             "denyoom" in find(each.arguments).flags for each in transaction.calls if type(each) is Call
         ):
@@ -289,7 +293,7 @@ class BatchExecutor:
         return transactions.execute_transaction(state, transaction, self._execute)
 
     def _execute_pipeline(self, pipeline: Transaction) -> Iterator[str]:
-        """Yield the replies to a pipeline's first calls, until these have done the work of a whole batch."""
+        """Execute a pipeline's calls and yield their replies, stopping early once they have used `BATCH_WORK`."""
         work_max = self._work + WORK.units + BATCH_WORK
         for call in pipeline.calls:
             yield call if isinstance(call, str) else self._execute(call)

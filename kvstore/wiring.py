@@ -14,7 +14,7 @@ from messages.store import StoreMessage
 from messages.timer import Rang
 
 DETACHABLE: Final = ("store", "gateway")
-"""The actors whose work depends on what clients send, and which therefore must not hold up Consensus."""
+"""The actors that may be moved off the Consensus actor's thread, because clients can make their work take long."""
 
 
 class ServingActors:

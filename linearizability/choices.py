@@ -9,12 +9,14 @@ from linearizability.timelines import Call, Timeline
 
 
 class Choice:
-    """A choice point, with the candidate requests not tried yet and the keys responsible if all of them fail.
+    """A choice point: the candidates not yet tried as the next request, and the keys responsible if all of them fail.
 
-    `first` is the pending request that returns first. Candidates are the requests on the `blamed` keys, and each failed
-    candidate can add keys to that set. `unproven` holds the latest choices that placed a request with an unknown
-    outcome which no later request has depended on yet. The next request with a reply must share a key with each of
-    them.
+    `first` is the unplaced request that returns first. Candidates are the requests on the `blamed` keys, and each
+    failed candidate can add keys to that set.
+
+    A request with an unknown outcome is worth placing only if a later request depends on it. `unproven` holds the
+    latest choices that placed one on which nothing depends yet. The next request with a reply must share a key with
+    each of them.
     """
 
     __slots__ = ("_is_forced", "_offered", "_untried", "before", "blamed", "call", "first", "unproven")
@@ -32,7 +34,10 @@ class Choice:
         self._untried: list[Call] = []
 
     def still_unproven(self) -> tuple[Choice, ...]:
-        """Return the choices of unknown-outcome requests that the request after `call` must depend on."""
+        """Return the choices so far that placed a request with an unknown outcome on which no request depends yet.
+
+        The request that follows this choice must depend on them (rule 4 in `search`).
+        """
         if self.call is None or not self.call.is_unknown:
             return ()
         return *(choice for choice in self.unproven if not choice.meets(self.call)), self
@@ -48,7 +53,9 @@ class Choice:
         return not set(self.timelines).isdisjoint(call.timelines)
 
     def concerned(self) -> set[Timeline]:
-        """Return the keys that determine the chosen request's effect on the blamed keys."""
+        """Return the keys that determine the chosen request's effect on `blamed`, the keys that caused dead
+        ends here.
+        """
         assert self.call is not None
         return self.call.concerned(self.blamed)
 
@@ -78,16 +85,18 @@ class Choice:
         return self._untried.pop() if self._untried else None
 
     def _is_unproven_on(self, timeline: Timeline) -> bool:
-        """Check whether an unproven request affects only this key, so that overwriting the key makes it useless."""
+        """Check whether a request in `unproven` affects only this key, so that overwriting the key would hide its
+        effect.
+        """
         return any(choice.call is not None and choice.call.timelines == (timeline,) for choice in self.unproven)
 
     def _meets_all_unproven(self, call: Call) -> bool:
         return all(choice.meets(call) for choice in self.unproven)
 
     def take(self, call: Call, after: Values) -> None:
-        """Place `call` next in the order, and set its keys to `after`.
+        """Place `call` next in the linearization, and set the values of its keys to `after`.
 
-        A read that reveals no unknown value is always a correct choice, so its alternatives are discarded.
+        A read is always a correct choice, so its alternatives are discarded, unless it fixes a value that was unknown.
         """
         self.call = call
         self.before = [(timeline.value, timeline.used) for timeline in call.timelines]

@@ -11,10 +11,10 @@ from linearizability.search import Search
 from linearizability.shortening import needed
 
 _CONCURRENT_MAX = 16
-"""Maximum returns examined from the search's dead end onwards: the conflicting request may return later."""
+"""Maximum number of replies examined from the point where the search got stuck: the wrong one may come later."""
 _STEPS_MAX = 500_000
 _ATTEMPT_DIVISOR = 10
-"""One attempt may use this fraction (1/N) of the minimization's step budget, `_STEPS_MAX`.
+"""The divisor that limits one search during minimization to a fraction of the total step budget, `_STEPS_MAX`.
 
 If the budget runs out, the counterexample is larger than necessary.
 """
@@ -22,7 +22,10 @@ If the budget runs out, the counterexample is larger than necessary.
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class _Entry:
-    """A request and its action, with the variant in which its reply is unknown (None for a read, which drops out)."""
+    """A request and its modelled effect. `unanswered` is the same pair as if the reply had been lost.
+
+    It is None for a read, which constrains nothing without its reply.
+    """
 
     request: Request
     action: Action
@@ -113,9 +116,11 @@ class Contradiction:
         return None
 
     def _context_requests(self, history: Sequence[_Entry], answered: Sequence[_Entry]) -> list[Request]:
-        """Return the requests that a counterexample needs as context, although their replies are irrelevant.
+        """Return the requests that a counterexample must include for their effects, although their replies are
+        irrelevant.
 
-        Without them, a subset of `answered` would already appear to fail.
+        Without them, some replies in `answered` would look wrong merely because the write that explains them is
+        missing.
         """
         unanswered = [each.unanswered for each in history if each not in answered and each.unanswered]
         context: dict[int, tuple[Request, Action]] = {}

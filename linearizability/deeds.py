@@ -36,8 +36,8 @@ UNKNOWN: Final = _Answer.UNKNOWN
 class Deed:
     """The model of one string command on one key, with the reply that the client received.
 
-    `run` maps the old value to the expected reply and the new value. If the old value is unknown, `recalled` is the one
-    that the reply implies; if that is `ANYTHING` too, `left` is the new value.
+    `run` maps the old value to the expected reply and the new value. If the old value is unknown, `recalled` is used:
+    the old value that the reply implies. If the reply implies none (`ANYTHING`), the key gets the new value `left`.
     """
 
     __slots__ = ("answered", "keys", "left", "only_reads", "recalled", "run")

@@ -72,8 +72,8 @@ def _check_group(
 def _after_register_check(group: list[tuple[Request, Action]]) -> list[tuple[Request, Action]]:
     """Apply the fast register check where possible, and return the requests that still need the general search.
 
-    It applies to gets and puts of one key in which no value is written twice. It leaves nothing if they are
-    linearizable, and otherwise their counterexample.
+    The fast check applies to gets and puts of one key in which no value is written twice. The result is then empty if
+    they are linearizable, and otherwise holds only the requests of a counterexample.
     """
     written = Counter(action.register[1] for _, action in group if action.register and action.register[0] == "put")
     if max(written.values(), default=0) > 1 or not all(action.register for _, action in group):

@@ -102,7 +102,9 @@ class Lifetimes:
         )
 
     def _drawn(self, request: Request) -> Action:
-        """Model one possible outcome of an unanswered SPOP; it does nothing if another outcome has taken effect."""
+        """Model one possible outcome of an SPOP whose reply was lost; a no-op if another outcome has already taken
+        effect.
+        """
         _, token, commands = request.asked
         assert isinstance(commands, tuple)
         action = self.action(replace(request, asked=commands))
@@ -162,7 +164,10 @@ def _expiry_action(request: Request) -> Action:
 
 
 def _as_read(request: Request) -> Request:
-    """Treat an aborted transaction's watched value as a reply, so that it is not replaced by a placeholder."""
+    """Return a `CHANGED` request (an aborted transaction) with its watched value as its reply; any other unchanged.
+
+    This keeps `AnsweredTexts` from replacing that value by a placeholder, as it does with strings that no reply shows.
+    """
     return replace(request, answered=request.asked[2]) if request.asked[0] == CHANGED else request
 
 

@@ -189,7 +189,7 @@ class _Search:
         return True
 
     def _keep(self, choices: list[_Choice]) -> None:
-        """Commit to the latest choice, which rule 4 has proved correct."""
+        """Discard the alternatives to the latest choice, which rule 4 of the module docstring has proved correct."""
         choices.pop()
         while choices and not choices[-1].untried:
             choices.pop()

@@ -97,7 +97,9 @@ class Search:
             self._dead[choice.first].setdefault(blamed, set()).add(_state(blamed, choice.first))
 
     def _go_back(self, blamed: set[Timeline]) -> Choice | None:
-        """Undo choices up to the latest one that involved a blamed key, and return it; None if there is none."""
+        """Backtrack to the latest choice that touched a key in `blamed`, the cause of a dead end; return it, or
+        None.
+        """
         while self._choices:
             choice = self._choices.pop()
             call = choice.take_back()
@@ -126,7 +128,10 @@ class Search:
 
 
 def _is_second_of_a_pair(call: Call, after: Values, latest: Choice) -> bool:
-    """Check whether `call` commutes with the latest choice and was invoked first, so the other order covers both."""
+    """Check whether `call` commutes with the request that was just placed, and was invoked before it.
+
+    If so, this order can be skipped: the search also tries the opposite one, which gives the same values.
+    """
     other = latest.call
     assert other is not None
     if (call.invoked_at, call.number) > (other.invoked_at, other.number):

@@ -73,7 +73,10 @@ class Timeline:
                 yield call
 
     def state(self, until: float) -> Hashable:
-        """Return this key's memoization state, given that no call invoked after `until` is placed."""
+        """Return a hashable summary of this key's search state, for recognizing dead ends that were already visited.
+
+        No call invoked after `until` may have been placed.
+        """
         return self.number, self.value, self.used, *(call.number for call in self.coming(until))
 
 
@@ -111,7 +114,9 @@ class Call:
         return self.returned_at == math.inf
 
     def concerned(self, blamed: set[Timeline]) -> set[Timeline]:
-        """Return the keys that determine this call's effect on the `blamed` keys."""
+        """Return the keys that determine this call's effect on `blamed`, the keys that caused a dead end of the
+        search.
+        """
         return blamed.intersection(self.timelines) if self.action.is_by_key else set(self.timelines)
 
     def enter(self, head: Link, at: float) -> None:

@@ -4,8 +4,9 @@ The record `a/ann` holds the rules of the user `ann` as `ACL LIST` shows them: `
 +@read`. The user `default` has no record until it is modified; until then, the password that the nodes were started
 with applies.
 
-Every release must be able to parse a record, and must not grant more by it than this one does. So a `default` without a
-password is stored with a hash that no password has, and two bytes in key patterns are stored as glob classes.
+Older releases must be able to parse every record, and must not derive more permissions from it than this release does.
+So a `default` without a password is stored with a hash that matches no password, and the two bytes that older releases
+treat as whitespace are escaped in key patterns (see `_AS_CLASS`).
 """
 
 import re

@@ -1,4 +1,4 @@
-"""The arguments of `CHANGES`, the text form of its cursors, and the limits of the change feed."""
+"""Argument parsing, cursor format and limits of `CHANGES`, the command with which clients read the change feed."""
 
 import re
 from typing import Final, NamedTuple
@@ -17,12 +17,12 @@ RENAMED_MEMBERS_MAX: Final = 1_000
 """Maximum number of members of renamed collections that one entry reports. Larger collections are sent in pages."""
 
 CURSOR_BLOCK_MS_MAX: Final = 2_000
-"""Maximum wait in milliseconds with a cursor. The empty reply advances the cursor and shows that the node is
-current.
+"""Maximum time that `CHANGES` with a cursor blocks, in milliseconds. The empty reply after it advances the cursor, and
+shows the client that the node is up to date.
 """
 
 RANGES_MAX: Final = 8
-"""Maximum number of ranges in `Cursor.pending`."""
+"""Maximum number of ranges of keys that a cursor lists as not yet sent to the client (`Cursor.pending`)."""
 
 CLUSTER_DIGITS: Final = 8
 """Length of the part of the cluster ID that a cursor holds; `typed-raft status` prints the same part."""

@@ -92,7 +92,7 @@ def key_positions(keys: KeySpec, call: tuple[str, ...]) -> range:
 
 
 def categories(command: Command) -> list[str]:
-    """Return a command's ACL categories. A mere container of subcommands has no flags, and no category by group."""
+    """Return a command's ACL categories. A command that only has subcommands gets none from its command group."""
     flags, group = command.flags.split(), _FROM_GROUP.get(_group(command), _group(command))
     derived = [category for flag in flags for category in _FROM_FLAGS.get(flag, ()) if group != "scripting"]
     speed = "fast" if "fast" in flags else "slow"

@@ -77,7 +77,9 @@ def script_flush(context: ExecutionContext, arguments: tuple[str, ...]) -> Outco
 
 
 def _shebang_flags(text: str) -> frozenset[str] | None:
-    """Parse the flags in a script's shebang line. Return None if it has none: then only its command restricts it."""
+    """Parse the flags in a script's shebang line. Return None without a shebang: the script may then write, unless it
+    is run by EVAL_RO or EVALSHA_RO.
+    """
     if not text.startswith("#!"):
         return None
     line, end, _ = text.partition("\n")

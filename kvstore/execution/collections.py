@@ -16,7 +16,7 @@ from messages.snapshot import Change
 
 _EMPTY: Final = CollectionView()
 _REWRITE_MIN: Final = 1000
-"""Minimum number of removed members at which rewriting the remaining ones is considered instead."""
+"""Minimum number of removed members at which a command may rebuild the collection instead of deleting each of them."""
 
 
 class CollectionHandle(NamedTuple):

@@ -146,13 +146,15 @@ class ExecutionContext:
 
     @property
     def changes(self) -> tuple[Change, ...]:
-        """The changes for the log entry: a database's generation precedes its keys, and pub/sub messages come last."""
+        """The record changes for the log entry, in order: a flush precedes later writes, and pub/sub messages come
+        last.
+        """
         if self._messages:
             return tuple(sorted(interruptible(self._changes.items()), key=lambda change: change[0].startswith(MESSAGE)))
         return tuple(interruptible(self._changes.items()))
 
     def edits(self) -> dict[str, str]:
-        """Return the edits that can replace whole records in `changes`, by record name."""
+        """Return, by record name, the deltas (see `keyspace.edits`) that the log can hold in place of large strings."""
         found = {}
         for name, written in self._edited.items():
             old, new = self._keyspace.content(name), self._changes.get(name)
@@ -200,7 +202,7 @@ class ExecutionContext:
         return content.split(":", 2)[2]
 
     def string_in_place(self, key: str) -> tuple[str, int]:
-        """Return a text that ends with a key's string value, and the value's offset in it. This copies nothing.
+        """Return a key's whole record and the offset at which its string value starts, to avoid copying the value.
 
         A missing key counts as empty; another type raises `WRONGTYPE`.
         """
@@ -351,7 +353,11 @@ class ExecutionContext:
         return self.put(key, value.data, expires_at_ms=expires_at_ms, type_=value.type)
 
     def mark_edited(self, key: str, value: Value | None, *written: Range) -> None:
-        """Note that a command keeps a key's `value` but for its TTL, the ranges `written`, and an appended part."""
+        """Note that a command changes a large string only in part, so that the log can hold a delta instead of all of
+        it.
+
+        The new string must equal the old `value` except for its TTL, the ranges `written`, and any appended bytes.
+        """
         if value is not None and len(value.data) >= EDITED_BYTES_MIN:
             self._edited.setdefault(self._prefix + key, []).extend(written)
 
@@ -378,7 +384,10 @@ class ExecutionContext:
         return self._prefix + key, None
 
     def flush_db(self, db: int) -> list[Change]:
-        """Return the change that flushes a database of any size by starting a new generation; none if it is empty."""
+        """Return the change that flushes a database, or no change if it is empty.
+
+        One change suffices for any size: it increments the database's generation, a number in all its record names.
+        """
         prefix, committed = self._prefixes[db], self._keyspace.database(db)
         if (committed.prefix == prefix and committed.count) or any(name.startswith(prefix) for name in self._changes):
             return [(generation_name(db), str(self._generations[db] + 1))]
@@ -456,7 +465,9 @@ class ExecutionContext:
             self._collections[collection_id].change(member, self._keyspace.content(what) if before is UNSET else before)
 
     def _begin_generation(self, db: int) -> None:
-        """Start a database's next generation, and drop the batch's changes to the previous one from the log entry."""
+        """Handle a flush: switch to the database's new record name prefix, and drop the batch's earlier writes
+        to it.
+        """
         formers = self._prefixes[db], records.members_prefix(db, self._generations[db])
         self._undo_log.append((str(db), self._changes))
         self._changes = {name: content for name, content in self._changes.items() if not name.startswith(formers)}

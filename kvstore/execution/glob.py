@@ -15,7 +15,7 @@ _TOKEN: Final = re.compile(
     re.DOTALL,
 )
 _WILDCARD: Final = re.compile(r"[*?\[\]\\]")
-"""A character that may not stand for itself."""
+"""A regex for the special characters of a glob."""
 _STEPS_MAX: Final = 2_000_000
 """Maximum number of character comparisons in one call of a regex, which holds the GIL throughout."""
 
@@ -51,7 +51,10 @@ def matcher(pattern: str) -> Callable[[str], bool]:
 
 
 def _matches_in_steps(parts: list[tuple[re.Pattern[str], int]], text: str) -> bool:
-    """Match the regexes between the stars, each with the length that it matches, in searches of bounded duration."""
+    """Match `text` against a glob in several short regex searches, so that none holds the GIL for long.
+
+    `parts` has a regex for each section of the glob between its stars, with the number of characters that it matches.
+    """
     (first, at), *middle, (last, last_length) = parts
     end = len(text) - last_length
     if first.match(text) is None or last.match(text, end) is None:
@@ -133,7 +136,10 @@ def tokens(pattern: str) -> list[str]:
 
 
 def _joined(parts: list[str]) -> str:
-    """Join the regexes between the stars. A middle part's first match is as good as any, so `(?>` forbids retries."""
+    """Join the regexes for the sections between a glob's stars into one regex.
+
+    The first match of a middle section is as good as any later one, so an atomic group, `(?>`, prevents backtracking.
+    """
     if len(parts) == 1:
         return parts[0]
     first, *middle, last = parts

@@ -55,8 +55,9 @@ def expired(names: Iterable[str], flags: str) -> Iterator[tuple[str, str]]:
 
 
 def expiry_notifications(changes: Sequence[Change], flags: str) -> tuple[Change, ...]:
-    """Return the `expired` notifications for the deletions of active expiry, named so as not to clash with a
-    batch's.
+    """Return the `expired` notifications, as changes for a log entry, for the keys that active expiry deletes.
+
+    Their record names get an `x`, so that they differ from those of the messages that commands add to the same entry.
     """
     published = expired((name for name, _ in changes), flags) if flags else ()
     return tuple((f"{MESSAGE}x{number}/{channel}", text) for number, (channel, text) in enumerate(published))

@@ -58,7 +58,9 @@ class Command:
     may_write: bool = False
     """True if the command may change replicated state although it lacks the `write` flag, as `EVAL` does."""
     needs: int = FIRST
-    """The minimum data version that all nodes must support: the one that introduced the command or what it writes."""
+    """The data version (of the replicated data's format) that introduced the command or what it writes. The command is
+    rejected until all nodes support that version.
+    """
 
     def takes(self, count: int) -> bool:
         """Return True if `count` arguments, including the name, satisfy the arity."""

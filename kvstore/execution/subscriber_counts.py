@@ -26,11 +26,17 @@ SILENCE_MAX_S: Final = 3.0
 """Seconds without a report after which a gateway's subscribers no longer count."""
 
 _STEP_MAX_S: Final = 0.25
-"""Maximum silence that one timer tick adds, in seconds: while the leader is busy, reports may wait in its mailbox."""
+"""Maximum seconds that one timer tick counts towards `SILENCE_MAX_S`: a busy leader may have reports that it has not
+read.
+"""
 
 
 def report_call(gateway: str, counts: Iterable[tuple[str, int]], *, is_first: bool) -> Call:
-    """Return a report of subscriber counts, by `s` + channel or `p` + pattern. A first report replaces all others."""
+    """Return the internal call by which a gateway reports its subscriber counts to the leader.
+
+    Each name in `counts` is `s` + channel or `p` + pattern. With `is_first`, the gateway's earlier counts are
+    discarded.
+    """
     words = (word for name, count in counts for word in (name, str(count)))
     return Call(db=0, protocol=2, arguments=(REPORT, gateway, "first" if is_first else "changes", *words))
 

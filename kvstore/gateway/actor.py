@@ -63,10 +63,15 @@ from messages.topology import TopologyChanged
 from messages.wire import Answers, Forward
 
 REPLY_TIMEOUT_S: Final = 3.5
-"""Seconds until a client gets a reply or an error, unless the nodes are working. Many libraries time out after 4 s."""
+"""Seconds until a client gets a reply or an error, unless this node or the leader is known to be busy.
+
+Many client libraries time out after 4 s.
+"""
 
 WORKING_GRACE_S: Final = 3.0
-"""Seconds after a `Working` notice for which deadlines are extended; it covers replication and writing to disk."""
+"""Seconds for which request deadlines are extended after a notice that this node or the leader is busy (`Working`).
+This leaves time for replication and for writing to disk.
+"""
 
 EXTENSION_MAX_S: Final = 300.0
 """Maximum extension of a request's deadline, in seconds."""
@@ -105,7 +110,7 @@ class Gateway(Actor):
         confirms_logins: bool = True,
         wait_scale: float = 1.0,
     ) -> None:
-        """Create the gateway; without `confirms_logins`, the users that the store reports always count as current."""
+        """Create the gateway. Unless `confirms_logins`, logins use the local ACL users without asking the leader."""
         super().__init__()
         self._me: Final = me
         self._process: Final = process
@@ -146,7 +151,7 @@ class Gateway(Actor):
         self._session_clock: Final = SessionClock()
         self._working_grace_s: Final = WORKING_GRACE_S * wait_scale
         self._extended_until = Instant(0.0)
-        """The time until which deadlines are extended, because the leader or this node is working."""
+        """The time until which request deadlines are extended, because the leader or this node is busy."""
         self._retry_timer = RetryTimer()
         self._clock_lag_s = TICK_S
         """Maximum by which `_now` may lag the true time, in seconds; 0 while client traffic, which has a timestamp, is
@@ -338,7 +343,9 @@ class Gateway(Actor):
     def _feed(
         self, message: Followed | CommitIndexNeeded | Published | Skipped | PeerFeatures | TopologyChanged
     ) -> None:
-        """Deliver changes, pub/sub messages or a topology, request the feed's commit index, or switch reporting."""
+        """Handle a notice about the change feed, pub/sub, the cluster's topology, or the features that the peers
+        support.
+        """
         if isinstance(message, CommitIndexNeeded):
             self._pending.unsent.extend(self._subscribers.need_commit_index(message, self._now))
             self._advance(())
@@ -406,8 +413,8 @@ class Gateway(Actor):
             self._advance(())
 
     def _confirm_users(self) -> None:
-        """End the confirmation round if this node's users match the leader's; otherwise ask if the store has
-        caught up.
+        """Resume waiting logins if this node's ACL users match the leader's; otherwise ask the store if it has caught
+        up.
         """
         self._resume_logins(self._logins.confirmed())
         if (look := self._logins.look(self._now)) is not None:
@@ -446,7 +453,10 @@ class Gateway(Actor):
             self._alarm.ring_by(Instant(self._now + TICK_S))
 
     def _report_subscriptions(self) -> None:
-        """Send the reports that are due, ahead of the requests that may count them, and each in its own message."""
+        """Send the subscriber counts that are due to the leader, one report per message.
+
+        They go ahead of the queued requests, so that a `PUBLISH` or `PUBSUB` among those sees the new counts.
+        """
         for report in self._reports.take(self._now, has_leader=self._leader is not None):
             self._pending.unsent.appendleft(report)
             self._send_to_leader(*self._pending.send(1))

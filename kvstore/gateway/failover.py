@@ -1,4 +1,4 @@
-"""The gateway's side of client failover: announces changes of the topology, and sends clients away."""
+"""The gateway's side of client failover: announces topology changes, and disconnects clients that should move."""
 
 from collections.abc import Iterable, Mapping
 from typing import Final
@@ -10,14 +10,14 @@ from messages.topology import TopologyChanged
 
 
 class ClientFailover:
-    """Applies `TopologyChanged` to the sessions of a gateway."""
+    """The handler of `TopologyChanged`: it notifies Sentinel clients, and ends the sessions that must change nodes."""
 
     def __init__(self, sessions: Mapping[int, Session], subscriptions: Subscriptions) -> None:
         self._sessions: Final = sessions
         self._subscriptions: Final = subscriptions
         self.discovery: Final = Discovery()
         self._draining: tuple[int, ...] | None = None
-        """The connections that were open when the node began to drain; None before that."""
+        """The connections that were open when the node began its graceful shutdown; None before that."""
 
     @property
     def is_drained(self) -> bool:
@@ -25,9 +25,10 @@ class ClientFailover:
         return self._draining is not None and not any(connection in self._sessions for connection in self._draining)
 
     def update(self, message: TopologyChanged) -> Iterable[int]:
-        """Deliver the Sentinel events, dismiss the connections that must leave, and return all that are affected.
+        """Publish the Sentinel events, end the sessions that must change nodes, and return all affected connections.
 
-        A pattern gets an event only if it spells out the event's name, so an application's `PSUBSCRIBE *` gets none.
+        A pattern subscription gets an event only if the pattern contains the event's name, so an application's
+        `PSUBSCRIBE *` gets none.
         """
         touched: dict[int, None] = {}
         for event in self.discovery.update(message):

@@ -1,4 +1,4 @@
-"""Confirmation of a node's users with the leader, for the connections that wait to log in."""
+"""The check with the leader that this node's copy of the ACL users is up to date, before clients may log in."""
 
 import math
 from typing import Final, NamedTuple
@@ -13,13 +13,15 @@ from messages.ids import Instant, LogIndex
 from messages.store import Look
 
 DIAGNOSTIC_WAIT_S: Final = 0.5
-"""Maximum wait for confirmation, in seconds, of a diagnostic command, which can fall back on the last known users."""
+"""Maximum seconds that a command such as PING or INFO waits for the leader to confirm the ACL users. It reveals no
+data, so it can then run on the last known users.
+"""
 
 _NEVER: Final = Instant(math.inf)
 
 
 class _Wait(NamedTuple):
-    """A connection's wait for confirmation; `round` is the first round that begins after its request arrived."""
+    """A connection's wait for the leader to confirm the ACL users; `round` is the first check that starts after it."""
 
     round: int
     since: Instant
@@ -52,14 +54,14 @@ class LoginConfirmation:
         """True while the store is being asked if it has applied the log up to `_reply.applied`."""
         self._is_applied = False
         self._wanted_at = self._covers_at = users.confirmed_at
-        """The latest time passed to `want`, and the latest such time that the current round covers."""
+        """The latest time passed to `want`, and its value when the current confirmation round began."""
 
     def __bool__(self) -> bool:
         """Return True if a connection or a round is waiting, so that the gateway must keep its timer running."""
         return bool(self._waiting) or self._reply is not None
 
     def wait(self, connection: int, now: Instant, due: Instant, *, is_diagnostic: bool) -> None:
-        """Add a connection to the next round, unless it waits already."""
+        """Make a connection wait for the next check of the ACL users with the leader, unless it waits already."""
         if connection not in self._waiting:
             until = Instant(now + DIAGNOSTIC_WAIT_S) if is_diagnostic else due
             self._waiting[connection] = _Wait(self._round + 1, now, until, is_diagnostic)
@@ -73,7 +75,9 @@ class LoginConfirmation:
         self._waiting.pop(connection, None)
 
     def begin(self, now: Instant) -> PendingRequest | None:
-        """Start a round if one is needed and none is in flight, and return its request for the leader."""
+        """Start a check of the ACL users if one is needed and none is in flight, and return its request for the
+        leader.
+        """
         if self._reply is not None or (self._request is not None and self._request.is_awaited):
             return None
         users = self._users

@@ -27,7 +27,7 @@ RETRY_AFTER_S: Final = 0.3
 """Seconds without a reply after which a request is resent, or its reply is requested again."""
 
 BUSY_RETRY_AFTER_S: Final = 2.0
-"""The same while the leader or this node is working; each further retry doubles the waiting time."""
+"""Seconds before the first retry while the leader or this node is busy; each further retry doubles the waiting time."""
 
 BACKOFF_MAX_S: Final = 1.0
 """Maximum interval between two requests for the same reply, in seconds; up to that, the waiting time doubles."""
@@ -38,7 +38,7 @@ NOT_EXECUTED: Final = "UNAVAILABLE no leader is reachable from this node; the co
 NOT_RETRIED: Final = "UNAVAILABLE leader lost after a long wait, possibly for this command; it was not executed"
 
 ACKNOWLEDGE_INTERVAL_S: Final = 1.0
-"""Interval between selective acknowledgements while the oldest request is overdue, in seconds."""
+"""Seconds between acknowledgements of the replies that arrived out of order, while the oldest request is overdue."""
 
 
 class PendingRequest(msgspec.Struct, kw_only=True, eq=False):
@@ -72,7 +72,10 @@ class PendingRequest(msgspec.Struct, kw_only=True, eq=False):
         return min(self.waits_until, Instant(self.asked_at + then_s))
 
     def mark_retry(self) -> None:
-        """Prepare the request for a new leader. Lua is C code that may have crashed the last one, so it is isolated."""
+        """Mark a request that runs Lua as a retry, before it is sent to a new leader.
+
+        The script may have crashed the previous leader's interpreter, so the new leader runs it in a child process.
+        """
         if uses_lua(self.call):
             self.call = msgspec.structs.replace(self.call, is_retry=True)
 
@@ -117,9 +120,10 @@ class PendingRequests:
         return next(iter(self.sent), self._next) - 1
 
     def selective_acknowledgement(self, now: Instant) -> tuple[LogIndex, ...] | None:
-        """Return the numbers of the requests in flight, if it is time to acknowledge the replies to all others.
+        """Return the sequence numbers still unanswered, to acknowledge all other replies; None if that is not due.
 
-        A slow pipeline holds `settled` back, so the leader would cache all later replies to other clients meanwhile.
+        One slow pipeline keeps the cumulative acknowledgement (`settled`) from advancing. Without this list, the leader
+        would have to cache all later replies to other clients meanwhile.
         """
         oldest = next(iter(self.sent.values()), None)
         if (

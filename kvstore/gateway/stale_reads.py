@@ -12,7 +12,10 @@ from messages.ids import Instant, LogIndex
 from messages.store import Look
 
 PROBE_INTERVAL_S: Final = 1.0
-"""Interval between probes of the leader during stale reads, in seconds; the rest of the bound covers leader outages."""
+"""Seconds between queries for the leader's applied index while clients use stale reads.
+
+It is shorter than the staleness bound, `OLD_MAX_S`, so that local reads continue through a brief leader outage.
+"""
 
 GATEWAY_CONNECTION: Final = 0
 """The connection number of the gateway's own requests; no client connection has it."""
@@ -78,7 +81,9 @@ class StaleReads:
         )
 
     def probe(self, now: Instant, due: Instant) -> PendingRequest | None:
-        """Return a probe to send to the leader, if one is due; its reply goes to `on_probe_reply`."""
+        """Return a request that asks the leader for its applied index, if one is due; its reply goes to
+        `on_probe_reply`.
+        """
         if (self._probe is not None and self._probe.is_awaited) or now < self._asked_at + PROBE_INTERVAL_S:
             return None
         self._asked_at = now

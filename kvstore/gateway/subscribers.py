@@ -22,7 +22,7 @@ from messages.ids import Instant, LogIndex
 from messages.store import Follow
 
 TIMER_MAX_S: Final = 3600.0
-"""Maximum duration of a timer."""
+"""Maximum seconds for which a timer is set, even if a `CHANGES` request may block for longer."""
 
 CURRENT_WITHIN_S: Final = 2.5
 """Maximum time for getting the leader's commit index and applying the log up to it; longer than an election."""
@@ -32,7 +32,7 @@ ZERO_REPLY: Final = replies.integer(0)
 
 @dataclass(slots=True)
 class _Pending:
-    """A `CHANGES` request as the store has it, and its deadlines."""
+    """A pending `CHANGES` request, as last sent to the store, and its deadlines."""
 
     follow: Follow
     waits_until: Instant
@@ -56,11 +56,15 @@ class Subscribers:
         self._timeouts: list[tuple[Instant, int]] = []
         """A heap of the times at which waits end, with their connections; it includes requests answered since."""
         self._catching_up: Final[dict[int, _Pending]] = {}
-        """By connection, the requests whose `current_by` is set and has not passed."""
+        """By connection, the requests that wait for this node to reach the leader's commit index, until
+        `current_by`.
+        """
         self._probe: PendingRequest | None = None
         self._probed: dict[int, _Pending] = {}
         self._unprobed: dict[int, _Pending] = {}
-        """By connection, the requests that the probe in flight serves, and those that wait for the next one."""
+        """By connection, the requests that need the leader's commit index: from the query in flight, or from
+        the next.
+        """
 
     def begin(self, request: PendingRequest, now: Instant) -> Instant:
         """Send a new `CHANGES` request to the store, and return the time at which to check its deadlines with
@@ -105,7 +109,10 @@ class Subscribers:
         self._store.tell(pending.follow)
 
     def need_commit_index(self, message: CommitIndexNeeded, now: Instant) -> Iterable[PendingRequest]:
-        """Start the deadline of a request that the store holds, and return the probe to send, if one is due."""
+        """Handle the store's notice that a `CHANGES` request needs the leader's commit index.
+
+        Start the request's deadline, and return the query to send to the leader, if one is due.
+        """
         pending = self._waiting.get(message.connection)
         if pending is not None and pending.follow.number == message.number:
             pending.current_by = Instant(now + self._current_within_s)
@@ -113,7 +120,7 @@ class Subscribers:
         return self.probes(now)
 
     def probes(self, now: Instant) -> Iterable[PendingRequest]:
-        """Return the probe to send now, if any; a failed probe is repeated."""
+        """Return the query for the leader's commit index if one is to be sent now; a failed query is repeated."""
         if (self._probe is not None and self._probe.is_awaited) or not (self._probed or self._unprobed):
             return ()
         self._probed, self._unprobed = self._probed | self._unprobed, {}
@@ -122,8 +129,9 @@ class Subscribers:
         return (self._probe,)
 
     def on_probe_reply(self, request: PendingRequest, reply: str, applied: LogIndex | UnsetType) -> None:
-        """Pass the commit index from a probe's reply to the store. An ACL error is confirmed like any read, so it
-        counts.
+        """Pass the commit index from the leader's reply to the store, if `request` is the current query for it.
+
+        An ACL error serves as well as a result, because the leader confirms its leadership before it sends either.
         """
         if request is self._probe and applied is not UNSET and reply.startswith(("*", "-NOPERM", "-NOAUTH")):
             for pending in self._probed.values():
@@ -159,8 +167,10 @@ class Subscribers:
         return (message.connection,)
 
     def with_receiver_count(self, call: Call) -> str:
-        """Return the client's reply to a call that the leader answered with 0: for PUBLISH, the number of local
-        receivers if subscriptions are not reported to the leader.
+        """Return the reply for the client to a call that the leader answered with 0.
+
+        That is 0, except for PUBLISH while the leader is not told of subscriptions: then it is the number of receivers
+        on this node.
         """
         if self.subscriptions.are_reported or ascii_lower(call.arguments[0]) != "publish":
             return ZERO_REPLY

@@ -16,13 +16,15 @@ REPORT_CHARACTERS: Final = 500_000
 """Limits of one report: number of names, and size in characters at which no further one is added."""
 
 UNREPORTED_MAX: Final = 10_000
-"""Number of changed names that are kept while there is no leader; beyond it, all counts are reported again."""
+"""Maximum number of channels and patterns whose changed counts are tracked while there is no leader. Beyond it, the
+next report lists all counts instead.
+"""
 
 _NEVER: Final = Instant(math.inf)
 
 
 class _Wait(NamedTuple):
-    """A connection's wait for the leader's reply to the reports of `round`."""
+    """A connection whose output is held until the leader has acknowledged the subscriber counts sent in `round`."""
 
     round: int
     until: Instant
@@ -42,14 +44,16 @@ class SubscriptionReports:
         subscriptions.are_reported = True
         self._waiting: Final[dict[int, _Wait]] = {}
         self._in_flight: Final[dict[PendingRequest, int]] = {}
-        """The unanswered reports, each with the latest round that its reply completes."""
+        """The unanswered reports, each with the latest round (one call of `take`) that its reply acknowledges
+        in full.
+        """
         self._round = 0
         self._is_known = False
         """True if the reports to this leader have begun, so that only changes need to follow."""
         self._is_due = False
         self._sent_at = Instant(0.0)
         self.is_active = False
-        """True while there are reports to send or to await, now or as heartbeats."""
+        """True while a report is due or in flight, or there are subscribers, which require periodic reports."""
 
     def hold(self, connection: int, until: Instant) -> None:
         """Make a connection with changed subscriptions wait for the next reports, unless it waits already."""
@@ -71,7 +75,10 @@ class SubscriptionReports:
         self.is_active = self._is_due and self._subscriptions.are_reported
 
     def enable(self, *, is_enabled: bool) -> list[int]:
-        """Switch between the cluster's counts and this node's; return the connections that no longer wait."""
+        """Turn the reporting of subscriber counts to the leader on or off; return the connections that no longer wait.
+
+        While it is off, `PUBLISH` and `PUBSUB` count only this node's subscribers.
+        """
         if is_enabled != self._subscriptions.are_reported:
             self._subscriptions.are_reported = is_enabled
             self.restart()

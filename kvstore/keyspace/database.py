@@ -24,7 +24,7 @@ RECORD_BYTES: Final = 160
 
 
 class Database:
-    """The committed records of one generation of a database, by name.
+    """The committed records of one database since its last flush (one generation), by name.
 
     Keys are sharded into 4096 dictionaries by the upper bits of their scan positions, so that `SCAN` sorts only one
     shard at a time: with a million keys, that takes a tenth of a millisecond.

@@ -80,7 +80,7 @@ class GarbageQueue:
 
 
 class StaleNames:
-    """Names of records that a loaded snapshot still held from earlier generations of a database, in order."""
+    """Sorted names of records to delete: a loaded snapshot still held them, although their database was flushed."""
 
     def __init__(self, names: list[str]) -> None:
         self._names: Final = names[::-1]

@@ -17,8 +17,8 @@ RESPACED_BYTES_MAX: Final = 8_000_000
 """Maximum size of the elements that one insertion moves. Beyond it, the new position gets a longer fraction instead."""
 _RECORD_BYTES: Final = 64
 _SPARSE: Final = 4096
-"""A range of n elements is respaced if that leaves gaps of n times this many positions. Such a density threshold makes
-an insertion move O(log n) elements on average (Dietz and Sleator, 1987).
+"""The density threshold for respacing: n neighbouring elements get new, evenly spaced positions only if that leaves
+gaps of n times this many positions. An insertion then moves O(log n) elements on average (Dietz and Sleator, 1987).
 """
 
 
@@ -42,7 +42,7 @@ def insertion(members: CollectionView, index: int, word: str) -> dict[str, str |
 
 
 def _respaced(members: CollectionView, index: int, word: str, digits: int) -> dict[str, str | None] | None:
-    """Insert `word` by respacing the smallest sparse range around `index`; return None if that is too large."""
+    """Insert `word` at `index` by spreading out the fewest neighbours that make room; None if they are too large."""
     reach = 1
     while True:
         start, end = max(index - reach, 0), min(index + reach, members.count)

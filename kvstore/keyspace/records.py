@@ -65,7 +65,7 @@ class Value(NamedTuple):
 
 
 def generation_name(db: int) -> str:
-    """Return the name of the record that holds a database's generation."""
+    """Return the name of the record that holds a database's generation, a counter that each flush increments."""
     return f"{GENERATION}{db}"
 
 

@@ -21,7 +21,7 @@ STARTUP_S: Final = 10.0
 """Maximum time for starting the child and compiling a script, in seconds."""
 
 _POLL_S: Final = 0.01
-"""Maximum single wait for the child, in seconds. A handler that sleeps for long counts as stuck."""
+"""Maximum seconds of one wait for the child process: the watchdog regards an actor that sleeps for long as stuck."""
 
 _RECEIVE_BYTES: Final = 1 << 18
 
@@ -51,7 +51,7 @@ class _Command(msgspec.Struct, tag=True):
 
 
 class _Text(msgspec.Struct, tag=True):
-    """The reply to a command, or the compiler's error message if there is one."""
+    """A message between the processes: the reply to a `redis.call`, or the compiler's error (None on success)."""
 
     text: str | None
 

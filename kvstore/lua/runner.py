@@ -1,4 +1,4 @@
-"""Where the scripts of a request run, and for how long."""
+"""The choice of the process in which a request's Lua scripts run (this one or a child), and their time limit."""
 
 import time
 from collections.abc import Iterable
@@ -16,7 +16,7 @@ TIME_LIMIT_RANGE_MS: Final = (100, 30_000)
 
 
 class ScriptRunner:
-    """A node's configuration for scripts, and its child process for those that may have crashed an earlier leader.
+    """A node's script time limit, and its child process for scripts that may have crashed an earlier leader.
 
     Without `time_limit_ms`, as in simulations, all scripts run in this process and are limited by `STEPS_MAX`, so no
     result depends on the speed of the machine.

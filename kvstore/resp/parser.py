@@ -28,9 +28,10 @@ _PROBE: Final = 7
 _ITEMS_MAX: Final = 10_000
 _LARGE_ARRAY: Final = re.compile(rb"\*([0-9]{3,20})\r\n")
 _OTHER_AGGREGATE: Final = re.compile(rb"[>~|%][0-9]{1,20}\r\n")
-"""Headers are searched anywhere: `hiredis` skips the two bytes after a bulk string without checking that they are CRLF.
+"""Regexes for headers that are unsafe for `hiredis`: those of large arrays, and of pushes, sets, attributes and maps.
 
-A value that looks like a header only makes its batch take the slow path.
+They are searched for anywhere in the input, because `hiredis` skips the two bytes after a bulk string without checking
+that they are CRLF. A value that looks like a header only makes the input take the slow path.
 """
 
 
@@ -267,8 +268,9 @@ def _parse_single(data: bytes) -> Request:
 def _is_suspicious(data: bytes) -> bool:
     """Return True if `data` is unsafe to pass to `hiredis`.
 
-    It allocates a slot for every announced item, in each of any number of nested arrays, so the total is bounded here
-    by the size of the input. It would accept a push, set or attribute as a request, and 3.0.0 fails on nested maps.
+    `hiredis` allocates a slot for every item that an array header announces, also in nested arrays, so the announced
+    total must not exceed the size of the input. It would also accept a RESP3 push, set or attribute as a request, and
+    its version 3.0.0 fails on nested maps.
     """
     has_marker = 0x3E in data or 0x7E in data or 0x7C in data or 0x25 in data  # > ~ | %; faster than the search
     if has_marker and _OTHER_AGGREGATE.search(data):

@@ -45,7 +45,7 @@ class Connection:
     credential: str | None = field(default=None, repr=False)
     """The hash of the password that the client logged in with; None if it gave none."""
     is_confirmed: bool = True
-    """True if `is_authenticated` was decided on users that the leader has confirmed."""
+    """True if the login was checked against ACL users that the leader has confirmed to be up to date."""
     protocol: Protocol = 2
     db: int = 0
     name: str = ""
@@ -61,7 +61,7 @@ class Connection:
     is_aborted: bool = False
     """True if a command was rejected since MULTI, so that EXEC fails with EXECABORT."""
     confirms_exec: bool = False
-    """True if a queued command requires the users to be confirmed with the leader at the time of EXEC."""
+    """True if a queued command requires that the leader confirms this node's ACL users to be up to date at EXEC."""
     subscriptions: Subscriptions = field(default_factory=Subscriptions)
     """The subscriptions of all clients of the node, shared between connections."""
     discovery: Discovery = field(default_factory=Discovery)
@@ -94,7 +94,10 @@ class Connection:
         self.credential, self.is_confirmed = password_hash(password), False
 
     def check_login(self, *, is_final: bool) -> None:
-        """Check an unconfirmed login again, against the current users; with `is_final`, mark it as confirmed."""
+        """Check the client's password again against the current ACL users, unless its login is already confirmed.
+
+        `is_final` marks the login as confirmed: the leader has verified that these users are up to date.
+        """
         if not self.is_confirmed:
             given, users = self.credential, self.users
             self.is_authenticated = users.allows_anonymous if given is None else users.admits_hash(self.user, given)

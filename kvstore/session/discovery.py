@@ -16,10 +16,12 @@ from messages.topology import NodeAddress, Topology, TopologyChanged
 
 SERVICE: Final = "typed-raft"
 LISTED_SERVICES: Final = (SERVICE, "mymaster")
-"""The service names in SENTINEL MASTERS, which has no argument. All other SENTINEL commands accept any name."""
+"""The service names that SENTINEL MASTERS lists. The SENTINEL commands that take a service name accept any name."""
 
 ASKED_SERVICES_MAX: Final = 16
-"""Maximum number of other service names that a node remembers for its announcements; the oldest is dropped first."""
+"""Maximum number of Sentinel service names, besides `LISTED_SERVICES`, that a node remembers from clients' queries in
+order to announce failovers under them. The oldest is dropped first.
+"""
 SERVICE_NAME_MAX: Final = 128
 
 SLOTS: Final = 16_384

@@ -13,8 +13,9 @@ from kvstore.execution.spec import Command
 from kvstore.session.connection import Connection
 
 ALWAYS_CONFIRMED: Final = frozenset({"auth", "hello", "raft|invite"})
-"""Commands that need a new confirmation of the users even if the connection's login is confirmed. RAFT INVITE is one
-because an invitation grants access to all data without the leader.
+"""Commands for which the leader must confirm the ACL users to be up to date, even after a confirmed login.
+
+RAFT INVITE is among them because an invitation grants access to all data without involving the leader.
 """
 
 _DIAGNOSTIC: Final = frozenset(
@@ -25,7 +26,10 @@ _DIAGNOSTIC: Final = frozenset(
         *("raft|members", "raft|promote", "raft|remove", "raft|transfer", "raft|upgrade"),
     }
 )
-"""Commands that may run on the last known users: they reveal no data, and only a leader acts on the RAFT ones."""
+"""Commands that may run on the last known ACL users if the leader cannot confirm them.
+
+They reveal no data, and the RAFT commands among them take effect only on a leader.
+"""
 
 _SETS_MODE: Final = frozenset({"hello", "select", "multi", "reset", "quit"})
 """Commands whose rejection closes the connection, because requests pipelined after them would change their meaning."""
@@ -46,7 +50,9 @@ class Pending(NamedTuple):
 
 
 class LoginGate:
-    """A gate that holds back one connection's requests until the users were confirmed after these requests arrived."""
+    """A gate that holds each request of a connection until the leader has confirmed, after the request arrived, that
+    this node's ACL users are up to date.
+    """
 
     def __init__(self, *, is_enabled: bool) -> None:
         """Create a gate; if `is_enabled` is false, the node's users always count as current."""

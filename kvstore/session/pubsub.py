@@ -15,12 +15,15 @@ AFTER_EARLIER_REPLIES: Final = ALLOWED - {"ping", "quit", "reset"}
 """Commands that start only after all earlier requests have their replies, so that no message overtakes a reply."""
 
 COUNTING: Final = frozenset({"pubsub|channels", "pubsub|numpat", "pubsub|numsub"})
-"""Commands that the leader executes, unless a node of an older release makes each node count its own subscribers."""
+"""The PUBSUB subcommands that count subscribers. The leader answers them for the whole cluster, unless a node runs an
+older release; then each node counts only its own subscribers.
+"""
 
 
 def check(connection: Connection, name: str) -> None:
-    """Reject commands that a subscribed client may not send, and subscribing in a transaction, which may not
-    execute.
+    """Raise `CommandError` if a subscribed RESP2 client may not send this command, or if it (un)subscribes in MULTI.
+
+    The latter is rejected because the transaction might not execute.
     """
     if connection.queue is not None and name.endswith("subscribe"):
         raise CommandError(f"ERR {name.upper()} is not allowed in transactions")

@@ -120,7 +120,7 @@ class Session:
         self._is_evicted = False
         """True if the connection closes without a reply to its blocking request."""
         self._was_delayed = False
-        """True if the next request is a failed authentication that has served its delay and is being tried again."""
+        """True if the next request is a failed authentication that is being tried again after its penalty delay."""
         self._protocol_error: str | None = None
         """The protocol error in the bytes after the last valid request, if any."""
         self._unbatched = 0
@@ -171,16 +171,22 @@ class Session:
         return True
 
     def dismiss(self) -> None:
-        """Ignore further input, and end as if the client had closed its sending side: after the last reply."""
+        """End the session gracefully: ignore further input, and close the connection after the last pending reply."""
         self.is_half_closed = True
 
     @property
     def stays_without_majority(self) -> bool:
-        """True if the connection is meant for this very node: it is READONLY, or administers the cluster."""
+        """True if the connection stays open when the node loses its majority.
+
+        That applies to clients that chose this particular node: for READONLY reads, or for a RAFT admin command.
+        """
         return self._connection.allows_stale_reads or self._connection.activity.command.startswith("raft|")
 
     def recheck_login(self) -> None:
-        """Check the login again before the next request: a snapshot may hide that its user was recreated."""
+        """Require a new check of the login before the next request, after a snapshot was installed.
+
+        The log entries that the snapshot replaced may have deleted and recreated the user without this node noticing.
+        """
         self._connection.is_confirmed = False
         self.gate.forget()
 

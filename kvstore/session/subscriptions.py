@@ -42,9 +42,9 @@ class Subscriptions:
         self.are_reported = False
         """True if the leader is told these counts and answers for the cluster; otherwise each node counts its own."""
         self.changed: Final[dict[str, None]] = {}
-        """The kinds and names, concatenated, whose counts have changed since `take_counts`."""
+        """The channels (`s` + name) and patterns (`p` + name) whose subscriber counts changed since `take_counts`."""
         self.unconfirmed: Final[set[int]] = set()
-        """The connections that have changed their subscriptions, and whose confirmations are not to be sent yet."""
+        """The connections whose (un)subscribe replies are held until the leader has received the new counts."""
 
     def __bool__(self) -> bool:
         """Return True if there is any subscription."""
@@ -86,7 +86,7 @@ class Subscriptions:
             self.unconfirmed.add(connection)
 
     def take_counts(self, *, only_changed: bool) -> list[tuple[str, int]]:
-        """Return subscriber counts, keyed as in `changed`, and clear that."""
+        """Return the subscriber counts by `s` + channel or `p` + pattern, and reset the tracking of changed counts."""
         names = self.changed if only_changed else [kind + name for kind in "sp" for name in self._of(kind)]
         counts = [(each, len(self._of(each[0]).get(each[1:], ()))) for each in names]
         self.changed.clear()

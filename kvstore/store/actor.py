@@ -51,15 +51,18 @@ it has.
 """
 
 SNAPSHOT_RECORDS: Final = 500
-"""Number of changed records that triggers a snapshot; it is small because no entry becomes durable during that
-write.
+"""Number of changed records that triggers a snapshot. It is small because no log entry can be persisted while the
+changes are written to disk.
 """
 
 GARBAGE_BYTES: Final = 1_000_000
-"""Size of the garbage from which it is freed at a steady rate, instead of only in proportion to the writes."""
+"""Bytes of deleted data from which it is freed at a steady rate, instead of only in proportion to the writes."""
 
 SNAPSHOT_EDITED_BYTES: Final = 32_000_000
-"""Size of the edited strings that triggers a snapshot. It fits several of the largest, or each edit would write one."""
+"""Total bytes of strings changed by deltas (see `keyspace.edits`) that trigger a snapshot, which writes them whole.
+
+The limit fits several strings of the maximum size; otherwise every small change to one would trigger a snapshot.
+"""
 
 
 class Store(Actor):
@@ -95,8 +98,9 @@ class Store(Actor):
         memory_max: int | None = None,
         script_time_limit_ms: int | None = None,
     ) -> None:
-        """Create the store. `process` is unique among all runs of node `me`; `memory_max` limits the records,
-        in bytes. Without `script_time_limit_ms`, scripts are limited by steps (see `ScriptRunner`).
+        """Create the store. `process` is unique among all runs of node `me`; `memory_max` limits the records, in bytes.
+
+        Without `script_time_limit_ms`, scripts are limited by their number of Lua instructions (see `ScriptRunner`).
         """
         super().__init__()
         self._me: Final = me
@@ -126,8 +130,8 @@ class Store(Actor):
         self._term = Term(0)
         self._leader: NodeId | None = None
         self._is_certain = True
-        """False if a snapshot has skipped entries since the last `Serving`, so that request outcomes may have been
-        missed.
+        """False if a snapshot has replaced unapplied entries since a term was last announced to the gateway
+        (`Serving`). The gateway then cannot know which of its requests those entries executed.
         """
         self._announced_term = Term(0)
         """The latest term whose leader was announced to the gateway."""
@@ -194,7 +198,10 @@ class Store(Actor):
         self._feed.wake(records.keyspace)
 
     def _snapshot_if_due(self, last: Entry) -> None:
-        """Take a snapshot if enough has changed, or if a step of lazy freeing is due after the entry `last`."""
+        """Take a snapshot if enough has changed, or to delete the next part of the garbage from disk.
+
+        `last` is the entry that was applied last.
+        """
         records, frees = self._records, False
         if records.keyspace.garbage.bytes >= GARBAGE_BYTES:
             frees = self._is_freeing_due or last.batch is UNSET or not last.batch.changes
@@ -279,8 +286,9 @@ class Store(Actor):
             self._gateway.tell(LeaderHeard(leader=heard))
 
     def _serve(self) -> None:
-        """Start serving a term once one of its entries is applied: all entries of earlier leaders then are, too (Raft
-        §8).
+        """Start serving the current term once an entry of that term is applied.
+
+        Only then are all entries of earlier leaders known to be applied too (Raft §8).
         """
         leader, term = self._leader, self._term
         if leader is None or term != self._records.last_term:
@@ -331,7 +339,9 @@ class Store(Actor):
             self._leading.confirmed(message.number)
 
     def _on_timer(self, message: Rang) -> None:
-        """Continue backlogs, key expiry and snapshot writing, which run in steps so that clients are not delayed."""
+        """Continue queued requests, key expiry and snapshot writing, which run in steps so that clients are not
+        delayed.
+        """
         if not self._alarm.has_rung(message):
             return
         if self._leading is not None:
@@ -400,7 +410,7 @@ class Store(Actor):
         return self._records.last_applied
 
     def saves_soon(self, at: Instant) -> bool:
-        """Return True if snapshot steps are queued for the log store and none is overdue."""
+        """Return True if incremental snapshot writes are queued for the log store and none is overdue."""
         return self._snapshot_writer.is_in_time(at)
 
     @property

@@ -21,7 +21,7 @@ REPLY_CHARACTERS: Final = 1_000_000
 """Size of a `CHANGES` reply, in characters, at which no further entry is added."""
 
 SCANNED_CHANGES_MAX: Final = 20_000
-"""Number of records read for a request with a cursor at which no further entry is read."""
+"""Number of changed records after which a `CHANGES` request with a cursor reads no further log entry for its reply."""
 
 CHANGE_BYTES: Final = 120
 """Estimated memory overhead of a buffered change in bytes, which exceeds the size of a small record."""
@@ -30,7 +30,7 @@ _RENAMED_BYTES_MAX: Final = COLLECTION_BYTES + RENAMED_MEMBERS_MAX * MEMBER_BYTE
 
 
 class Expanded(NamedTuple):
-    """The changes of an entry, plus the removals and members that can only be derived from the state before it."""
+    """An entry's changes as the change feed reports them: with the key removals and members that `expand` adds."""
 
     changes: tuple[Change, ...]
     added_characters: int = 0
@@ -178,7 +178,9 @@ def expand(changes: tuple[Change, ...], before: Keyspace) -> Expanded:
 
 
 def _without_edits(entry: _Entry, follow: Follow) -> tuple[Change, ...]:
-    """Return an entry's changes, with whole records in place of the edits of the keys that a request follows."""
+    """Return an entry's changes, with whole records in place of deltas for the keys that the request `follow`
+    covers.
+    """
     if entry.revisions is None:
         return entry.changes
     whole = {name: revision.content() for name, revision in entry.revisions.items() if _is_followed(name, follow)}

@@ -41,9 +41,12 @@ class ChangeFeed:
         self._configured = LogIndex(0)
         """The index of the last membership change."""
         self._held: Final[dict[int, Follow]] = {}
-        """By connection, the request that is served again after each change of state, because it is not idle."""
+        """By connection, the waiting request that is retried after every state change, unlike those in `_idle`."""
         self._idle: Final[dict[int, Follow]] = {}
-        """By connection, the idle request. Its position is the last buffered entry, whatever its `since` says."""
+        """By connection, the request that has seen all entries and sleeps until one changes its keys.
+
+        Its position is implicitly the last buffered entry; its `since` is not kept up to date.
+        """
         self._idle_by_prefix: Final = PrefixIndex[int]()
         """The connections with an idle request, under `database/prefix`."""
         self._found: Final[dict[tuple[object, ...], Found]] = {}
@@ -82,7 +85,7 @@ class ChangeFeed:
                 self._activate([c for c, each in self._idle.items() if name == records.generation_name(each.db)])
 
     def _activate(self, connections: Iterable[int]) -> None:
-        """Turn idle requests into held ones, positioned at the last buffered entry."""
+        """Wake these connections' idle requests: move them to `_held`, positioned at the last buffered entry."""
         last = self._buffer.last
         for connection in connections:
             follow = self._idle.pop(connection)

@@ -89,8 +89,9 @@ class RequestDeduplicator:
             self._answers[number] = answer
 
     def given(self, number: int, answer: str) -> None:
-        """Cache the final reply to a blocked request, separately: the gateway acknowledged its number when it
-        blocked.
+        """Cache the final reply to a request that was blocked, as in BLPOP.
+
+        It needs a separate cache, because the gateway acknowledged this sequence number when it learned of the block.
         """
         while self._blocked_characters > BLOCKED_REPLY_CHARACTERS:
             self._drop_blocked_reply(next(iter(self._blocked_replies)))

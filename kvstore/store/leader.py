@@ -61,7 +61,9 @@ CLIENT_REPLY_CHARACTERS_MAX: Final = 64 * 1024 * 1024
 """Size of one client's replies in a batch, in characters, at which its further requests are rejected."""
 
 REPLIES_TOO_LONG: Final = "ERR the answers before this one are too long to be kept: read them first, and then ask again"
-"""The error for a request beyond `CLIENT_REPLY_CHARACTERS_MAX`. Trails record it, so replay depends on its text."""
+"""The error for a request beyond `CLIENT_REPLY_CHARACTERS_MAX`. Audit trails record the text, so changing it breaks
+their replay.
+"""
 
 Reply: TypeAlias = tuple[int, str]
 """The sequence number of a request, and its reply."""
@@ -107,7 +109,7 @@ class LeaderState:
         self._memory_max: Final = memory_max
         self._scripts: Final = scripts
         self.usable = usable
-        """The data version that all members support, which determines the commands that may run."""
+        """The data format version that all nodes support, which determines the commands that may run."""
         self._gateways: Final[dict[str, RequestDeduplicator]] = {}
         self._waiting: Final = Scheduler()
         """Requests that wait for the next batch: possible writes, and any later requests of the same clients."""
@@ -128,11 +130,13 @@ class LeaderState:
         """Monotonic time, cluster time, and its uncertainty in milliseconds."""
         self._expiry: Final = KeyExpiry(records.keyspace)
         self._turn_after: int | None = None
-        """During a pause, the last leadership confirmation that the next batch waits for; otherwise None."""
+        """During a pause between batches, the number of the last leadership confirmation to wait for; otherwise
+        None.
+        """
         self._pause_ends_at: Instant | None = None
         self._had_backlogs_turn = True
         self._holds_reads = False
-        """True from a full batch of reads until the end of the pause: new reads then wait for their turn too."""
+        """True during the pause after a full batch of reads: new reads are then queued instead of executed at once."""
 
     # --- incoming requests -------------------------------------------------------------------------------------
 
@@ -204,7 +208,10 @@ class LeaderState:
         return self._now[0] - self._parked[client_id].asker.last_contact_at <= GATEWAY_TIMEOUT_S
 
     def _serve(self, batch: BatchExecutor, done: list[Executed], kept: int) -> int:
-        """Serve unblocked clients and append them to `done`; return `kept`, the logged size of its replies, updated."""
+        """Execute the blocked requests whose keys now have data, and append them to `done`.
+
+        `kept` is the size in bytes of the replies that the log entry holds so far; return its new value.
+        """
 
         def has_capacity() -> bool:
             return batch.bytes + kept < BATCH_BYTES
@@ -217,8 +224,9 @@ class LeaderState:
         return kept
 
     def _end(self, request: AcceptedRequest, number: int) -> str:
-        """Cancel blocked request `number` after a timeout or disconnect; return a null reply, or `WAITS` if already
-        served.
+        """Cancel blocked request `number` after a timeout or disconnect, and return the reply to the cancellation.
+
+        That is null or, if the request was already served, the marker `WAITS`, which the gateway ignores.
         """
         call = self._leave((request.asker.name, number))
         return WAITS if call is None else null_array(call.protocol)
@@ -231,8 +239,9 @@ class LeaderState:
         return call
 
     def _unpark(self, request: AcceptedRequest, answer: str) -> bool:
-        """Cache the final reply to a blocked request; return True if `request` is that request and not its
-        cancellation.
+        """Cache `answer` as the final reply to a blocked request, if `request` is one or cancels one.
+
+        Return True only if `request` is the blocked request itself.
         """
         number = request.number if request.asked.ends is UNSET else request.asked.ends
         self._ended.pop((request.asker.name, number), None)
@@ -279,7 +288,7 @@ class LeaderState:
             self._waiting.carry_reply_sizes(requests, reply_sizes)
 
     def _execute_waiting(self) -> None:
-        """Execute the requests without a backlog in bounded batches, unless an entry is in flight or a turn is next."""
+        """Execute the queue of new requests in bounded batches, until an entry is in flight or a pause begins."""
         arrivals = self._waiting.arrivals
         while (arrivals or self._blocked.has_ready) and self._in_flight is None and self._turn_after is None:
             self._execute_batch(arrivals)
@@ -332,7 +341,9 @@ class LeaderState:
     # --- taking turns ------------------------------------------------------------------------------------------
 
     def _yield_after(self, done: list[Executed]) -> None:
-        """Let other clients go first after a full batch: its clients' further requests become backlogs."""
+        """Let other clients go first after a full batch: move its clients' remaining requests to per-client
+        backlogs.
+        """
         blocked = {request.client for request in self._parked.values()}  # a cancellation must not overtake these
         self._waiting.defer({request.client for request, _ in done} - blocked)
         if self._waiting.backlogs or self._in_flight is None or self._holds_reads:
@@ -377,7 +388,10 @@ class LeaderState:
         self._expire_some()
 
     def _take_turn(self, *, has_new_reads: bool) -> None:
-        """Serve the backlogs, or the other clients if they need it and the backlogs had the last turn."""
+        """Execute one batch, alternating between the backlogs of heavy clients and the requests of all others.
+
+        The backlogs get consecutive turns if no other client has sent a request.
+        """
         has_arrivals = bool(self._waiting.arrivals) or self._blocked.has_ready
         self._had_backlogs_turn = not (self._had_backlogs_turn and (has_arrivals or has_new_reads))
         if self._had_backlogs_turn:

@@ -11,15 +11,16 @@ from messages.ids import Instant
 from messages.wire import Forward
 
 REPORTS_WAIT_S: Final = 0.3
-"""Seconds that a node has for its first report, after the heartbeat that tells it of the new term."""
+"""Seconds that a node has to report its subscriber counts, after the heartbeat that tells it of the new term."""
 
 _COUNTING: Final = ("publish", "pubsub")
 
 
 class ReportWait:
-    """The requests that are held at the start of a term: those that count subscribers, and later ones of their nodes.
+    """The requests that a new leader holds until the nodes have reported their subscribers.
 
-    The wait has a fixed length, because the leader cannot know which nodes have subscribers.
+    These are the requests that count subscribers (`PUBLISH`, `PUBSUB`) and, to keep the order, all later ones from the
+    same nodes. The wait has a fixed length, because the leader cannot know which nodes have subscribers.
     """
 
     def __init__(self, heartbeat_s: float) -> None:
@@ -47,7 +48,7 @@ class ReportWait:
 
 
 def _counts(call: Call, keyspace: Keyspace) -> bool:
-    """Return True if a call may count subscribers. A script may if its source names such a command."""
+    """Return True if a call may run `PUBLISH` or `PUBSUB`; for a script, if its source contains either word."""
     if call.transaction is not None:
         return any(_counts(each, keyspace) for each in call.transaction.calls if isinstance(each, Call))
     name = ascii_lower(call.arguments[0])

@@ -1,4 +1,4 @@
-"""Past values of edited strings, which the change feed replies with but does not store one by one."""
+"""Past values of large strings for the change feed, stored as a base record plus deltas (edits) instead of in full."""
 
 from typing import Final, NamedTuple
 
@@ -22,10 +22,11 @@ class Revision(NamedTuple):
 
 
 class Revisions:
-    """The latest chain of edits of each key, for as long as the entry that began the chain is buffered.
+    """For each key, its latest chain of edits: a base record and the deltas that follow it.
 
-    That entry is charged for the base record. Later revisions keep the base alive after the entry is dropped, so the
-    buffer may hold up to twice its limit.
+    A chain is extended only while the log entry that began it is in the change feed buffer. The size of the base record
+    counts towards that entry. Later revisions keep the base in memory after the entry is dropped, so the buffer may
+    hold up to twice its limit.
     """
 
     def __init__(self) -> None:
@@ -41,10 +42,12 @@ class Revisions:
         return made
 
     def drop(self, name: str, revision: Revision) -> None:
-        """End the chain of a revision that has left the buffer."""
+        """Stop extending the chain of edits that `revision` belongs to, because its entry has left the feed's
+        buffer.
+        """
         if name in self._chains and self._chains[name].edits is revision.edits:
             del self._chains[name]
 
     def clear(self) -> None:
-        """End all chains."""
+        """Forget all chains of edits, so that the next edit of each key starts from a new base record."""
         self._chains.clear()

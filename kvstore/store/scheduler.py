@@ -59,7 +59,9 @@ class Scheduler:
         self.backlogs: Final = Backlogs()
         self._queues: Final = self.backlogs.queues
         self._replied: Final[dict[Client, tuple[int, int]]] = {}
-        """By client with a backlog: the size of its replies, and the last sequence number that this size counts for."""
+        """By client with a backlog: the total size of its replies so far, and the sequence number of the last request
+        that counts towards this total.
+        """
 
     def add(self, request: AcceptedRequest) -> None:
         """Queue a request behind the other requests of its client."""
@@ -84,9 +86,10 @@ class Scheduler:
         return {client: size for client, (size, _) in self._replied.items()}
 
     def carry_reply_sizes(self, served: Iterable[AcceptedRequest], sizes: Mapping[Client, int]) -> None:
-        """Keep these `sizes` for the next batches, until the requests that each client had sent by now are executed.
+        """Carry each client's total reply size over to later batches, until the requests that it has sent so far are
+        done.
 
-        The limit on a client's replies would bound no memory if it started again with each of its turns.
+        The limit on a client's replies would not bound memory if the total were reset with every batch.
         """
         for client, asker in {request.client: request.asker for request in served}.items():
             _, last = self._replied.pop(client, (0, asker.taken))

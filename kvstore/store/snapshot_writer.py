@@ -8,7 +8,7 @@ from messages.ids import Instant
 from messages.log_store import SaveSnapshot
 
 STEP_S: Final = 0.2
-"""Interval between two snapshot steps, in seconds."""
+"""Seconds between two snapshot steps, each of which writes a set of changed records to disk."""
 
 WAITING_BYTES_MAX: Final = 16_000_000
 WRITTEN_MAX: Final = 5_000
@@ -69,7 +69,7 @@ class SnapshotWriter:
         return bool(self._waiting)
 
     def forget(self) -> None:
-        """Discard the queued steps, because an installed snapshot includes their changes."""
+        """Discard the queued snapshot writes, because a snapshot that was just installed includes their changes."""
         self._waiting.clear()
         self._bytes = self._written = 0
 

@@ -19,8 +19,9 @@ many.
 
 GARBAGE_STEP_RECORDS: Final = 4_000
 GARBAGE_STEP_BYTES: Final = 16_000_000
-"""Maximum garbage that a snapshot deletes from disk, which takes tens of milliseconds, or twice its changes if that is
-more.
+"""Maximum records and bytes of garbage that one snapshot deletes from disk, which takes tens of milliseconds.
+
+A snapshot with many changes may delete more: up to twice the amount of its changes.
 """
 
 _FRAME_CHARACTERS: Final = 50
@@ -48,7 +49,7 @@ class AppliedState:
         self._changed_members: tuple[Record, ...] = ()
         self.changed_bytes = 0
         self.edited_bytes = 0
-        """The size of the strings that only edits have changed. A snapshot writes them whole."""
+        """Total bytes of the strings changed by deltas since the last snapshot; the next one writes them whole."""
 
     @property
     def changed_entries(self) -> int:

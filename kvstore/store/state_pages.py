@@ -1,9 +1,9 @@
-"""Paged reads of the current state for the change feed, in the order of `SCAN`, which is the same on every node.
+"""Paged reads of the current state, by which a change feed client builds or completes its copy of the data.
 
-A client applies every change, so whatever its copy holds is correct at the index of its last reply; keys and members
-can only be missing. `Cursor.pending` says where. A page is read at the index up to which the same reply reports the
-changes, and fills some of the gaps. When nothing is pending, the copy equals the state at that index. The node keeps
-nothing between two pages.
+Keys are read in the order of `SCAN`, which is the same on every node. The client applies every change, so all that its
+copy holds is correct at the log index of its last reply, but keys and members may be missing. `Cursor.pending` lists
+the ranges of those. Each page fills some of the gaps, and is read at the index up to which the same reply reports
+changes. When nothing is pending, the copy equals the state at that index. The node keeps no state between two pages.
 """
 
 from collections.abc import Iterable
@@ -56,7 +56,7 @@ class Page:
         return self._records >= PAGE_RECORDS or self._characters >= PAGE_CHARACTERS
 
     def fill(self, cursor: Cursor) -> Cursor:
-        """Read pending ranges until the page is full, and return the cursor of what is left."""
+        """Read the key ranges that the client still lacks until the page is full; return a cursor for the remainder."""
         pending, member = [*cursor.pending], cursor.member
         while pending and not self._is_full:
             start, end = pending.pop(0)
