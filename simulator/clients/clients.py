@@ -60,7 +60,9 @@ class Clients:
         self.repeated_at: Counter[NodeId] = Counter()
         """Number of retransmissions sent to each replica, whichever replica got the original."""
         self._forgotten: Counter[NodeId] = Counter()
-        """Per replica, the last incarnation whose unanswered requests were removed from `waiting_at`."""
+        """Per replica, the number of the last exited process whose unanswered requests were removed from
+        `waiting_at`.
+        """
         self.answers = Answers()
 
     @property

@@ -18,7 +18,7 @@ Send: TypeAlias = Callable[[float, Attempt], None]
 _AFTER_S: Final = (0.0002, 2.0)
 """Range of the retransmission delay in seconds. It is log-uniform, to cover both before the reply and long after it."""
 _ATTEMPTS_MAX: Final = 3
-"""Maximum attempts of a request for which retransmissions are scheduled, so that they end whatever replicas reply."""
+"""Maximum number of attempts per request that may be retransmitted; it bounds the traffic, whatever replicas reply."""
 
 
 class Repeats:

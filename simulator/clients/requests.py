@@ -85,8 +85,9 @@ class Attempt:
         return self.outcome is Outcome.REDIRECTED and self.redirects == len(self.transmissions)
 
     def answered_by(self, sender: NodeId, incarnation: int) -> Transmission | None:
-        """Return the transmission that the next reply from this process of `sender` answers; None if all are
-        answered.
+        """Return the unanswered transmission to which a reply from `sender` belongs, or None if there is none.
+
+        A transmission to the replying process, whose number is `incarnation`, is preferred.
         """
         unanswered = [each for each in self.transmissions if not each.is_answered]
         if len(self.transmissions) > 1:

@@ -142,8 +142,8 @@ def _run_in_virtual_time(job: Job) -> Report:
 def _with_trail(report: Report, job: Job, trail: Path | None) -> Report:
     """Verify the trails, explain failed checks and write the page, as requested, before the trails are deleted.
 
-    A separate process reads them, because this process's peak memory would be counted for every replica it starts
-    later.
+    A separate process reads the trails. Reading them here would raise the simulator's peak memory, which the OS also
+    reports as the peak of every replica that is started later.
     """
     if trail is None:
         return report

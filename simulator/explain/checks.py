@@ -49,7 +49,9 @@ def explain(directory: Path, checks: Sequence[Check]) -> tuple[Explanation, ...]
 
 
 def _without_repetition(found: Sequence[tuple[Check, Diagnosis | None]], trace: Trace) -> tuple[Explanation, ...]:
-    """Build the explanations; one that repeats an earlier one becomes a reference to that check."""
+    """Build an explanation for each failed check. A diagnosis that repeats an earlier check's only refers to that
+    check.
+    """
     explanations: list[Explanation] = []
     told_at: dict[tuple[Step, ...], str] = {}
     for check, found_for_it in found:
@@ -82,7 +84,9 @@ def _with_truncation_note(diagnosis: Diagnosis, trace: Trace) -> Diagnosis:
 
 
 def _history(seen: Evidence, detail: str) -> Diagnosis | None:
-    """Explain a linearizability violation, starting from the offending get, which `detail` names first."""
+    """Explain a linearizability violation, starting from the offending get: the first one in the check's
+    `detail` text.
+    """
     if begins_with_values(seen.trace):
         return _see("no incorrect response")
     found = _READ.search(detail)

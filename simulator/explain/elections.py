@@ -126,7 +126,7 @@ def _failed(leaders: LeaderHistory, elections: Sequence[Election]) -> list[Elect
 
 
 def _of_gone(ends: Sequence[events.ReplicaEnded]) -> Iterator[Step]:
-    """Yield one step per kind of exit, listing the replicas, at the time of the last such exit."""
+    """Yield one diagnosis line per way in which replicas exited, naming those replicas and timed at the last exit."""
     for how, words in _ENDS.items():
         some = [each for each in ends if each.how == how]
         if some:
@@ -190,7 +190,7 @@ def _guess_of_votes(elections: Sequence[Election]) -> str:
 
 
 def _are_late(elections: Sequence[Election]) -> bool:
-    """Return True if most votes carry the term of an earlier election of the same candidate."""
+    """Return True if most votes arrived too late: they carry the term of an earlier election of the same candidate."""
     terms = {(each.candidate, each.term) for each in elections}
     votes = [(each, vote) for each in elections for vote in each.answers if vote.says == "votes"]
     late = [vote for each, vote in votes if vote.term != each.term and (each.candidate, vote.term) in terms]

@@ -111,8 +111,9 @@ def incorrect(trace: Trace, leaders: LeaderHistory) -> Diagnosis | None:
 
 
 def begins_with_values(trace: Trace) -> bool:
-    """Return True if the first incorrect response is a wrong value, which then also explains a non-linearizable
-    history.
+    """Return True if the first incorrect response is a get reply with a wrong value.
+
+    The diagnosis of that reply then also explains why the history is not linearizable.
     """
     first = next(_found(trace), None)
     return first is not None and _kind(first.why).name == _VALUES
@@ -148,9 +149,7 @@ def _diagnose(trace: Trace, leaders: LeaderHistory, wrong: IncorrectResponse) ->
 
 
 def _owner(wrong: IncorrectResponse) -> str:
-    """Return the suffix to the replica's ID that an error text needs: its subject is either a datagram or the
-    replica.
-    """
+    """Return the words between the replica's ID and the error text: "'s datagram" for a bad datagram, else none."""
     return "'s datagram" if isinstance(wrong.event, events.DatagramIncorrect) else ""
 
 

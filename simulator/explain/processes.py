@@ -67,7 +67,11 @@ def _error_output(trace: Trace, death: events.ReplicaEnded) -> list[str]:
 
 
 def _last_received(trace: Trace, death: events.ReplicaEnded, error_lines: Sequence[str]) -> Received | None:
-    """Return the last received datagram of a type that the error names, else the last of all, which may be unread."""
+    """Return the datagram most likely to have crashed a replica, or None if it received none.
+
+    This is the last one whose type appears in the error message. Otherwise it is the last one delivered, which the
+    replica may never have read.
+    """
     received = [each for each in trace.received() if each.replica == death.replica and each.at <= death.at]
     named = (each for each in reversed(received) if error_lines and each.type and f"'{each.type}'" in error_lines[-1])
     return next(named, received[-1] if received else None)

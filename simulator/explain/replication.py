@@ -92,8 +92,10 @@ def trace_replication(trace: Trace, leaders: LeaderHistory, value: str, origin: 
 
 
 def _record_delivery(replication: Replication, leaders: LeaderHistory, received: Received, text: bytes) -> None:
-    """Record a delivery: a replica received the value in a term that is not stale, or the origin got a holder's
-    reply.
+    """Update the replication progress of the value `text` with one delivered message.
+
+    A replica has the value once it receives it in a message that is not from a stale term. Its next message to the
+    replica that the client wrote to counts as its acknowledgement.
     """
     if received.replica == replication.origin:
         if received.src in replication.got:

@@ -44,7 +44,10 @@ class Stream:
 
 
 def streams_in(trace: Trace) -> Mapping[Kind, Stream]:
-    """Group messages between replicas by sender and type; as triggers, all clients count as one unnamed sender."""
+    """Group the messages between replicas by sender and type, and count which received messages triggered each group.
+
+    In those counts, all clients are treated as one sender with an empty name.
+    """
     streams: dict[Kind, Stream] = {}
     heard_last: dict[str, tuple[float, Kind]] = {}
     used: dict[Kind, tuple[float, Kind]] = {}

@@ -113,7 +113,10 @@ def _acknowledged_early(trace: Trace, miss: MissedWrite) -> bool:
 
 
 def _never_replicated(trace: Trace, miss: MissedWrite) -> bool:
-    """Return True if the writer lived long enough to replicate the write, or never sent any message to a peer."""
+    """Return True if a crash does not explain why the replica that acknowledged a write failed to replicate it.
+
+    That is so if the replica lived long enough afterwards, or never sent any message to a peer.
+    """
     writer = miss.done.replica
     end = trace.ends.get(writer)
     if end is None or end.at > miss.done.at + _TIME_TO_REPLICATE_S:

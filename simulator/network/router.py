@@ -28,7 +28,7 @@ class Traffic:
 
     total: int = 0
     to_gone: int = 0
-    """Number of those messages that were addressed to a replica that had exited."""
+    """Number of the messages in `total` that were addressed to a replica that had exited."""
     by_type: Counter[str] = field(default_factory=Counter)
 
 
@@ -80,7 +80,11 @@ class Router:
         return True
 
     def _was_there_before(self, dst: NodeId) -> bool:
-        """Return True if `dst` is restarting, and count the message as lost: only a first hello must be waited for."""
+        """Return True if `dst` is restarting rather than starting for the first time, and then count the message as
+        lost.
+
+        Sending to a replica before its hello violates the simulator protocol only at its first start.
+        """
         if self._cluster.replicas[dst].incarnation == 1:
             return False
         self.traffic.to_gone += 1

@@ -49,9 +49,9 @@ _BACKLOG_POLL_S: Final = 0.0005
 """Polling interval in seconds while datagrams are queued for a replica whose receive buffer is full."""
 _POLL_EVERY_S: Final = 0.1
 _REST_S: Final = 0.005
-"""Minimum seconds until the next scheduled task for the run to count as at rest."""
+"""Minimum seconds until the next scheduled task for the run to count as idle enough to measure scheduling delay."""
 _MEASURE_EVERY_S: Final = 1.0
-"""Seconds between measurements of scheduling delay; doubled if the run is never at rest.
+"""Seconds between measurements of how long processes have waited for a CPU; doubled if the run is never idle.
 
 Before the first request, the delay is measured at every poll.
 """

@@ -124,9 +124,10 @@ def _fraction(name: str, failed: int, total: int, allowed: float) -> Check:
 
 
 def _why_puts(run: Run) -> str:
-    """Explain why gets were sent as puts: no put succeeds before a leader exists, which weighs heavily in a short run.
+    """Explain why too many planned gets were sent as puts, which happens while no client has a key to read.
 
-    The load itself is checked because clients that only read unwritten keys would hardly test the replicas.
+    No put succeeds before a leader exists, which weighs heavily in a short run. Gets of unwritten keys are not sent
+    instead, because they would hardly test the replicas.
     """
     what = "; the others were sent as puts, because no client had an acknowledged put yet"
     if not run.cluster.leader_terms:

@@ -11,7 +11,10 @@ from simulator.run.run import Run
 
 _HOLD_MAX_S: Final = 60.0
 _OWED: Final = 2.0
-"""Multiplier for the worst scheduling delay: the other replicas wait for the delayed one, which then waits for them."""
+"""Maximum postponement of the first request, as a multiple of the longest time that a process waited for a CPU.
+
+The delay counts twice: the other replicas wait for the delayed one, which then waits for them.
+"""
 
 
 class RunClock:

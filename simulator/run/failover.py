@@ -44,7 +44,9 @@ class Failovers:
         self._open.append(failover)
 
     def give_back(self, cause: Cause) -> None:
-        """Record that the leaders lost through `cause` are back, so that their replies can end a failover."""
+        """Record that the leaders lost through `cause` are reachable again, so that their replies too can end a
+        failover.
+        """
         for failover in self._open:
             failover.given_back = failover.given_back or failover.cause == cause
 

@@ -16,13 +16,19 @@ _OF_THE_START: Final = frozenset(
         "replicas end on SIGTERM",
     }
 )
-"""Checks that can fail on an overloaded machine if the delay, mostly at start-up, is `_START_SHARE` of the run."""
+"""Checks whose failure is blamed on machine overload if a process waited for a CPU for `_START_SHARE` of the run.
+
+Such waiting occurs mostly at start-up.
+"""
 
 _SERVICE_SHARE: Final = 0.5
 _OF_THE_SERVICE: Final = frozenset(
     {"every request was sent", "some state was stored", "gets answered", "puts answered", "enough traffic"}
 )
-"""Checks that allow half of the requests to fail; excused if the delay after the first request is `_SERVICE_SHARE`."""
+"""Checks whose failure is blamed on overload only if a process waited for a CPU for `_SERVICE_SHARE` of the run.
+
+Only waiting after the first request counts. The share is high because these checks let half of the requests fail.
+"""
 
 
 _OWN_SHARE: Final = 0.5

@@ -21,7 +21,7 @@ from simulator.scenarios.events import (
 from simulator.scenarios.ids import NodeId
 
 _ASKED_FOR: Final = 1.5
-"""Extra requests are spread over this multiple of the time for which a leader is isolated."""
+"""Period over which extra client requests are spread, as a multiple of the time for which a leader is isolated."""
 _ASK_IT: Final = 0.7
 """Share of the extra requests that is sent to the isolated leader, as by clients that still take it for the leader."""
 

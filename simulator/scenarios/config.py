@@ -54,9 +54,16 @@ class Virtual(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, for
     tick_ms: float = 0.0
     """If not 0, datagrams arrive only at multiples of this interval, in batches, as a busy machine reads them."""
     haste: float = 0.0
-    """Probability per step, until the last event, that time advances although an actor has a message to handle."""
+    """Probability per step that virtual time advances although an actor has a message to handle.
+
+    It models slow machines, and applies only until the scenario's last event.
+    """
     clocks: Clocks = "random"
-    """The choice of each replica's clock rate error, within the bound that its settings allow."""
+    """How each replica's clock rate deviates, within the error that its settings allow.
+
+    `exact`: not at all; `random`: by a random amount; `extreme`: by the maximum; `drifting`: by the maximum, in a
+    direction that keeps changing.
+    """
     date_back_s: float = 0.0
     """Seconds by which the wall clock jumps back at each restart, as on a machine without a clock battery."""
     storage: Literal["memory", "synced"] = "memory"
@@ -85,11 +92,14 @@ class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
     expiry: float = 0.0
     """Percentage of requests that use expiring keys."""
     edits: float = 0.0
-    """Percentage of the writes to expiring keys that only append to the value or change its TTL, beyond the usual."""
+    """Percentage of the writes to expiring keys that are forced to be appends or TTL changes; the others may be too."""
     members: float = 0.0
     """Percentage of the requests not on expiring keys that use hashes and sets."""
     ranked: float = 0.0
-    """Percentage of the requests left after `members` that use sorted sets, lists, the change feed or pub/sub."""
+    """Percentage of requests that use sorted sets, lists, the change feed or pub/sub.
+
+    It applies to the requests that use neither expiring keys nor hashes and sets.
+    """
     waiting: float = 0.0
     """Percentage of requests that are blocking pops, which mostly time out, or the pushes that serve them."""
     rewrites: float = 0.0
@@ -103,11 +113,16 @@ class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
     dates_apart_s: float = 0.0
     """Maximum difference between the nodes' wall clocks, in seconds; the offsets change now and then."""
     wrong_clocks_s: float = 0.0
-    """Maximum error of the wall clocks of a minority, which jump; keys must expire by the true time all the same."""
+    """Maximum error in seconds of the wall clocks of a minority of nodes, which jump at random.
+
+    Keys must still expire by the true time.
+    """
     large: float = 0.0
     """Percentage of requests that are large commands, transactions, scripts or pipelines."""
     work_ms: float = 0.0
-    """Milliseconds that the store and the gateway take for each argument or record, or the like, that they handle."""
+    """Simulated milliseconds that the store and gateway actors take per unit of work, such as an argument or a
+    record.
+    """
 
 
 class Config(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):

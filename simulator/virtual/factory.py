@@ -33,7 +33,10 @@ _IMPOSSIBLE: Final = "message.impossible"
 _FAILED: Final = "command.failed"
 COMMANDS_WORK: Final = "no command of a Redis client raises anything but a refusal"
 _ANSWERS_ANOTHER_TERM: Final = "it answers what was never sent"
-"""A drop reason that correct replicas can cause: a reply to a message of an earlier term carries the current term."""
+"""The one reason for dropping a message as impossible that does not indicate a bug.
+
+A reply to a message of an earlier term carries the current term, so it seems to answer something never sent.
+"""
 HONEST: Final = "replicas that keep the rules do not find one another's messages impossible"
 
 
@@ -116,8 +119,9 @@ class WiredFactory:
             node.hands_over_until = 0.0
 
     def _impossible(self, node: Node, record: EventDict) -> None:
-        """Report a message dropped as impossible: unless messages can be forged, its sender or its receiver has
-        a bug.
+        """Report a finding when a node drops a peer's message because no correct replica could have sent it.
+
+        Unless the scenario forges messages, the sender or the receiver then has a bug.
         """
         world = node.world
         if not world.run.config.has_forgers and record["reason"] != _ANSWERS_ANOTHER_TERM:

@@ -1,4 +1,4 @@
-"""The watchdogs of nodes whose handlers take time, and the reports of their activity to one another."""
+"""Simulated watchdog threads, which detect slow or stuck actors and tell peers that a node is busy rather than down."""
 
 from __future__ import annotations
 
@@ -28,10 +28,10 @@ class _Report(NamedTuple):
 
 
 class Watchdogs:
-    """Runs a watchdog and an `Activity` for each process, as a real node does.
+    """Runs a watchdog for each process, with the `Activity` that tracks which nodes are busy, as a real node does.
 
-    Reports have the network's latency and do not cross partitions. A thread of their own sends them, but the core loop
-    reads them.
+    A busy node's reports to its peers have the network's latency and do not cross partitions. They are sent even while
+    its main loop is blocked, but are read only when the receiver's loop is free.
     """
 
     def __init__(self, seed: int) -> None:
@@ -39,7 +39,7 @@ class Watchdogs:
         self._processes: Final[dict[NodeId, _Process]] = {}
 
     def start(self, node: ThreadedNode, to: Addresses) -> None:
-        """Watch a process that has just started."""
+        """Start the watchdog ticks and the activity reports of a process that has just started."""
         activity = Activity(node.name, lambda: {name: not peer.node.is_dead for name, peer in self._processes.items()})
         activity.tell_gateway = to.gateway.tell
         activity.tell_consensus = lambda message: node.consensus.tell(message)  # noqa: PLW0108  # not spawned yet

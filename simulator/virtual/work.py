@@ -1,6 +1,7 @@
-"""The size of a handler's work: a count of what it is given and what it produces, the same on every machine.
+"""A machine-independent measure of the work of handling a message, from which its simulated duration is computed.
 
-The records that commands visit and the steps of scripts are in no message; `kvstore.keyspace.work` counts those.
+It counts the contents of the messages that an actor receives and sends. The records that commands visit and the steps
+of scripts appear in no message; `kvstore.keyspace.work` counts those.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from messages.store import Forwarded, Look
 from messages.wire import Answers, Forward
 
 BYTES_PER_UNIT: Final = 32
-"""Bytes of requests or replies that count as much as one argument or record."""
+"""Bytes of requests or replies that count as one unit of work, like one argument or record."""
 
 
 def units_in(message: object) -> float:

@@ -24,7 +24,10 @@ UNREACHABLE: Final[Mapping[str, str]] = {
     "request.answered: whether it was applied before is forgotten": "no simulated client sends `since`",
     "snapshot.refused: checksum": "needs a replica that mixes chunks of two snapshots",
 }
-"""Branches that no scenario reaches with correct actors, each with the reason. Amnesia may reach some."""
+"""Audit events that correct actors emit in no scenario, each with the reason.
+
+Some may occur in `random-amnesia` scenarios, where replicas restart without their term, vote and log.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

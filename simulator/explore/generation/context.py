@@ -34,7 +34,7 @@ class FaultContext:
     lifetime: float
     election_s: tuple[float, float]
     flood_max: int
-    """Maximum requests in one flood, such that the cluster can absorb two floods."""
+    """Maximum requests in one flood (extra requests sent at once), chosen so that the cluster can absorb two floods."""
     amnesia: bool
     """True if replicas without persistent state are restarted."""
     durable: bool = False
@@ -74,7 +74,7 @@ def fault_end(rng: Random, context: FaultContext, at: float) -> float:
 def kind_of_message(rng: Random) -> str:
     """Choose the message type that a network fault is limited to, or "" for all types.
 
-    Faults on all types tend to stall the cluster before many of them have occurred.
+    A fault on all types tends to stall the cluster before it has affected many messages.
     """
     return one_of(rng, _KINDS_OF_MESSAGES) if rng.random() < 0.5 else ""
 

@@ -1,6 +1,6 @@
 """Faults of durable replicas: power cuts, and disks that are full, hang, report errors or are corrupted.
 
-A crash is dangerous when a process has promised something that its successor does not know. So crashes come close
+A crash is dangerous if the replica forgets a vote or an acknowledgement that it has already sent. So crashes come close
 together, mostly within milliseconds of a write, and replicas return before or after the next election.
 """
 
@@ -35,8 +35,9 @@ _ROWS: Final[dict[DiskRow, int]] = {"any": 2, "entry": 3, "record": 4, "state": 
 
 
 def disks(rng: Random, context: FaultContext, spare: int) -> Iterator[AnyEvent]:
-    """Generate restarts, some of all replicas at once, and sometimes disk failures, at most `spare` of them
-    permanent.
+    """Generate restarts of one replica or of all at once, and sometimes disk failures.
+
+    At most `spare` disks fail permanently.
     """
     at = rng.uniform(0, context.lifetime / 2)
     for _ in range(one_of(rng, {1: 1, 3: 2, 6: 3, 12: 2})):

@@ -168,7 +168,9 @@ def _corrupt(rng: Random, context: FaultContext, at: float) -> Iterator[AnyEvent
 
 
 def _hostile(rng: Random, _stage: FaultContext, at: float) -> Iterator[AnyEvent]:
-    """Send hostile datagrams, only briefly: they cost as much to simulate as valid ones, and add little variety."""
+    """Send malformed datagrams to the replicas, only briefly: they cost as much as valid ones and add little
+    variety.
+    """
     yield Hostile(time=at, per_second=float(round(log_uniform(rng, 5, 100))))
     yield Hostile(time=milliseconds(at + rng.uniform(0.2, 2)), per_second=0.0)
 

@@ -71,9 +71,10 @@ def faults(rng: Random, context: FaultContext) -> tuple[AnyEvent, ...]:
 
 
 def _some_kinds(rng: Random, *, has_churn: bool) -> tuple[str, ...]:
-    """Choose the subset of fault kinds for swarm testing: few, most, or occasionally one or none.
+    """Choose the kinds of fault that one scenario uses: few, most, or occasionally one or none.
 
-    Usually at least one kind changes the leader. Leader churn already does that, so fewer kinds are chosen with it.
+    Usually at least one kind changes the leader. If the scenario already deposes leaders repeatedly (`has_churn`),
+    fewer kinds are chosen.
     """
     if rng.random() < _SINGLE_KIND_SHARE:
         return (rng.choice(tuple(EPISODES)),)
@@ -104,7 +105,7 @@ def _times(rng: Random, context: FaultContext) -> Iterator[float]:
 
 
 def _restarts(rng: Random, context: FaultContext) -> Iterator[AnyEvent]:
-    """Generate several restarts, some so close together that a majority may forget the same state."""
+    """Generate restarts of replicas without disks, some so close together that a majority may lose the same state."""
     at = rng.uniform(0, context.lifetime / 2)
     for _ in range(rng.randint(2, 6)):
         after_s = milliseconds(log_uniform(rng, 0.02, 2))

@@ -65,7 +65,7 @@ CORRECTNESS_ONLY: Final = Tests(
 
 
 class SituationGenerator(Protocol):
-    """Generator of a scenario that consists of one rare situation."""
+    """Generator of a special scenario that provokes one rare situation, such as repeated split votes."""
 
     def __call__(self, rng: Random, /, *, start_wait: float, end_wait: float, max_packets: int, tests: Tests) -> Config:
         """Generate the scenario. The keyword arguments are the settings that all scenarios share."""
@@ -230,8 +230,8 @@ def _common(rng: Random, repeats: float, snapshots: Mapping[str, str], *, amnesi
 def _load(rng: Random, hardware: Machines, times: int) -> _Load:
     """Generate a workload of about a hundred requests, mostly on few keys.
 
-    Large values are rare. They and overloaded replicas are expensive to simulate, so such workloads are smaller. A
-    burst sends all requests at once, because a narrower one might not finish within the lifetime.
+    Workloads with large values (rare) or overloaded replicas are expensive to simulate, so they have fewer requests. In
+    burst mode all requests are sent at once, because a smaller window might not finish within the scenario's duration.
     """
     value_size = one_of(rng, {32: 90, 2000: 6, 30_000: 4})
     few = value_size > 32 or hardware.refuses
@@ -252,8 +252,10 @@ def _load(rng: Random, hardware: Machines, times: int) -> _Load:
 
 
 def _late_start(rng: Random, context: FaultContext, hardware: Machines) -> LateStart | None:
-    """Sometimes delay one replica's start, but not beyond the first message that a peer with the fastest clock may
-    send.
+    """Sometimes choose a replica that starts late.
+
+    It still starts before any peer can send it a message, even with the fastest clock: that would violate the simulator
+    protocol.
     """
     if rng.random() >= 0.2:
         return None

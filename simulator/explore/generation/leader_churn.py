@@ -31,7 +31,7 @@ from simulator.scenarios.events import (
 )
 
 _WRITES_MIN_FLOOD: Final = 50
-"""Small write floods are added only if the scenario can absorb a flood of this many requests."""
+"""Minimum `flood_max` (the extra requests that a scenario can absorb at once) for adding small bursts of writes."""
 _LATE_S_MAX: Final = 3.0
 _UNHEARD_FROM_S: Final = 3.5
 _UNHEARD_ELECTIONS: Final = 10
@@ -59,7 +59,8 @@ def final_isolation(rng: Random, context: FaultContext) -> Iterator[AnyEvent]:
 def unreplicated_writes(rng: Random, *, start_wait: float, end_wait: float, max_packets: int, tests: Tests) -> Config:
     """Generate situation `unheard`: all appends are lost, leaders keep changing, and one of them accepts a few writes.
 
-    After healing, the last leader has a shorter log than that one, and no further writes arrive.
+    After healing, the final leader has a shorter log than the replica that accepted the writes, and no further writes
+    arrive.
     """
     least_ms, latency_ms = rng.choice((150, 300)), rng.uniform(0.3, 5)
     over = round(_UNHEARD_FROM_S + _UNHEARD_ELECTIONS * least_ms / 1000, 3)

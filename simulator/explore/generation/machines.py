@@ -39,7 +39,7 @@ _ALIKE: Final = 0.06
 """Share of scenarios with identical machines, where only randomized timeouts keep replicas out of lockstep."""
 _CLOCKS: Final[Mapping[Clocks, int]] = {"random": 50, "extreme": 15, "drifting": 20, "exact": 15}
 _WRONG_CLOCKS: Final[Mapping[Clocks, int]] = {"random": 10, "extreme": 30, "drifting": 50, "exact": 10}
-"""Weights of the clock models when the allowed clock error is large: the clocks then mostly use it."""
+"""Weights of the clock models when the settings allow a large clock rate error; most clocks then run at that limit."""
 _LATENCY_REFUSING_MS_MIN: Final = 4.0
 """Minimum latency in ms if replicas reject requests. Clients retry at once, so low latency multiplies the retries."""
 

@@ -124,7 +124,10 @@ def _changes(rng: Random, config: Config, founders: int) -> Iterator[AnyEvent]:
 
 
 def _upgrades(rng: Random, config: Config) -> Iterator[AnyEvent]:
-    """Restart nodes into a new release, singly or all at once, and request the upgrade both too early and in time."""
+    """Restart nodes into a new release, singly or all at once, and ask the cluster to enable its features each time.
+
+    Some of those requests come too early, while other nodes still run the old release.
+    """
     if rng.random() >= _UPGRADED:
         return
     at = 0.0

@@ -43,8 +43,9 @@ _LOST: Final[Mapping[MemberChange, int]] = {"join": 2, "learn": 1, "remove": 2}
 
 
 def changes_under_load(rng: Random, config: Config) -> Config:
-    """Add a flood around each membership change, so that the change takes the log index that a batch was
-    prepared for.
+    """Add a burst of requests around each membership change.
+
+    The change's entry may then take the log index for which the leader's store has already prepared a batch of writes.
     """
     events = (*config.extra_events, *_floods(rng, config.extra_events))
     return _with_events(config, events)
@@ -153,7 +154,10 @@ def _with_events(config: Config, events: Iterable[AnyEvent]) -> Config:
 
 _LOST_CHANGE_SHARE: Final = 0.2
 _SELF_REMOVAL_SHARE: Final = 0.1
-"""Shares among the scenarios that have none of `SITUATIONS`. Each has its own random generator."""
+"""Probabilities of `lost_change` and `isolated_self_removal` in scenarios that have none of `SITUATIONS`.
+
+Each is decided by its own random generator.
+"""
 
 
 def with_membership_situation(seed: int, config: Config) -> Config:

@@ -1,4 +1,7 @@
-"""The read mode of generated Redis clusters, and the pauses with a stopped clock that only majority reads tolerate."""
+"""Choice of how a generated Redis scenario serves reads: under a leader lease, or confirmed by a majority.
+
+Only the latter also gets pauses that stop a node's clock, as in a paused VM, because those make leases unsafe.
+"""
 
 from __future__ import annotations
 
@@ -16,19 +19,19 @@ from simulator.scenarios.events import AnyEvent, Flood, PartEnd, PartLeader, Pau
 _MAJORITY: Final = 1 / 3
 """The share of scenarios in which a majority confirms reads; the others use leases."""
 _SALT: Final = 432336
-"""Any number would do. This one leaves lease reads to the rare seeds in `tests/mutants/seeds.json`."""
+"""Arbitrary salt of the random choice, picked so that the rare seeds in `tests/mutants/seeds.json` keep lease reads."""
 _STOPS_CLOCK: Final = 0.8
-"""The share of their pauses that stop the clock."""
+"""Share of pauses that also stop the node's clock, in scenarios where a majority confirms reads."""
 _PAUSED_LEADERS: Final = 0.3
-"""The share of them in which leaders are also paused until they are replaced."""
+"""Share of the scenarios with majority-confirmed reads in which leaders are also paused until they are replaced."""
 _REPLICAS_MIN: Final = 3
-"""A smaller cluster cannot replace a paused leader."""
+"""Minimum cluster size for pausing leaders: a smaller cluster cannot elect a replacement."""
 
 
 def with_read_mode(seed: int, config: Config) -> Config:
-    """`config` with lease reads, unchanged, or with majority reads and stopped clocks.
+    """Return `config` unchanged (lease reads), or with majority-confirmed reads and pauses that stop the clock.
 
-    The choice has its own random numbers, so it changes nothing else that the seed generates.
+    The choice has its own random generator, so it changes nothing else that the seed generates.
     """
     rng = Random(f"{seed}/read mode {_SALT}")
     if rng.random() >= _MAJORITY:
@@ -52,9 +55,10 @@ def _with_stopped_clock(rng: Random, event: AnyEvent) -> AnyEvent:
 
 
 def _paused_leaders(rng: Random, config: Config) -> Iterator[AnyEvent]:
-    """Pause each leader with its clock while another is elected, then send it requests before it hears of that.
+    """Repeatedly pause the leader and its clock until it is replaced, then send it requests before it finds that out.
 
-    The partition stands for the messages that a paused machine loses: TCP retransmits them some time after the pause.
+    The leader is also partitioned, to model the messages that a paused machine loses: TCP retransmits them only some
+    time after the pause.
     """
     settings = settings_from(config.environment)
     least_s, longest_s = settings.election_timeout_min_ms / 1000, settings.election_timeout_max_ms / 1000

@@ -33,13 +33,21 @@ _FAULT_PROBABILITY: Final = 0.7
 _LOST_REPLIES_SHARE: Final = 0.4
 """Share of scenarios in which leaders are deposed while their replies are being lost."""
 _SNAPSHOT_SHARE: Final = 0.25
-"""Share of the remaining scenarios in which a snapshot hides from a node that its requests were executed."""
+"""Probability of faults after which a node catches up by snapshot, and so misses its own requests' log entries.
+
+It applies to scenarios that have faults and were not selected by `_LOST_REPLIES_SHARE`.
+"""
 _LONG: Final = 5000
 """Value size, in characters, at which a reply is too long to be stored in the log."""
 _STALE_LEADER_SHARE: Final = 0.5
-"""Share of the then remaining scenarios in which deposed leaders return and still receive requests."""
+"""Probability that deposed leaders return and still receive requests.
+
+It applies to scenarios that have faults and were selected by neither `_LOST_REPLIES_SHARE` nor `_SNAPSHOT_SHARE`.
+"""
 _FAULT_FREE_SHARE: Final = 0.2
-"""Share of scenarios with no other faults, so that one node stays leader and cluster time is known."""
+"""Share of scenarios without the base scenario's faults, so that one node stays leader and key expiry can be
+checked.
+"""
 _LAST_BEFORE_END_S: Final = 0.05
 _TRIES: Final = 5
 """Maximum attempts to generate a small, durable base scenario. Real nodes always have disks."""
@@ -102,7 +110,7 @@ def redis_scenario(seed: int, generate: Callable[[str], Config]) -> Config:
 
 
 def _is_applicable(event: AnyEvent) -> bool:
-    """Exclude hostile datagrams: nodes that serve Redis clients talk to each other over connections."""
+    """Return False for events that inject malformed datagrams: Redis nodes talk to each other over connections."""
     return not isinstance(event, Hostile)
 
 

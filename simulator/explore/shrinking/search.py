@@ -24,8 +24,9 @@ _UNLIMITED_STEPS: Final = 10**12
 class Search:
     """Holder of the smallest known failure. A candidate replaces it if it violates the same rule and is smaller.
 
-    Any change shifts the schedule, so a candidate fails only with some seeds: `seeds` is the number tried. If `bound`
-    is set, a simpler scenario is accepted with up to that many steps, even more than the best has.
+    Any change to a scenario alters the interleaving, so a candidate fails only with some seeds: `seeds` is the number
+    tried. If `bound` is set, a simpler scenario is accepted if it fails within `bound` steps, even if the best one
+    fails sooner.
     """
 
     def __init__(self, first: Failure, trials: Trials, tell: Reporter) -> None:
@@ -108,7 +109,9 @@ class Search:
         self._take(self.config, iter(range(1, seeds + 1)))
 
     def _end_of(self, config: Config) -> tuple[AnyEvent, ...]:
-        """Return the final healing and the events after it, or nothing if they need not be kept."""
+        """Return the final `heal` event and those after it, for a liveness failure. A safety failure needs none of
+        them.
+        """
         if not self.keeps_end:
             return ()
         is_before = partial(_is_before_the_end, config)

@@ -42,7 +42,7 @@ FINAL_SEEDS: Final = 100
 _SEEDS_PER_ROUND: Final = (1, 3, 10)
 """Number of seeds tried per candidate in each successive round."""
 _FRUITLESS_SHARE: Final = 0.075
-"""Random search stops after this share of the run budget has been used in a row without gain."""
+"""Maximum consecutive random attempts without improvement, as a share of the budget of runs."""
 _EARLY_DIVISOR: Final = 8
 """Divisor of the random search's limit on fruitless attempts during the first rounds."""
 _SEED_SEARCH_SHARE: Final = 0.15

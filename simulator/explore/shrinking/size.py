@@ -51,7 +51,10 @@ def size_of(config: Config) -> Size:
 
 
 def without_defaults(config: Config) -> Config:
-    """Return an equal configuration that omits default values when encoded. msgspec compares them by identity."""
+    """Return an equal configuration whose default-valued fields are left out when it is encoded as JSON.
+
+    msgspec omits a field only if it holds the default object itself, so equal values are replaced by that object.
+    """
     defaults = {name: getattr(_DEFAULTS, name) for name in SETTINGS}
     return replace(config, **{name: value for name, value in defaults.items() if getattr(config, name) == value})
 

@@ -68,8 +68,8 @@ def is_safety(failure: Failure) -> bool:
 def allowed_from(first: Failure) -> Callable[[Config], bool]:
     """Return a predicate that accepts the valid candidates for shrinking `first`.
 
-    For a liveness failure, a candidate must add no liveness obstacle. Amnesia voids safety too, so it is accepted only
-    if `first` already has it.
+    For a liveness failure, a candidate must add nothing that keeps a correct cluster from recovering. Restarts that
+    lose the term, vote and log break even safety, so they are accepted only if `first` already has them.
     """
     before = None if is_safety(first) else frozenset(liveness_obstacles(first.config))
 

@@ -36,13 +36,19 @@ _ELECTIONS: Final = 8
 """Maximum time to converge, in longest election timeouts; it allows for a few split votes."""
 
 CHANGES_S: Final = 10.0
-"""Extra seconds, on top of a second convergence period, for new members to become voters and replaced ones to go."""
+"""Extra seconds for new members to become voters and replaced ones to be removed.
+
+A run with membership changes gets them in addition to twice the usual time to converge.
+"""
 
 _RECORD_BYTES: Final = 60
 """Approximate maximum overhead of a snapshot record in bytes, excluding its key and value."""
 
 _SLACK: Final = 8
-"""Extra messages allowed per replica: non-heartbeats, and those at the edges of the measured interval."""
+"""Extra messages that an idle cluster may send per replica.
+
+They cover messages other than heartbeats, and heartbeats at the edges of the measured interval.
+"""
 
 _SLACK_GONE: Final = 24
 """Extra messages allowed per dead replica, because the leader backs off from it gradually."""
@@ -267,7 +273,10 @@ def _bound_s(settings: Settings) -> float:
 
 
 def _silence_s(settings: Settings) -> float:
-    """Return the maximum seconds between a follower's replies: some heartbeats need none, plus one probe interval."""
+    """Return the maximum seconds between two replies of a follower in an idle cluster.
+
+    Up to `QUIET_MAX` heartbeats in a row need no reply, and the leader may wait one more probe interval.
+    """
     slowest = 1 - settings.clock_error_percent / 100
     return ((QUIET_MAX + 1) * settings.heartbeat_ms + settings.probe_max_ms) / 1000 / slowest + _SLACK_S
 

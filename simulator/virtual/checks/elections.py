@@ -11,10 +11,13 @@ from simulator.virtual.world.world import World
 NO_ELECTION: Final = "no election without a fault"
 
 _LOAD: Final = Flood.__struct_config__.tag
-"""The only counted event that is not a fault."""
+"""The type of the `flood` event, which only adds client requests; every other injected event counts as a fault."""
 _MESSAGE_DELAYS: Final = 4
 _DISK_SYNCS_MS: Final = 40
-"""Two round trips and two disk syncs must fit into the election timeout; slower machines count as a fault."""
+"""Milliseconds allowed for the two disk syncs of an election.
+
+They and two round trips must fit into the election timeout; otherwise the slow machines count as a fault.
+"""
 
 
 class ElectionCheck:
@@ -51,8 +54,9 @@ class ElectionCheck:
         return not run.network.is_reliable or any(kind != _LOAD for kind in run.injected)
 
     def _agreed_leader(self) -> tuple[NodeId, int] | None:
-        """Return the leader and its term if no replica is in a later term (nor, until it is established, an
-        earlier).
+        """Return the current leader and its term, or None if there is none or a replica is in a later term.
+
+        Until a leader is established, the result is also None if a replica is in an earlier term.
         """
         replicas = self._world.monitor.replicas
         terms = {replica.hard_state[0] for replica in replicas.values()} - {0}  # 0: it has not joined

@@ -1,4 +1,4 @@
-"""The check that a leader whose store hangs is replaced, although its consensus actor could go on."""
+"""The check that a leader is replaced if its store actor hangs, although it could still send heartbeats."""
 
 from __future__ import annotations
 
@@ -11,9 +11,12 @@ from simulator.virtual.world.world import World
 IS_REPLACED: Final = "a leader whose store hangs is replaced"
 
 _NOTICED_S: Final = 2.0
-"""Seconds after which a blocked store counts as stuck. It is not imported, so that a wrong limit is noticed."""
+"""Seconds after which a blocked store counts as stuck.
+
+It duplicates the node's own limit instead of importing it, so that the check catches a wrong value there.
+"""
 _PAUSE_S: Final = 2.0
-"""Seconds for which followers tolerate a silent leader after large work."""
+"""Extra seconds for which followers tolerate a silent leader that has recently executed a large command."""
 _ELECTIONS: Final = 6
 _REPLICAS_MIN: Final = 3
 _ALLOWED: Final = frozenset({type_of(Flood(time=0, requests=0)), type_of(StoreHang(time=0))})

@@ -51,8 +51,9 @@ class ChangeFeedReader:
                 pass
 
     def wrong(self, log: Sequence[Entry]) -> str | None:
-        """Describe how the received changes differ from the committed log, or return None; keys of one entry
-        are a set.
+        """Describe how the received changes differ from the committed log, or return None if they match.
+
+        The changes of one log entry may arrive in any order.
         """
         due = [each for each in _said(log[: self._since]) if each[0] not in self._missed]
         if [index for index, *_ in self._heard] != [index for index, *_ in due] or sorted(self._heard) != sorted(due):

@@ -22,7 +22,7 @@ from simulator.virtual.world.node import Node
 GIVES_UP_S: Final = 6.0
 """Minimum seconds before a client abandons its connection for lack of a reply; its node may be paused."""
 _EXTENSION_MAX_S: Final = 120.0
-"""Maximum seconds by which the work of nodes extends a client's timeouts; it ends a run in which they never rest."""
+"""Maximum seconds by which a client's timeouts are extended while nodes are busy, so that every run ends."""
 _TRIES_AGAIN_S: Final = 0.1
 _SOON_S: Final = 0.02
 _SLOWLY_S: Final = 0.3
@@ -45,7 +45,7 @@ class ClientEnvironment(Protocol):
 
     @property
     def works_until(self) -> float:
-        """The run time at which the last handler that takes time ends; 0 if handlers take no time."""
+        """The time until which some node is busy with a command, in seconds of the run; 0 if commands take no time."""
 
     def later(self, seconds: float, task: Callable[[], None]) -> None:
         """Schedule `task` to run after `seconds` of virtual time."""
@@ -212,7 +212,10 @@ class Client:
         self._after_work(max(GIVES_UP_S, 1.5 * bound_s), since, gives_up)
 
     def _after_work(self, seconds: float, since: float, task: Callable[[], None]) -> None:
-        """Schedule `task` for `seconds` after `since`, which is now, or after the end of the nodes' work if later."""
+        """Schedule the timeout `task` for `seconds` after `since`, the current time.
+
+        While a node is busy with a command, the timeout restarts from the end of that work.
+        """
         clients, epoch = self._clients, self._epoch
 
         def when_due(counted_from: float) -> None:

@@ -34,7 +34,7 @@ _SUBSCRIBERS: Final = 2
 _CLIENTS_FACTOR_MAX: Final = 5
 """Maximum number of clients, as a multiple of the configured number; clients are added to target a specific node."""
 _SLACK_S: Final = 0.4
-"""Extra seconds for timers and client latency; with an accurate clock, a reply is due within 4 s in total."""
+"""Seconds added to a node's reply timeout for late timers and client latency; with an exact clock, the sum is 4 s."""
 
 
 class RedisClients:
@@ -116,7 +116,7 @@ class RedisClients:
 
     @property
     def works_until(self) -> float:
-        """The run time at which the last handler that takes time ends; 0 if handlers take no time."""
+        """The time until which some node is busy with a command, in seconds of the run; 0 if commands take no time."""
         return self._world.works_until
 
     def later(self, seconds: float, task: Callable[[], None]) -> None:

@@ -33,7 +33,7 @@ _ALONE: Final = frozenset({"PEXPIRE", "PERSIST", "PUBLISH"})
 _LOADED: Final = 0.1
 """Probability that a multi-command script is replaced by a SCRIPT LOAD."""
 _WATCHED_ALONE: Final = 0.7
-"""Probability that WATCH starts its pipeline; otherwise it follows a write, and so joins that write's batch."""
+"""Probability that WATCH is the first command of its pipeline; otherwise it follows an INCR, in the same batch."""
 
 
 class Dialogues:
@@ -156,7 +156,9 @@ class Dialogues:
             yield from _run(scripts.call(scripts.IF_SAME, key, token, "DEL", key))
 
     def _transaction(self) -> Sequence[Command]:
-        """Generate a transaction that increments both counters, sometimes with another command or ending in DISCARD."""
+        """Generate a transaction that increments both counter keys, sometimes with another command or ending in
+        DISCARD.
+        """
         commands: list[Command] = [("INCR", counter) for counter in COUNTERS]
         if self._rng.random() < _MORE:
             commands.insert(self._rng.randrange(3), self._any())

@@ -13,7 +13,10 @@ from simulator.virtual.redis.dialogues import Dialogue
 from simulator.virtual.redis.random_commands import COUNTERS, Command
 
 SERVED_WITHIN_S: Final = 10.0
-"""Maximum seconds until all nodes serve: a lost request is retried or failed within 4 s, and there are two probes."""
+"""Maximum seconds after the last fault until all nodes serve clients.
+
+Each node is probed with a read and then a write, and a lost request is retried or failed within 4 s.
+"""
 
 _QUESTIONS: Final[tuple[Command, ...]] = (("GET", COUNTERS[0]), ("INCR", COUNTERS[0]))
 """The probe commands. All nodes get the read first, because a write could wake a node that is otherwise stuck."""

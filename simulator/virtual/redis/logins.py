@@ -18,7 +18,7 @@ CURRENT_USERS: Final = "a login gives access with the current password, and not 
 _REPLACE_EVERY_S: Final = 0.5
 
 _Exchange: TypeAlias = Generator[str, object, None]
-"""Yields inline commands, and is sent the reply to each."""
+"""A client's side of one connection: a generator that yields inline Redis commands and is sent the reply to each."""
 
 
 class Logins:

@@ -1,4 +1,7 @@
-"""Generation of large commands. They have hundreds of arguments; `work_ms` makes each stand for many more."""
+"""Generation of large Redis commands, with up to hundreds of arguments.
+
+The scenario's simulated time per argument (`work_ms`) makes them as slow as far larger real commands.
+"""
 
 from __future__ import annotations
 

@@ -35,8 +35,9 @@ def process_of(node: Node) -> str:
 class RedisNodeBuilder:
     """Equips virtual nodes to serve `clients`; their wall clocks differ by at most `apart_s` seconds.
 
-    With `wall_clocks`, stores get cluster time. Without, each gets its own machine's wall-clock time: that is the same
-    while all clocks are correct, and tests that the stores agree whatever time they get.
+    With `wall_clocks`, stores get the time that the nodes agree on (cluster time), as in production. Without, each
+    store gets its own machine's wall-clock time. That is equivalent while all clocks are correct, and otherwise tests
+    that the stores' data stays identical whatever time each is told.
     """
 
     def __init__(self, clients: RedisClients, apart_s: float, seed: int, wall_clocks: WallClocks | None = None) -> None:

@@ -18,7 +18,10 @@ _POLL_INTERVAL_S: Final = 0.1
 _OF_CLIENTS: Final = frozenset({"forward", "answers"})
 """Types of the messages that forward requests and replies; they are retransmitted, so some loss is tolerable."""
 _LOST_MAX: Final = 0.05
-"""Maximum tolerable loss rate of forwarded messages: a node retries only a few times within its 4 s."""
+"""Maximum loss rate of forwarded requests and replies at which a leader counts as reachable.
+
+A node retries a request only a few times within the 4 s in which it must reply to the client.
+"""
 _LATE_MS_MAX: Final = 300
 _HASTE_MAX: Final = 0.01
 

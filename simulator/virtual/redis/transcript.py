@@ -29,7 +29,7 @@ _LOOKS: Final = frozenset({"GET", "HGET", "SMEMBERS"})
 _SURELY_WAITED: Final = 0.8
 """Minimum fraction of its timeout that a blocking command really waits, given the maximum clock error."""
 _TRUE: Final = ("WRONGTYPE ", "ERR no such key", "ERR changes up to ")
-"""Prefixes of errors that count as normal replies, because their correctness depends on the stored data."""
+"""Prefixes of error replies that depend on the stored data, and so go to the checker like any other result."""
 _OK: Final = b"OK"
 
 
@@ -165,9 +165,10 @@ class Transcript:
         self._add(asked, (*(plain(was) for _, was in read), *map(plain, answer)), sent.at, at)
 
     def _refused_for_a_change(self, sent: Sent, command: Command, was: object, at: float) -> None:
-        """Record that an aborted EXEC implies a change of the watched key, if the value read predates the WATCH.
+        """Add an operation to the history which asserts that a watched key changed, because EXEC was aborted.
 
-        This holds only for GET: a hash or set may have changed in a part that was not read.
+        This is done only if the value read, `was`, had been written before the WATCH, and only for GET: a hash or set
+        may have changed in a part that was not read.
         """
         if command[0] == "GET" and self._order.was_there(was, self._watched_at):
             self._add((CHANGED, command[1], was), None, sent.at, at)
@@ -183,8 +184,9 @@ class Transcript:
         self._add(asked, answered, sent.at, at)
 
     def _is_due(self, sent: Sent, error: str) -> bool:
-        """Return True for a script's own errors: its deliberate failure, or NOSCRIPT (reported if it must be
-        cached).
+        """Return True if a script's error reply is an expected kind: its deliberate failure, or NOSCRIPT.
+
+        NOSCRIPT for a script that must already be cached is also reported as a finding.
         """
         if sent.command[0] not in _SCRIPTS:
             return False

@@ -1,4 +1,6 @@
-"""Wrong wall clocks for a minority of nodes, and the exchange of clock reports from which nodes get cluster time."""
+"""Wrong wall clocks for a minority of nodes, and the clock reports by which all nodes agree on a time for key
+expiry.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +20,7 @@ UNIX_MS: Final = 1_767_225_600_000
 
 _REPORT_EVERY_S: Final = 0.1
 _SET: Final = 0.05
-"""Probability that a faulty clock is set, at each report."""
+"""Probability that a faulty wall clock jumps to a new offset, each time its node reports its time to the peers."""
 
 
 class _Process(NamedTuple):
@@ -28,10 +30,10 @@ class _Process(NamedTuple):
 
 
 class WallClocks:
-    """Runs a `ClusterClock` for each process, as a real node does.
+    """Simulates each node's wall clock, and runs its `ClusterClock`, which derives the agreed time from peers' reports.
 
-    The wall clocks of the largest minority jump: each is correct, or ahead or behind by half of `wrong_s` up to all
-    of it. Reports have the network's latency, and do not cross partitions.
+    As many nodes as still form a minority have faulty clocks. These jump between being correct and being ahead or
+    behind by 50 to 100% of `wrong_s` seconds. Reports have the network's latency, and do not cross partitions.
     """
 
     def __init__(self, replicas: int, wrong_s: float, seed: int) -> None:
@@ -47,7 +49,7 @@ class WallClocks:
         return self._rng.choice((-1, 0, 1)) * self._wrong_s * self._rng.uniform(0.5, 1)
 
     def start(self, node: Node, store: Address[TimeOfDay]) -> None:
-        """Keep time for a process that has just started."""
+        """Create the cluster clock of a process that has just started, and begin its periodic reports to the peers."""
         process = self._processes[node.name] = _Process(node, ClusterClock(node.name, self._voters), store)
         self._report(process)
 

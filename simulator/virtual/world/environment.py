@@ -25,7 +25,7 @@ class Environment(Schedule):
         )
         self.disturbances = Disturbances(draw)
         self.works_until = 0.0
-        """The run time at which the last handler that takes time ends."""
+        """The time until which some node is busy with a command, in seconds of the run; 0 if commands take no time."""
         self._outbox: list[tuple[Schedulable, bytes]] = []
 
     def sent(self, node: Schedulable, payload: bytes) -> None:

@@ -80,7 +80,9 @@ class Machines:
         self.stopped_by_damage = 0
         """The number of processes that stopped, or refused to start, because of disk corruption."""
         self.has_unknown_voters = False
-        """True if it is unknown for some replica whether it can ever vote again."""
+        """True if a disk was wiped before its id was durably registered with the peers: its replica may or may not
+        vote.
+        """
         self.disks: Final = (
             {NodeId(name): Disk(DiskId(f"{name}-1")) for name in world.run.cluster.replicas}
             if world.run.config.durable

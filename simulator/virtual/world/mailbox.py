@@ -61,5 +61,5 @@ class MonitoredMailbox(Mailbox[M]):
 
 
 def bare(message: object) -> object:
-    """Unwrap a message to a recorded actor, which is queued as a (cause, message) pair."""
+    """Return a queued message without its wrapper: a node that writes a trail queues (cause, message) pairs."""
     return message[1] if isinstance(message, tuple) else message

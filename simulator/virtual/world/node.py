@@ -57,7 +57,9 @@ class Node(Process):
         self._socket: Socket
 
     def drift(self, rate: float) -> None:
-        """Change the clock rate from now on, preserving the current reading and the timers' due readings."""
+        """Change the clock's rate without a jump in its reading, and reschedule the timers to fire at the same
+        readings.
+        """
         self._clock_start = self.now() - self.world.now * rate
         self._clock_rate = rate
         for timer in self._timers:
@@ -113,7 +115,9 @@ class Node(Process):
     # --- the network -------------------------------------------------------------------------------------------
 
     def send(self, message: Outbound, /) -> None:
-        """Stamp and send a message; this is the `Datagrams` port of a node that writes no trail."""
+        """Send a message with a new logical clock stamp; this is the `Datagrams` port of a node that writes no
+        trail.
+        """
         self.transmit(message, self.clock.tick())
 
     def transmit(self, message: Outbound, stamp: int) -> None:
@@ -124,7 +128,7 @@ class Node(Process):
         self.world.sent(self, stamped(encode(message), stamp))
 
     def emit(self, send: Callable[[], None], units: float) -> None:
-        """Call `send`, which delivers `units` of a handler's output. Handlers take no time here, so it is immediate."""
+        """Call `send` to deliver an actor's output immediately. Only `ThreadedNode` delays it, by `units` of work."""
         del units
         send()
 

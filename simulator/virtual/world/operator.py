@@ -224,7 +224,7 @@ class Operator:
 
 
 class OperatorAddress:
-    """The `superior` address of a virtual node: it delivers the node's membership notifications to the operator."""
+    """The address to which a virtual node sends its membership notifications; it passes them to the operator."""
 
     def __init__(self, operator: Operator, node: Node) -> None:
         self._operator: Final = operator

@@ -59,7 +59,7 @@ class Process:
         self._clock_start = clock_start
         self._clock_rate = clock_rate
         self._stopped_clock: Instant | None = None
-        """The reading of its clock during a pause that stops it."""
+        """The frozen reading of the monotonic clock during a pause that stops the clock; otherwise None."""
         self._parked: list[AnyMailbox] = []
         self._hung: list[AnyMailbox] = []
         self._to_do: list[Callable[[], None]] = []
@@ -98,7 +98,7 @@ class Process:
     # --- life cycle --------------------------------------------------------------------------------------------
 
     def pause(self, *, stops_clock: bool = False) -> None:
-        """Stop until `resume`. With `stops_clock` the monotonic clock leaves the pause out, as in a paused VM."""
+        """Pause the process until `resume`. With `stops_clock`, its monotonic clock stops too, as in a paused VM."""
         self.is_paused = True
         if stops_clock:
             self._stopped_clock = self.now()

@@ -35,7 +35,11 @@ def has_edits(changes: Iterable[Change]) -> bool:
 
 
 def _edited(record: str, edit: str) -> str:
-    """Return a string's record after an edit, `eVERSION:EXPIRY:BASE:OFFSET+LENGTH,...:TEXTS`."""
+    """Apply `edit`, a logged partial update of a string, to the stored `record`, and return the new record.
+
+    An edit has the format `eVERSION:EXPIRY:BASE:OFFSET+LENGTH,...:TEXTS`; each range is overwritten with the next part
+    of TEXTS.
+    """
     version, deadline, _, ranges, texts = edit.removeprefix(_EDIT).split(":", 4)
     text = record.split(":", 2)[2]
     for each in filter(None, ranges.split(",")):

@@ -1,4 +1,4 @@
-"""A server node in virtual time whose handlers take time, and occupy the thread that they run on."""
+"""A simulated Redis node on which handling a message takes virtual time, and blocks the actor's thread meanwhile."""
 
 from __future__ import annotations
 
@@ -28,11 +28,14 @@ M = TypeVar("M")
 
 LIMITS: Final = WatchdogLimits()
 _CHARGED: Final = ("store", "gateway")
-"""The actors whose handlers take time."""
+"""The actors that are charged virtual time for handling a message."""
 _HANDOVER_S: Final = 2 * LIMITS.tick_s
-"""Time until the watchdog detaches a handler, at worst: it must see a whole tick without a network read."""
+"""Maximum seconds for which a slow actor blocks the shared core loop before the watchdog moves the loop elsewhere.
+
+The watchdog must first see a whole tick without a network read.
+"""
 _YIELD_S: Final = 1e-6
-"""Delay between two handlers of one actor. The loop's queue is first in, first out, so the other actors run first."""
+"""Seconds between two messages of one actor, so that other actors run first, as in the real loop's FIFO queue."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -45,10 +48,11 @@ class _Handler:
 
 
 class ThreadedNode(Node):
-    """A node with the threads of `actors.handover`: a core loop, which the actors in `DETACHABLE` leave when slow.
+    """A node that models the threads of `actors.handover`, where several actors share one thread, the core loop.
 
-    A handler of the store or the gateway executes at once, but its output is held back until its time has passed. Its
-    actor handles nothing else meanwhile, and neither does the loop until the handler is detached.
+    The store or the gateway handles a message at once, but its output is held back for the simulated duration of the
+    work, and it handles nothing else meanwhile. The loop is blocked too, until the watchdog detaches the actor (if it
+    is in `DETACHABLE`) and continues the loop on another thread.
     """
 
     def __init__(
@@ -68,7 +72,7 @@ class ThreadedNode(Node):
         assert world.run.config.redis is not None, "only server nodes have a store and a gateway"
         self._unit_s: Final = world.run.config.redis.work_ms / 1000
         self.leader: NodeId | None = None
-        """The leader according to Consensus."""
+        """The current leader, as the node's consensus actor last announced it."""
         self.loop_free_at = 0.0
         """The run time until which the core loop is occupied or stopped."""
         self.clients: AnyMailbox
@@ -77,7 +81,7 @@ class ThreadedNode(Node):
         self._handlers: Final[dict[str, _Handler]] = {}
         self._units = 0.0
         self._output: list[Callable[[], None]] | None = None
-        """The held-back output of the handler that is executing, if it is one that takes time."""
+        """The deferred sends of the store or gateway while it is handling a message; None at all other times."""
 
     # --- the runtime -------------------------------------------------------------------------------------------
 
@@ -111,7 +115,9 @@ class ThreadedNode(Node):
         return address
 
     def serve(self, clients: AnyMailbox) -> None:
-        """Let the loop read the client connections."""
+        """Attach the mailbox of client connections to the core loop, so that it is not read while the loop is
+        blocked.
+        """
         self.clients = clients
         self._join_loop(clients)
 
@@ -134,7 +140,7 @@ class ThreadedNode(Node):
             self._output.append(send)
 
     def _release(self, ended: tuple[str, list[Callable[[], None]]]) -> None:
-        """Deliver the output of the named actor's handler, and check it as at the end of a step."""
+        """Deliver an actor's held-back messages once its simulated work has ended, and check the invariants."""
         name, output = ended
         if self.is_paused:
             self.when_resumed(partial(self._release, ended))
@@ -194,9 +200,10 @@ class ThreadedNode(Node):
         return handler if handler is not None and self.world.now < handler.ends else None
 
     def watch(self) -> float | None:
-        """Run one tick of the watchdog, which stops the loop while an actor is stuck.
+        """Run one tick of the watchdog, which stops the core loop while an actor is stuck.
 
-        Return the most CPU time that a running handler has used since its handover, or None if none is using the CPU.
+        Return the most CPU seconds that a running handler has used since it was detached from the loop, or None if none
+        is using the CPU.
         """
         used_s = []
         for name in DETACHABLE:
@@ -215,14 +222,14 @@ def _delay(mailbox: AnyMailbox, until: float) -> None:
 
 
 class _HeldAddress(Generic[M]):
-    """An actor's address, which delivers a handler's messages when that handler has ended."""
+    """An actor's address that holds back each message until the sender's simulated work has ended."""
 
     def __init__(self, node: ThreadedNode, address: Address[M]) -> None:
         self._node: Final = node
         self._address: Final = address
 
     def tell(self, message: M, /) -> None:
-        """Queue `message`, and note the leader that it announces."""
+        """Queue `message` once the sender's work has ended. If it is a `Leadership` message, record its leader now."""
         if isinstance(told := bare(message), Leadership):
             self._node.leader = told.leader
         self._node.emit(partial(self._address.tell, message), units_in(told))

@@ -88,7 +88,7 @@ class World(Environment):
         self.is_cut_short = False
         """True if the run was ended because it reached `steps_max`."""
         self._steps_max = min(_STEPS_AT_ONCE_MAX, self._last_step)
-        """The step count at which the run stops unless time advances first; it detects livelock."""
+        """The step count at which the run stops as livelocked; it is raised whenever virtual time advances."""
         self._ends_at: Final = ends_at
         self.world_check: WorldCheck
         self.operator: Operator | None = None
@@ -196,8 +196,9 @@ class World(Environment):
             self.monitor.report(COMES_TO_REST, sentence, "liveness")
 
     def _fail(self, node: Schedulable, actor: str, error: Exception) -> None:
-        """Stop a node whose actor raised, after sending its earlier messages; unless a disk fault, this is a
-        finding.
+        """Stop a node whose actor raised an exception, after sending the messages that it had already queued.
+
+        The exception is reported as a finding unless an injected disk fault caused it.
         """
         self.flush()
         if isinstance(error, DiskError | DamageError):
@@ -221,7 +222,7 @@ class World(Environment):
             self._perform(self.run.advance(self.now))
 
     def _end_haste(self, _: None) -> None:
-        """Stop advancing time while actors have messages to handle; called after the last event."""
+        """From the scenario's last event on, let virtual time advance only when no actor has a message to handle."""
         self._haste = 0.0
 
     def _end_unless_awaited(self, _: None) -> None:

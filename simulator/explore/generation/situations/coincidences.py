@@ -1,4 +1,4 @@
-"""Scenarios of plain replicas that each arrange one coincidence of faults, which others produce only by luck."""
+"""Scenarios with get/put clients that each script one combination of faults which random schedules rarely produce."""
 
 from __future__ import annotations
 
@@ -24,9 +24,9 @@ from simulator.scenarios.events import (
 )
 
 _SHARE: Final = 0.06
-"""Share of the scenarios `feud` and `laggards` that become one of these."""
+"""Share of the seeds of situations `feud` (flapping leaders) and `laggards` (lagging followers) that are used here."""
 _SALT: Final = 9
-"""Arbitrary number, chosen so that the seeds in `tests/mutants/seeds.json` kept their scenarios."""
+"""Arbitrary salt of the random choice, picked so that the seeds in `tests/mutants/seeds.json` keep their scenarios."""
 _LIFETIME_S: Final = 5.0
 _ENVIRONMENT: Final = {
     "RAFT_ELECTION_TIMEOUT_MIN_MS": "200",
@@ -44,7 +44,10 @@ _SLOW_TRANSFER: Final = {
 
 
 def _late_votes(rng: Random) -> Iterator[AnyEvent]:
-    """Pass leadership around while votes arrive again, during a later campaign whose requests are still in flight."""
+    """Transfer leadership repeatedly and duplicate vote replies, so that old votes arrive during a later election.
+
+    Vote requests are delayed, so that those of the later election are still in flight then.
+    """
     yield Duplicate(time=0.0, rate=1.0, max_ms=1500.0, only="vote_reply")
     yield Delay(time=0.0, min_ms=20.0, max_ms=rng.randint(40, 80), only="request_vote")
     at = 0.0
@@ -53,7 +56,9 @@ def _late_votes(rng: Random) -> Iterator[AnyEvent]:
 
 
 def _lost_appends(rng: Random) -> Iterator[AnyEvent]:
-    """Drop some appends of a leader that stays in office, so that no successor repairs what it gets wrong."""
+    """Drop some appends but never change the leader, so that no new leader masks a bug in the handling of lost
+    appends.
+    """
     yield Drops(time=0.0, rate=round(rng.uniform(0.1, 0.25), 2), only="append")
 
 
@@ -66,10 +71,11 @@ def _interrupted_transfer(rng: Random) -> Iterator[AnyEvent]:
 
 
 def _replaced_writes(rng: Random) -> Iterator[AnyEvent]:
-    """Isolate a leader with many entries for two terms, so that it replaces them while it syncs the new term.
+    """Isolate a leader with many uncommitted entries for two terms, so that they are overwritten during a disk sync.
 
-    That sync reports the old end of the log. Acknowledgements are dropped meanwhile, so that leaders keep changing and
-    nothing commits: the log is still short when that replica leads again.
+    The sync is that of the new term, and on completion it reports the log's old, higher last index as durable.
+    Acknowledgements are dropped meanwhile, so that leaders keep changing and nothing commits: the log is still shorter
+    than that index when the replica leads again.
     """
     yield Flood(time=0.0, requests=20)  # the clients learn of the leader
     for at in (0.3, 2.7, 5.1, 7.5):
@@ -83,7 +89,7 @@ def _replaced_writes(rng: Random) -> Iterator[AnyEvent]:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Coincidence:
-    """The workload, faults and settings of one of these situations."""
+    """The workload, faults and settings of one scripted scenario in `COINCIDENCES`."""
 
     events: Callable[[Random], Iterator[AnyEvent]]
     requests: int
@@ -101,14 +107,17 @@ COINCIDENCES: Final[Mapping[str, _Coincidence]] = {
 
 
 def coincidence(seed: int) -> str | None:
-    """Return the name in `COINCIDENCES` that a seed of `feud` or `laggards` selects, or None."""
+    """Return the name of the scenario in `COINCIDENCES` that replaces the seed's usual one, or None.
+
+    It applies only to seeds of the situations `feud` (flapping leaders) and `laggards` (lagging followers).
+    """
     if Random(f"{seed}/coincidence {_SALT}").random() >= _SHARE:
         return None
     return max(COINCIDENCES, key=lambda name: Random(f"{seed}/{name}").random())
 
 
 def arranged(seed: int, name: str, *, start_wait: float, end_wait: float, max_packets: int, tests: Tests) -> Config:
-    """Generate the situation `name`."""
+    """Generate the scenario that `name` identifies in `COINCIDENCES`."""
     rng, chosen = Random(f"{seed}/arranged"), COINCIDENCES[name]
     return Config(
         lifetime=chosen.lifetime,

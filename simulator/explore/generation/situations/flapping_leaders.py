@@ -21,7 +21,10 @@ _LIFETIME_S: Final = 8.0
 _DURABLE: Final = 0.3
 """Share of these scenarios in which replicas are also restarted."""
 _SMALL: Final = 3
-"""Cluster size at which a minority is the leader alone. A slow disk then tests if it counts its own log too early."""
+"""Cluster size at which the only minority that includes the leader is the leader alone.
+
+A slow disk then tests whether the leader counts its own entries towards a majority before they are durable.
+"""
 
 
 def flapping_leaders(rng: Random, *, start_wait: float, end_wait: float, max_packets: int, tests: Tests) -> Config:

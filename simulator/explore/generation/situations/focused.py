@@ -30,9 +30,9 @@ from simulator.scenarios.events import (
 )
 
 _SHARE: Final = 0.1
-"""Share of the Redis scenarios without another situation that become one of these."""
+"""Share of the Redis scenarios without another situation that are replaced by one in `FOCUSED`."""
 _SALT: Final = 113
-"""Arbitrary number, chosen so that the seeds in `tests/mutants/seeds.json` kept their scenarios."""
+"""Arbitrary salt of the random choice, picked so that the seeds in `tests/mutants/seeds.json` keep their scenarios."""
 _LIFETIME_S: Final = 8.0
 _ENVIRONMENT: Final = {
     "RAFT_ELECTION_TIMEOUT_MIN_MS": "300",
@@ -68,7 +68,10 @@ def _lossy_replies(rng: Random) -> Iterator[AnyEvent]:
 
 
 def _lost_requests(rng: Random) -> Iterator[AnyEvent]:
-    """Drop replies, then requests: a gateway must resend requests whose predecessors it knows only from the log."""
+    """Drop the leader's replies, then the requests that are forwarded to it.
+
+    A follower must then resend later requests while it knows the outcome of earlier ones only from the log.
+    """
     at = 0.0
     while (at := at + rng.uniform(1.3, 1.6)) < _LIFETIME_S - 1:
         yield Drops(time=milliseconds(at), rate=1.0, only="answers")
@@ -105,7 +108,9 @@ def _hidden_writes(rng: Random) -> Iterator[AnyEvent]:
 
 
 def _late_requests(rng: Random) -> Iterator[AnyEvent]:
-    """Pass leadership around while forwarded requests arrive again, in a later term of the same leader."""
+    """Transfer leadership repeatedly and duplicate forwarded requests, so that copies reach a leader in a later
+    term.
+    """
     yield Duplicate(time=0.0, rate=1.0, max_ms=1000.0, only="forward")
     yield Delay(time=0.0, rate=0.5, min_ms=0.0, max_ms=100.0, only="forward")
     at = 0.0

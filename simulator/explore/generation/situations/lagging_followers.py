@@ -57,7 +57,7 @@ class _Cluster:
     spare: int
 
     def take_spare(self) -> bool:
-        """Use up one spare replica, and return whether there was one."""
+        """Count one more replica as permanently lost, and return whether the cluster can afford that."""
         self.spare -= 1
         return self.spare >= 0
 
@@ -162,7 +162,10 @@ def _outage(rng: Random, cluster: _Cluster, replica: str, at: float, back: float
 
 
 def _fault_during_transfer(rng: Random, cluster: _Cluster, replica: str, at: float) -> Iterator[AnyEvent]:
-    """Take away the sender or the receiver of a snapshot. Recoverable faults end with the round."""
+    """Isolate, pause, kill or restart the sender of a snapshot, or isolate or restart its receiver.
+
+    The caller ends partitions and pauses before the next follower's outage.
+    """
     at = milliseconds(at)
     after_s = milliseconds(log_uniform(rng, 0.01, 0.5))
     match one_of(rng, _MIDST_DURABLE if cluster.durable else _MIDST):

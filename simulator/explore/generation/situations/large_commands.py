@@ -1,7 +1,7 @@
-"""Situations `large_commands` and `stuck_store`: handlers take time, and single requests keep a node busy for seconds.
+"""Situations `large_commands` and `stuck_store`: commands take simulated time, some keeping a node busy for seconds.
 
-Work must cause neither an election nor an error, so most of these scenarios have no fault. In the others a leader is
-lost in the middle of its work, or its store hangs.
+A busy node must cause neither an election nor an error reply, so most of these scenarios have no fault. In the others a
+leader is lost in the middle of a command, or its store actor hangs.
 """
 
 from __future__ import annotations
@@ -18,12 +18,12 @@ from simulator.scenarios.events import AnyEvent, HandOver, Heal, PartEnd, PartLe
 
 WORK: Final = ("large_commands", "stuck_store")
 _SHARE: Final = 0.06
-"""Share of the Redis scenarios without another situation that become one of these."""
+"""Share of the Redis scenarios without another situation that become `large_commands` or `stuck_store`."""
 _STUCK: Final = 0.25
 _FAULTY: Final = 0.3
 """Share of `large_commands` in which leaders are replaced."""
 _SALT: Final = 8
-"""Arbitrary number, chosen so that the seeds in `tests/mutants/seeds.json` kept their scenarios."""
+"""Arbitrary salt of the random choice, picked so that the seeds in `tests/mutants/seeds.json` keep their scenarios."""
 _LIFETIME_S: Final = 15.0
 _ENVIRONMENT: Final = {
     "RAFT_ELECTION_TIMEOUT_MIN_MS": "300",
@@ -34,7 +34,7 @@ _ENVIRONMENT: Final = {
 
 
 def work_situation(seed: int) -> str | None:
-    """Return the name in `WORK` that a Redis seed selects, or None."""
+    """Return `large_commands` or `stuck_store` if a seed with Redis clients selects that situation, or else None."""
     rng = Random(f"{seed}/work {_SALT}")
     if rng.random() >= _SHARE:
         return None

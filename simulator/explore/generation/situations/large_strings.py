@@ -1,4 +1,7 @@
-"""Scenarios in which large strings are changed in place during a rolling upgrade, so that entries hold edits."""
+"""Scenarios in which clients modify large strings during a rolling upgrade.
+
+The new release logs such a change as an edit, which holds only the changed ranges instead of the whole value.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +28,7 @@ from simulator.scenarios.events import (
 _SHARE: Final = 0.1
 _LIFETIME_S: Final = 8.0
 _VALUE_SIZE: Final = 30_000
-"""A string is long enough for edits after one APPEND."""
+"""Value size in characters: after one APPEND, a string is so long that its changes are logged as partial edits."""
 _ENVIRONMENT: Final = {
     "RAFT_ELECTION_TIMEOUT_MIN_MS": "150",
     "RAFT_ELECTION_TIMEOUT_MAX_MS": "300",
@@ -35,7 +38,7 @@ _ENVIRONMENT: Final = {
 
 
 def has_large_strings(seed: int) -> bool:
-    """Return True if the seed's scenario is one of these, provided that its membership changes."""
+    """Return True if the seed gets a large-string scenario. It applies only to seeds with membership changes."""
     return Random(f"{seed}/has large strings 5").random() < _SHARE
 
 

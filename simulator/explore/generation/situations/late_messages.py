@@ -69,7 +69,7 @@ _KINDS: Final[tuple[tuple[_Events, float, float], ...]] = (
 
 
 def has_late_messages(seed: int) -> bool:
-    """Return whether a seed has this situation, provided that it has Redis clients and no membership changes."""
+    """Return whether a seed gets situation `latecomers`. It applies only with Redis clients and fixed membership."""
     return Random(f"{seed}/has latecomers").random() < _SHARE
 
 

@@ -63,7 +63,7 @@ def lost_disks(rng: Random, *, start_wait: float, end_wait: float, max_packets: 
 
 
 def _met(rng: Random, names: tuple[NodeId, ...]) -> Iterator[AnyEvent]:
-    """Drop disk registrations from the start; then, in each round, isolate one replica and wipe another's disk."""
+    """Drop many of the messages that register disk ids; then repeatedly cut some links and wipe one replica's disk."""
     yield Drops(time=0.0, rate=round(rng.uniform(0.3, 0.95), 2), only=one_of(rng, {"introduce": 1, "introduced": 2}))
     losers = rng.sample(names, (len(names) - 1) // 2)
     at = rng.uniform(0.0, 1.0)
@@ -92,10 +92,11 @@ def _met(rng: Random, names: tuple[NodeId, ...]) -> Iterator[AnyEvent]:
 
 
 def _unmet(rng: Random, names: tuple[NodeId, ...]) -> Iterator[AnyEvent]:
-    """Let one of five replicas reach only the leader, so that its disk is not yet registered and must not count.
+    """Wipe the disk of one of five replicas after it has acknowledged entries but could reach only the leader.
 
-    Entries stored by those two and a third replica are then not on a majority. The disk is wiped and its replacement
-    registers with three peers, so together with the two that lack the entries it could elect one of them.
+    Too few peers have registered its disk id, so its acknowledgements must not count: entries that only it, the leader
+    and a third replica store are not committed. Its new disk registers with three peers and may vote, so it could help
+    elect one of the two replicas that lack those entries.
     """
     loser, *others = (str(name) for name in rng.sample(names, 5))
     has, lacks = others[:2], others[2:]

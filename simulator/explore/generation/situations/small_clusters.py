@@ -27,7 +27,10 @@ def is_small_cluster(seed: int) -> bool:
 
 
 def small_cluster(seed: int, *, start_wait: float, end_wait: float, max_packets: int, tests: Tests) -> Config:
-    """Generate a small-cluster scenario. Many have only writes, because a read also gives Consensus the time."""
+    """Generate a fault-free scenario for one or two nodes.
+
+    Many have only writes: a read also tells the consensus actor the current time, which could hide a missed update.
+    """
     rng = Random(f"{seed}/small cluster")
     hardware = machines(rng)
     mix = one_of(rng, {0.0: 3, 0.1: 1, 0.5: 1})

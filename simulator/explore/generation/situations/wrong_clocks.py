@@ -20,7 +20,7 @@ _ENVIRONMENT: Final = {
     "RAFT_HEARTBEAT_MS": "30",
     "RAFT_THRIFTY": "0",
 }
-"""Elections are quick, so that many keys outlive the leader that set their TTL."""
+"""Settings for quick elections, so that many keys outlive the leader that set their TTL."""
 
 
 def has_wrong_clocks(seed: int) -> bool:
@@ -54,7 +54,10 @@ def wrong_clocks(seed: int, common: Config) -> Config:
 
 
 def _events(rng: Random) -> Iterator[AnyEvent]:
-    """Changes of the leader, also with a bare majority, and after all nodes have lost cluster time."""
+    """Generate leader changes by transfer, restart or partition, which may leave only a bare majority connected.
+
+    Sometimes all nodes restart at once, so that none remembers the agreed time by which keys expire.
+    """
     at = 0.0
     while (at := at + rng.uniform(0.5, 1.5)) < _LIFETIME_S - 2.5:
         match one_of(rng, {"transfer": 3, "restart": 3, "cut off": 2, "restart all": 2}):
