@@ -53,7 +53,6 @@ _FROM_OUTSIDE: Final = frozenset(
         "PeerFeatures",
         "TopologyChanged",
         "Traffic",
-        "TopologyChanged",
     }
 )
 """Message classes that have no sending actor: they come from the network, the timers or the start-up wiring."""
