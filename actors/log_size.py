@@ -12,8 +12,8 @@ FIRST: Final = LogIndex(1)
 class LogSize:
     """Tracks the size of the log entries that this process has appended.
 
-    Entries found at startup are assumed to be of equal size and to fill the byte limit. They are discarded in
-    proportion as new entries are written, so the log does not grow with every restart.
+    Entries found at startup are assumed to be of equal size and to fill the byte limit. Writing a tenth of the limit
+    thus allows compaction of a tenth of them, so the log does not grow with every restart.
     """
 
     def __init__(self, bytes_max: int) -> None:

@@ -82,7 +82,7 @@ class Settled(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Seen(Message):
-    """The result of a `Look` (a stale read): replies to the first calls, or none if they must go to the leader."""
+    """The replies to a leading part of a batch of stale reads (`Look`); empty if the leader must serve them."""
 
     connection: int
     answers: tuple[str, ...]

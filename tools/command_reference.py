@@ -137,7 +137,7 @@ def text() -> str:
         "Bytes per value": VALUE_BYTES_MAX,
         "Arguments per request": Limits().arguments_max,
         "Bytes per request": Limits().request_bytes_max,
-        "Bytes between nodes for a request or transaction, its changes, or its reply": PART_BYTES_MAX,
+        "Encoded bytes of a request or transaction, its changes, or its reply": PART_BYTES_MAX,
         "Bytes per script": TEXT_BYTES_MAX,
         "CPU milliseconds for a request's scripts (`--script-time-limit`)": TIME_LIMIT_MS,
         "Bytes of memory per script": MEMORY_BYTES_MAX,

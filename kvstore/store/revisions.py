@@ -17,7 +17,7 @@ class Revision(NamedTuple):
     length: int
 
     def content(self) -> str:
-        """Rebuild the whole record."""
+        """Return the key's stored record at this revision, by applying its edits to the base record."""
         return apply_edits(self.base, self.edits[: self.length])
 
 

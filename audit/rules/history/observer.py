@@ -109,8 +109,9 @@ class History:
             self._effects.check_pending_oks(replica, record)
 
     def _consensus_took(self, replica: ObservedProcess, record: Took, here: Located) -> None:
-        """Process a message to the Consensus actor: register client requests, and stored writes that predate all
-        trails.
+        """Add the client requests in a message to Consensus to the history.
+
+        Writes that a replica's first process loads from disk count as executed before the history begins.
         """
         if record.type == "Inbound":
             self._requests.came(replica.name, record, here)

@@ -60,7 +60,7 @@ _WAITING_REQUESTS: Final = 100
 
 
 def serves_redis(seed: int) -> bool:
-    """Return whether a seed has Redis clients. A separate random generator decides, so other seeds are unaffected."""
+    """Return whether the scenario of a seed has Redis clients rather than clients of the simulator protocol."""
     return Random(f"{seed}/serves redis").random() < _SHARE
 
 
