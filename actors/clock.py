@@ -2,11 +2,16 @@
 
 import sys
 import time
-from typing import Final
+from functools import partial
 
 from messages.ids import Instant
 
-_CLOCK: Final = time.CLOCK_BOOTTIME if sys.platform == "linux" else time.CLOCK_MONOTONIC
+if sys.platform == "linux":
+    _read = partial(time.clock_gettime, time.CLOCK_BOOTTIME)
+elif hasattr(time, "clock_gettime"):
+    _read = partial(time.clock_gettime, time.CLOCK_MONOTONIC)
+else:  # Windows, where only simulations and replays run
+    _read = partial(time.monotonic)
 """A monotonic clock that keeps running during system suspend, unlike `time.monotonic` on Linux and macOS.
 
 A suspended leader would otherwise trust a lease that has expired (thesis §6.4.1). The clock may still stop while a
@@ -16,4 +21,4 @@ hypervisor pauses the machine, as kvm-clock does: only lease reads and `READONLY
 
 def now() -> Instant:
     """Return the node's monotonic time in seconds."""
-    return Instant(time.clock_gettime(_CLOCK))
+    return Instant(_read())

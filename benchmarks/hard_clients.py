@@ -24,7 +24,7 @@ import redis
 from benchmarks.large_store import LatencyProbe, resident_mb
 from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.nodes import Endpoint, Node, Nodes, free_ports
-from typed_raft.cli.start import raise_file_limit
+from util.systems import raise_file_limit
 
 LATENCY_MAX_S: Final = 0.5
 LASTS_S: Final = 5.0

@@ -1,37 +1,59 @@
 """Setup of the `--metrics` HTTP endpoint, including its TLS and access control."""
 
+import signal
 import socket
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
+from typing import Final
 
 from kvstore.commands.acl_users import DEFAULT
 from kvstore.session.auth import Users
 from server.monitoring.auth import BasicAuth
 from server.monitoring.http_server import MetricsServer, Route
-from server.net.tls import Tls
+from server.security.provider import CredentialProvider
 
 
-def metrics_server_factory(
-    listener: socket.socket, tls: Tls | None, *, is_open: bool
-) -> Callable[[Mapping[str, Route], Users], MetricsServer]:
-    """Return a factory that builds the metrics server on `listener` once the routes and users exist.
+class MetricsEndpoint:
+    """The endpoint on `listener`. It answers health probes at once, and everything else after `attach`.
 
-    The endpoint uses the same TLS and users as the node's main port. It needs no login only if `is_open` and the
-    default user may run `INFO` without a password. Otherwise it requires a user who may run `INFO`.
+    It uses the same TLS and users as the node's main port. It needs no login only if the node has no password and the
+    default user may run `INFO` without one. Otherwise it requires a user who may run `INFO`.
     """
 
-    def serve(routes: Mapping[str, Route], users: Users) -> MetricsServer:
-
-        def admit(user: str, password: str) -> bool:
-            user, password = (each.encode().decode("latin-1") for each in (user, password))
-            return users.admits(user, password) and users.may(user, "INFO")
-
-        return MetricsServer(
+    def __init__(self, listener: socket.socket, protection: CredentialProvider) -> None:
+        self._protection: Final = protection
+        self._users: Users | None = None
+        self._server: Final = MetricsServer(
             listener,
-            routes,
-            context=None if tls is None else tls.accepting,
-            guard=BasicAuth(admit),
-            is_open=lambda: is_open and users.allows_anonymous and users.may(DEFAULT, "INFO"),
-            knows_users=lambda: users.are_known,
+            {},
+            guard=BasicAuth(self._admit),
+            is_open=self._is_open,
+            knows_users=lambda: self._users is not None and self._users.are_known,
         )
+        self.update_tls()
+        # The thread inherits the mask. It must never take a signal that the main thread waits for.
+        mask = signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())
+        try:
+            self._server.start()
+        finally:
+            signal.pthread_sigmask(signal.SIG_SETMASK, mask)
 
-    return serve
+    def update_tls(self) -> None:
+        """Use the node's certificate, if it has one by now. An invited node gets it when it has joined."""
+        if self._protection.tls is not None:
+            self._server.use_tls(self._protection.tls.accepting)
+
+    def attach(self, routes: Mapping[str, Route], users: Users) -> None:
+        """Serve the routes of the running node."""
+        self.update_tls()
+        self._server.use_routes(routes)
+        self._users = users
+
+    def _admit(self, user: str, password: str) -> bool:
+        user, password = (each.encode().decode("latin-1") for each in (user, password))
+        return self._users is not None and self._users.admits(user, password) and self._users.may(user, "INFO")
+
+    def _is_open(self) -> bool:
+        users = self._users
+        if users is None or self._protection.password is not None:
+            return False
+        return users.allows_anonymous and users.may(DEFAULT, "INFO")

@@ -2,7 +2,6 @@
 
 import json
 import os
-import resource
 import sys
 from collections.abc import Callable, Iterable, Mapping
 from typing import Final, TypeVar
@@ -22,6 +21,7 @@ from server.net.errors import ClusterError
 from server.peers.identity import Identity
 from server.peers.transport import Network
 from server.security.invite_service import InviteService
+from util.systems import peak_memory_kb
 from util.version import VERSION
 
 T = TypeVar("T")
@@ -69,7 +69,7 @@ class NodeInfo:
         store = self.serving.store
         keyspace = store.records.keyspace
         counts = self.serving.gateway.stats.counts()
-        peak_kb = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
+        peak_kb = peak_memory_kb()
         return {
             "server": {
                 "typed_raft_version": VERSION,

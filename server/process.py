@@ -37,7 +37,7 @@ from server.failover_service import FailoverService
 from server.log import Log
 from server.monitoring.core_query import CoreQuery
 from server.monitoring.disk_usage import DiskUsage
-from server.monitoring.http_server import MetricsServer, Route
+from server.monitoring.http_server import Route
 from server.monitoring.metrics import MetricSources
 from server.monitoring.monitor import Monitor, MonitoredRuntime
 from server.monitoring.probes import CommitProbe, RequestProbe, TimedStorage
@@ -56,7 +56,8 @@ from util.log_message import LogMessage
 from util.threads import stop_on_thread_failure
 from util.version import VERSION
 
-STOP_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
+_IS_NOHUP: Final = signal.getsignal(signal.SIGHUP) == signal.SIG_IGN
+STOP_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT, *(() if _IS_NOHUP else (signal.SIGHUP,)))
 """Signals that stop the node. They are blocked before any thread starts, so that only the main thread receives them."""
 
 SETTINGS: Final = replace(
@@ -118,8 +119,8 @@ class NodeOptions:
     """Audit trail level: `events` omits per-request events; `full` records everything."""
     password: bytes | None
     memory_max: int | None
-    metrics: Callable[[Mapping[str, Route], Users], MetricsServer] | None = None
-    """Factory of the `--metrics` server, given the routes and users; None without that option."""
+    metrics: Callable[[Mapping[str, Route], Users], None] | None = None
+    """Function that hands the routes and users to the `--metrics` endpoint; None without that option."""
     settings: Settings = SETTINGS
     script_time_limit_ms: int = TIME_LIMIT_MS
     hosts: InviteServiceFactory = lambda _join, _identity: NoInviteService()
@@ -209,7 +210,7 @@ class NodeProcess:
         runtime.run()
         intake.start()
         if self._options.metrics is not None:
-            self._options.metrics(self._info.monitor.routes(), self._info.serving.gateway.users).start()
+            self._options.metrics(self._info.monitor.routes(), self._info.serving.gateway.users)
         threading.Thread(target=self._housekeeping, args=(runtime,), name="time of day", daemon=True).start()
         threading.Thread(target=self._reclaim_space, name="vacuum", daemon=True).start()
         ended = signal.sigwait(STOP_SIGNALS)  # not sigtimedwait: it reports a spurious signal after SIGSTOP and SIGCONT

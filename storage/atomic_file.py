@@ -5,6 +5,7 @@ from pathlib import Path
 from typing import Final
 
 from storage.schema import sync
+from util.systems import full_sync
 
 MODE_PUBLIC: Final = 0o666
 MODE_PRIVATE: Final = 0o600
@@ -17,6 +18,6 @@ def write_atomically(path: Path, content: bytes, mode: int = MODE_PRIVATE) -> No
     with os.fdopen(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode), "wb") as file:
         file.write(content)
         file.flush()
-        os.fsync(file.fileno())
+        full_sync(file.fileno())
     new.replace(path)
     sync(path.parent)

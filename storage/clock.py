@@ -8,6 +8,7 @@ from typing import Final
 
 from storage.permissions import PRIVATE_FILE
 from storage.schema import sync
+from util.systems import full_sync
 
 CLOCK: Final = "CLOCK"
 """Name of the file that holds the bound, next to the database."""
@@ -51,7 +52,7 @@ class ClockBound:
             is_new = os.fstat(descriptor).st_size == 0
             for place in _PLACES if is_new else (_PLACES[self._next],):
                 os.pwrite(descriptor, line, place)
-            os.fsync(descriptor)
+            full_sync(descriptor)
         finally:
             os.close(descriptor)
         if is_new:

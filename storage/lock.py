@@ -1,7 +1,6 @@
 """The lock file that keeps a second process out of a replica's data directory."""
 
 import contextlib
-import fcntl
 import os
 from pathlib import Path
 from typing import Final
@@ -20,6 +19,8 @@ class Lock:
     """
 
     def __init__(self, directory: Path, me: NodeId) -> None:
+        import fcntl  # noqa: PLC0415  # not on Windows, where this package is imported but takes no lock
+
         self._descriptor: Final = os.open(directory / LOCK, os.O_RDWR | os.O_CREAT, PRIVATE_FILE)
         try:
             fcntl.flock(self._descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)

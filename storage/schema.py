@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Final
 
 from messages.versions import FIRST, NEWEST
+from util.systems import full_sync
 
 PRIVATE: Final = 0o700
 """Mode of data directories: no other user of the machine may read what clients have stored."""
@@ -148,6 +149,6 @@ def sync(path: Path) -> None:
     """Flush a file's content, or a directory's entries, to disk with fsync. Raises OSError."""
     descriptor = os.open(path, os.O_RDONLY)
     try:
-        os.fsync(descriptor)
+        full_sync(descriptor)
     finally:
         os.close(descriptor)

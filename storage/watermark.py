@@ -9,6 +9,7 @@ from typing import Final
 
 from storage.permissions import PRIVATE_FILE
 from storage.schema import ACKNOWLEDGED
+from util.systems import full_sync
 
 _LINE: Final = re.compile(rb"(?P<count>[0-9]{20}) (?P<checksum>[0-9a-f]{8})\n")
 _ATTEMPTS_MAX: Final = 10
@@ -34,7 +35,7 @@ class Watermark:
 
     def sync(self) -> None:
         """Flush the watermark file to disk. Raises OSError."""
-        os.fsync(self._descriptor)
+        full_sync(self._descriptor)
 
     def close(self) -> None:
         """Close the watermark file without syncing it."""

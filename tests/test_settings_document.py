@@ -39,7 +39,7 @@ def test_what_is_no_number_stands_there_with_its_default_and_what_it_may_be(name
 
 
 def test_no_variable_stands_there_that_is_none() -> None:
-    assert set(re.findall(r"RAFT_\w+[A-Z]", PAGE)) <= known_variables()
+    assert set(re.findall(r"\bRAFT_\w+[A-Z]", PAGE)) <= known_variables()
 
 
 def test_every_option_of_a_node_stands_there_and_no_other(capsys: pytest.CaptureFixture[str]) -> None:

@@ -10,6 +10,8 @@ from util.exit_codes import exit_code_of
 from util.installation import load_module
 from util.lazy_imports import import_structlog
 from util.program_name import COMMAND, command
+from util.signals import run_interruptibly
+from util.systems import NEEDS_POSIX, is_posix
 from util.terminal import show_any_character
 from util.version import VERSION
 
@@ -57,6 +59,7 @@ SUBCOMMANDS = (
 """All subcommands. Each module is given by its name in the source tree, and imported only when its subcommand runs."""
 
 _NODES = frozenset({"start", "node"})
+_POSIX_ONLY = _NODES | {"demo", "restore", "recover"}
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
@@ -68,7 +71,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
     elif name == "--version":
         sys.stdout.write(f"{COMMAND} {VERSION}\n")
     else:
-        return exit_code_of(lambda: _run(name, rest))  # Ctrl-C may come while modules are still imported
+        # A signal may come while modules are still imported.
+        return run_interruptibly(lambda: exit_code_of(lambda: _run(name, rest)))
     return 0
 
 
@@ -76,6 +80,8 @@ def _run(name: str, arguments: list[str]) -> int:
     subcommand = next((each for each in SUBCOMMANDS if each.name == name), None)
     if subcommand is None:
         return _refuse(f"Unknown subcommand {name!a}; '{command()} --help' lists them.")
+    if name in _POSIX_ONLY and not is_posix():
+        return _refuse(f"{COMMAND} {name} {NEEDS_POSIX}.")
     try:
         if name in _NODES:
             import_structlog()

@@ -20,6 +20,9 @@ PREFIX: Final = __name__.removesuffix("util.installation")
 
 IS_CHECKOUT: Final = not PREFIX
 
+VARIABLE_PREFIX: Final = "TYPED_RAFT_"
+"""The prefix of the environment variables that set options."""
+
 _BUILD_MARKER: Final = b"\n# Added by the wheel build"
 
 
@@ -55,5 +58,9 @@ def python_command(module: str) -> list[str]:
 
 
 def child_environment() -> dict[str, str]:
-    """Environment variables with which a child process imports the same code as this one, in any working directory."""
-    return {**os.environ, "PYTHONPATH": os.pathsep.join(str(Path(entry).absolute()) for entry in sys.path)}
+    """Environment variables with which a child process imports the same code as this one, in any working directory.
+
+    Variables that set options are left out: they describe the user's own cluster, not the nodes of a demo.
+    """
+    inherited = {name: value for name, value in os.environ.items() if not name.startswith(VARIABLE_PREFIX)}
+    return {**inherited, "PYTHONPATH": os.pathsep.join(str(Path(entry).absolute()) for entry in sys.path)}

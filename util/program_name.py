@@ -1,5 +1,6 @@
 """The name of the program, for usage lines and for commands that the user is meant to copy."""
 
+import shlex
 import sys
 from pathlib import Path
 from typing import Final
@@ -7,6 +8,14 @@ from typing import Final
 COMMAND: Final = "typed-raft"
 
 _RUNNABLE_PACKAGES: Final = frozenset({"typed_raft", "simulator", "audit"})
+
+
+def quoted(path: Path | str) -> str:
+    """A path as one argument of a printed command line, also if it contains spaces or begins with a dash."""
+    text = str(path)
+    if sys.platform == "win32":
+        return f'"{text}"' if " " in text else text
+    return shlex.quote(f"./{text}" if text.startswith("-") and text != "-" else text)
 
 
 def command() -> str:

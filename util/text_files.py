@@ -1,7 +1,12 @@
-"""Decoding of small text files that may start with a byte-order mark."""
+"""Reading and decoding of small text files that may start with a byte-order mark."""
 
 import codecs
+import sys
+from pathlib import Path
 from typing import Final
+
+STANDARD_STREAM: Final = "-"
+"""The file name that stands for standard input or standard output."""
 
 _MARKS: Final = (
     (codecs.BOM_UTF8, "utf-8"),
@@ -10,6 +15,11 @@ _MARKS: Final = (
     (codecs.BOM_UTF16_LE, "utf-16-le"),
     (codecs.BOM_UTF16_BE, "utf-16-be"),
 )
+
+
+def read_input(path: Path) -> bytes:
+    """Return the content of a file that the user has named, or of standard input for `-`. Raises OSError."""
+    return sys.stdin.buffer.read() if str(path) == STANDARD_STREAM else path.read_bytes()
 
 
 def unmarked(content: bytes) -> bytes:

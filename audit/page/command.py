@@ -21,6 +21,7 @@ from audit.summary.network import summarize_network
 from audit.summary.text import text_of
 from audit.timeline.command import check_span
 from audit.timeline.text import Painter
+from util.text_files import STANDARD_STREAM
 
 SUMMARY_WIDTH: Final = 52
 """Width of the summary text in characters, chosen to fit the page's side panel."""
@@ -51,7 +52,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument("--to", type=float, dest="end", metavar="S", help="end of the time range, in seconds")
     parser.add_argument(
-        "-o", "--output", metavar="OUT.html", type=Path, help="output file (default: named after the directory)"
+        "-o",
+        "--output",
+        metavar="OUT.html",
+        type=Path,
+        help="output file, or - for stdout (default: named after the directory)",
     )
 
 
@@ -67,7 +72,8 @@ def run(parsed: argparse.Namespace) -> int:
         raise ReadError(f"Cannot write the page to {out}: {reason_of(error)}.") from error
     if remark:
         sys.stderr.write(f"{remark}\n")
-    print(f"Wrote {out} ({out.stat().st_size / 1e6:.1f} MB).")
+    if str(out) != STANDARD_STREAM:
+        print(f"Wrote {out} ({out.stat().st_size / 1e6:.1f} MB).")
     return 1 if trails.is_damaged else 0
 
 

@@ -2,6 +2,7 @@
 
 import base64
 import gzip
+import sys
 from collections.abc import Sequence
 from html import escape
 from pathlib import Path
@@ -13,6 +14,7 @@ import msgspec
 from audit.page.network import NetworkInfo
 from audit.page.picture import picture
 from audit.reading.records import Located
+from util.text_files import STANDARD_STREAM
 
 ASSETS: Final = Path(__file__).parent / "assets"
 SCRIPTS: Final = (
@@ -73,7 +75,10 @@ def write_page(
     """Render the HTML page (see `page`) and write it to `out`. Raises OSError."""
     # The title or summary may contain a file name that is not valid UTF-8.
     text = page(located, title=title, summary=summary, part=part, known=known)
-    out.write_text(text, encoding="utf-8", errors="replace", newline="\n")
+    if str(out) == STANDARD_STREAM:
+        sys.stdout.buffer.write(text.encode(errors="replace"))
+    else:
+        out.write_text(text, encoding="utf-8", errors="replace", newline="\n")
 
 
 def _line(each: Located) -> bytes:

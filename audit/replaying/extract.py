@@ -18,6 +18,8 @@ from audit.reading.trails import NodeTrail
 from audit.replaying.points import find_trail
 from audit.replaying.replay import Replay
 from audit.replaying.stage import Doings, group_by_receiver
+from util.program_name import quoted
+from util.text_files import STANDARD_STREAM
 
 _DESCRIPTION: Final = """\
 Generate a pytest test that delivers recorded messages to one isolated actor and compares its output with the trail.
@@ -65,7 +67,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help="last delivery number (default: the last one recorded)",
     )
     parser.add_argument(
-        "-o", "--output", metavar="FILE", type=Path, help="output file (default: named after the range)"
+        "-o",
+        "--output",
+        metavar="FILE",
+        type=Path,
+        help="output file, or - for stdout (default: named after the range)",
     )
 
 
@@ -76,12 +82,15 @@ def run(parsed: argparse.Namespace) -> int:
     check_memory("extract", trails)
     stretch = extract_range(find_trail(trails, parsed.node), parsed.actor, parsed.first, parsed.last)
     path: Path = parsed.output or Path(f"test_{_identifier(stretch)}.py")
+    if str(path) == STANDARD_STREAM:
+        print(generate_test(stretch), end="")
+        return 0
     try:
         with path.open("x", encoding="utf-8") as file:
             file.write(generate_test(stretch))
     except OSError as error:
         raise ReadError(f"Cannot write the test to {path}: {reason_of(error)}.") from error
-    print(f"Wrote {path}; run it with: python -m pytest {path}")
+    print(f"Wrote {path}; run it with: python -m pytest {quoted(path)}")
     return 0
 
 

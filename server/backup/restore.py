@@ -61,7 +61,7 @@ def restored_fingerprint(directory: Path) -> str:
     with closing(connect_read_only(place)) as connection:
         state = state_of(connection)
     if state is None or not state.snapshot_index:
-        raise StorageError(f"{directory / RESTORED} is incomplete: restore the backup again, into a new directory.")
+        raise StorageError(f"{directory / RESTORED} is incomplete: restore the backup again.")
     return f"{state.snapshot_index}.{state.snapshot_term}.{state.records}.{state.records_checksum:x}"
 
 

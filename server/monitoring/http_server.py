@@ -18,6 +18,7 @@ from socketserver import BaseServer
 from typing import Final, TypeAlias
 
 from server.monitoring.auth import BasicAuth, TooManyAttemptsError
+from server.net.hello import TLS_FIRST_BYTE
 
 CONNECTIONS_MAX: Final = 32
 """Maximum number of concurrent connections."""
@@ -88,6 +89,9 @@ _LOG: Final = logging.getLogger("request.failed")
 
 TEXT: Final = "text/plain; charset=utf-8"
 
+PROBES: Final = ("/livez", "/readyz")
+"""Paths whose status code, but not whose details, every client gets: without a login, a `Host` header or TLS."""
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Response:
@@ -111,8 +115,7 @@ class MetricsServer:
     """An HTTP server for GET and HEAD requests to the paths in `routes`, on the socket `listener`.
 
     With a `guard`, requests need authentication unless `is_open`, which is evaluated per request. Until `knows_users`
-    reports that a leader has confirmed the node's ACL users, all requests are rejected, except that `/livez` returns
-    its status code.
+    is true, all requests are rejected, except for `PROBES`. Without routes, the node is starting: live, but not ready.
     """
 
     def __init__(
@@ -135,6 +138,14 @@ class MetricsServer:
         """Start serving on a background thread."""
         self._thread.start()
 
+    def use_routes(self, routes: Mapping[str, Route]) -> None:
+        """Replace the routes for new connections."""
+        self._server.routes = routes
+
+    def use_tls(self, context: ssl.SSLContext) -> None:
+        """Require TLS from new connections."""
+        self._server.context = context
+
     def close(self) -> None:
         """Stop serving and close the listener. Only tests need this; a node just exits."""
         self._server.shutdown()
@@ -156,10 +167,10 @@ class _Server(ThreadingHTTPServer):
         super().__init__(listener.getsockname()[:2], _Handler, bind_and_activate=False)
         self.socket.close()
         self.socket = listener
-        self.routes: Final = routes
+        self.routes = routes
         self.guard: Final = guard
         self.is_open: Final = is_open
-        self._context: Final = context
+        self.context = context
         self.slots: Final = ConnectionSlots()
 
     def process_request(self, request: socket.socket | tuple[bytes, socket.socket], client_address: object) -> None:
@@ -184,13 +195,13 @@ class _Server(ThreadingHTTPServer):
             self.slots.leave(client_address)
 
     def finish_request(self, request: socket.socket | tuple[bytes, socket.socket], client_address: object) -> None:
-        """Complete the TLS handshake, if TLS is configured, and handle the request."""
+        """Complete the TLS handshake, if TLS is configured and the client begins one, and handle the request."""
         assert isinstance(request, socket.socket)
         request.settimeout(IDLE_TIMEOUT_S)
-        if self._context is None:
+        if self.context is None or request.recv(1, socket.MSG_PEEK) != bytes([TLS_FIRST_BYTE]):
             _Handler(request, client_address, self)
             return
-        with self._context.wrap_socket(request, server_side=True) as safe:
+        with self.context.wrap_socket(request, server_side=True) as safe:
             _Handler(safe, client_address, self)
 
     def handle_error(self, request: object, client_address: object) -> None:
@@ -207,7 +218,6 @@ class _Handler(BaseHTTPRequestHandler):
     def __init__(self, request: socket.socket, client_address: object, server: BaseServer) -> None:
         assert isinstance(server, _Server)
         self._slots: Final = server.slots
-        self._routes: Final = server.routes
         self._access: Final = server
         super().__init__(request, client_address, server)
 
@@ -231,29 +241,39 @@ class _Handler(BaseHTTPRequestHandler):
     do_HEAD = do_GET  # noqa: N815 # the name is fixed by http.server
 
     def _answer(self) -> Response:
-        if not self._access.knows_users():
-            return self._too_early()
-        if (refusal := self._refusal()) is not None:
-            return refusal
+        path = self.path.partition("?")[0]
+        refusal = self._refusal()
+        if refusal is not None:
+            return self._probe(path, refusal) if path in PROBES else refusal
         self._slots.known(self.client_address)
-        route = self._routes.get(self.path.partition("?")[0])
+        route = self._access.routes.get(path)
         if route is None:
-            there = " ".join(self._routes)
+            there = " ".join(self._access.routes)
             return Response(body=f"Not found. Available paths: {there}\n".encode(), status=HTTPStatus.NOT_FOUND)
         return route(dict(self.headers.items()))
 
-    def _too_early(self) -> Response:
-        """Return 503 while no leader has confirmed that this node's ACL users are current.
+    def _probe(self, path: str, refusal: Response) -> Response:
+        """Respond with a probe's status code, and with the reason why there are no details.
 
-        `/livez` keeps its real status code: a failure would get the node restarted, which would not help.
+        A node that is starting or has not confirmed its users is not ready. It is live: a restart would not help.
         """
-        path, status = self.path.partition("?")[0], HTTPStatus.SERVICE_UNAVAILABLE
-        if path == "/livez" and path in self._routes:
-            status = self._routes[path]({}).status
-        return Response(body=b"This node has not confirmed the current users with a leader yet.\n", status=status)
+        route = self._access.routes.get(path)
+        if path == "/readyz" and not self._access.knows_users():
+            status = HTTPStatus.SERVICE_UNAVAILABLE
+        else:
+            status = HTTPStatus.OK if route is None else route({}).status
+        return Response(body=refusal.body + (b"ok\n" if status is HTTPStatus.OK else b"not ok\n"), status=status)
 
     def _refusal(self) -> Response | None:
         """Return the error response for a request that is denied access; None if it is allowed."""
+        if not self._access.knows_users():
+            state = "has not confirmed the current users with a leader yet" if self._access.routes else "is starting"
+            return Response(body=f"This node {state}.\n".encode(), status=HTTPStatus.SERVICE_UNAVAILABLE)
+        if self._access.context is not None and not isinstance(self.request, ssl.SSLSocket):
+            return Response(body=b"This node requires TLS: use https.\n", status=HTTPStatus.BAD_REQUEST)
+        return self._login_refusal()
+
+    def _login_refusal(self) -> Response | None:
         guard = None if self._access.is_open() else self._access.guard
         if guard is None:
             if _is_ip_or_localhost(self.headers.get("Host", "")):

@@ -1,7 +1,6 @@
 """Client connections, polled on the core thread: socket I/O, buffer limits and backpressure."""
 
 import contextlib
-import resource
 import socket
 import ssl
 from collections.abc import Callable
@@ -61,6 +60,8 @@ class ClientLimits:
 
     def affordable_clients(self) -> int:
         """Return `clients_max`, lowered to fit the open-file limit, so that peers can always connect."""
+        import resource  # noqa: PLC0415  # not on Windows, where the administrative commands import this module
+
         files_max, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
         if files_max == resource.RLIM_INFINITY:
             return self.clients_max

@@ -2,6 +2,7 @@
 
 `--tls DIR` names a directory with `authority.pem`, the CA certificate, which is the same on all nodes; `node.pem`, this
 node's certificate from that CA; and `node.key`, its private key. `docs/cluster.md` explains how to create them.
+The names of a Kubernetes TLS secret work too: `ca.crt`, `tls.crt` and `tls.key`.
 
 Only clients verify the host names in a certificate. Nodes do not: a peer with a certificate from the CA and a member's
 data directory is that member, at any address.
@@ -10,13 +11,15 @@ A cluster with its own CA (`--secure`) keeps the same files in each node's data 
 (`server.security.credentials`). In such a cluster, a node is identified by its key.
 """
 
+import codecs
 import socket
 import ssl
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Final, Never, TypeAlias
+from typing import Final, NamedTuple, Never, TypeAlias
 
 from server.net.errors import ClusterError
+from util.program_name import quoted
 
 CA_CERTIFICATE: Final = "authority.pem"
 CERTIFICATE: Final = "node.pem"
@@ -35,13 +38,15 @@ ENCRYPTED: Final = "the key is encrypted, and passphrases are not supported; dec
 _EXPIRED: Final = "has expired according to this machine's clock"
 _EARLY: Final = "is not valid yet according to this machine's clock"
 _FOREIGN: Final = f"was not issued by the CA in {CA_CERTIFICATE}"
+_UNCHAINED: Final = f"{_FOREIGN}, or lacks the intermediate certificates that must follow it in its file"
 _MISNAMED: Final = "does not match the host name or address"
 _BY_CODE: Final[Mapping[int, str]] = {
+    2: "was issued by an intermediate CA whose root is missing; append the root certificate to the CA file",
     9: _EARLY,
     10: _EXPIRED,
     18: _FOREIGN,
     19: _FOREIGN,
-    20: _FOREIGN,
+    20: _UNCHAINED,
     21: _FOREIGN,
     26: "has the wrong extended key usage: it must allow both client and server authentication",
     62: _MISNAMED,
@@ -59,6 +64,26 @@ _ALERTS: Final[Mapping[str, str]] = {
 
 DiskIdReader: TypeAlias = Callable[[bytes], str]
 """A function that derives a node's disk id from the public key in its DER certificate; raises ClusterError."""
+
+
+class TlsFiles(NamedTuple):
+    """The paths of a node's CA certificate, certificate and key."""
+
+    authority: Path
+    certificate: Path
+    key: Path
+
+
+def tls_files(directory: Path) -> TlsFiles:
+    """Return the files in `directory`. Each has our name or, if only that exists, its name in a Kubernetes secret."""
+
+    def either(ours: str, other: str) -> Path:
+        try:
+            return directory / (other if (directory / other).exists() and not (directory / ours).exists() else ours)
+        except OSError:  # reading the file reports the error
+            return directory / ours
+
+    return TlsFiles(either(CA_CERTIFICATE, "ca.crt"), either(CERTIFICATE, "tls.crt"), either(KEY, "tls.key"))
 
 
 class Tls:
@@ -117,24 +142,47 @@ def tls_from(directory: Path, owner: DiskIdReader | None = None) -> Tls:
 
 def _contexts(directory: Path) -> tuple[ssl.SSLContext, ssl.SSLContext]:
     """Build and test the client and the server context, in that order; raises ClusterError."""
+    files = tls_files(directory)
     try:
-        for name in (CA_CERTIFICATE, CERTIFICATE, KEY):
-            (directory / name).read_bytes()  # OpenSSL's errors do not name the file
-        dialling = _context(directory, ssl.PROTOCOL_TLS_CLIENT)
-        accepting = _context(directory, ssl.PROTOCOL_TLS_SERVER)
+        for path in files:
+            _check_encoding(path, is_key=path == files.key)
+        dialling = _context(files, ssl.PROTOCOL_TLS_CLIENT)
+        accepting = _context(files, ssl.PROTOCOL_TLS_SERVER)
     except OSError as error:
         raise ClusterError(f"Cannot read {error.filename or directory}: {(error.strerror or '').lower()}.") from None
     try:
         _handshake_with_self(dialling, accepting)
     except ssl.SSLError as error:
-        raise ClusterError(f"{directory / CERTIFICATE}: {describe_tls_error(error, 'this certificate')}.") from None
+        cause = describe_tls_error(error, "this certificate").replace(CA_CERTIFICATE, files.authority.name)
+        raise ClusterError(f"{files.certificate}: {cause}.") from None
     return dialling, accepting
 
 
-def _context(directory: Path, protocol: int) -> ssl.SSLContext:
+def _check_encoding(path: Path, *, is_key: bool) -> None:
+    """Raise OSError for an unreadable file, and ClusterError for a format that must be converted to PEM first.
+
+    OpenSSL's errors name neither the file nor the format.
+    """
+    content, name = path.read_bytes(), quoted(path)
+    if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        raise ClusterError(f"{path} is UTF-16 text; save it as ASCII or UTF-8.")
+    if b"-----BEGIN PKCS7-----" in content:
+        kind, command = "a PKCS #7 bundle", f"pkcs7 -print_certs -in {name}"
+    elif not content.startswith((b"\x30\x81", b"\x30\x82", b"\x30\x80")):  # a long ASN.1 sequence
+        return
+    elif b"\x02\x01\x03\x30" in content[:8]:  # version 3, then the content
+        kind, command = "a PKCS #12 archive", f"pkcs12 {'-nocerts -nodes' if is_key else '-nokeys'} -in {name}"
+    elif b"\x06\x09\x2a" in content[:7]:  # the object ID of the content type
+        kind, command = "a PKCS #7 bundle", f"pkcs7 -inform DER -print_certs -in {name}"
+    else:
+        kind, command = "in DER format", f"{'pkey' if is_key else 'x509'} -inform DER -in {name}"
+    raise ClusterError(f"{path} is {kind}; replace it with the output of `openssl {command}`.")
+
+
+def _context(files: TlsFiles, protocol: int) -> ssl.SSLContext:
     def refuse_passphrase() -> Never:
         """Raise ClusterError for an encrypted key. Without this callback, OpenSSL would prompt on the terminal."""
-        raise ClusterError(f"Cannot load {directory / KEY}: {ENCRYPTED}.")
+        raise ClusterError(f"Cannot load {files.key}: {ENCRYPTED}.")
 
     context = ssl.SSLContext(protocol)
     context.check_hostname = False
@@ -143,16 +191,21 @@ def _context(directory: Path, protocol: int) -> ssl.SSLContext:
     context.options |= getattr(ssl, "OP_IGNORE_UNEXPECTED_EOF", 0)
     context.verify_mode = ssl.CERT_REQUIRED if protocol == ssl.PROTOCOL_TLS_CLIENT else ssl.CERT_OPTIONAL
     try:
-        context.load_verify_locations(directory / CA_CERTIFICATE)
+        context.load_verify_locations(files.authority)
     except ssl.SSLError:
-        raise ClusterError(f"{directory / CA_CERTIFICATE} contains no certificate.") from None
+        raise ClusterError(f"{files.authority} contains no certificate.") from None
     try:
-        context.load_cert_chain(directory / CERTIFICATE, directory / KEY, password=refuse_passphrase)
+        context.load_cert_chain(files.certificate, files.key, password=refuse_passphrase)
     except ssl.SSLError as error:
-        if error.reason == "KEY_VALUES_MISMATCH":
-            raise ClusterError(f"{directory / KEY} does not match {directory / CERTIFICATE}.") from None
+        if error.reason in {"KEY_VALUES_MISMATCH", "NO_CERTIFICATE_ASSIGNED"}:
+            is_chain = files.certificate.read_bytes().count(b"-----BEGIN CERTIFICATE") > 1
+            order = "; the node's own certificate must come first in that file" if is_chain else ""
+            raise ClusterError(f"{files.key} does not match {files.certificate}{order}.") from None
+        if error.reason in {"EE_KEY_TOO_SMALL", "CA_KEY_TOO_SMALL", "CA_MD_TOO_WEAK"}:
+            raise ClusterError(f"{files.certificate} has a key that is too short, or a SHA-1 signature.") from None
         raise ClusterError(
-            f"{directory} has no valid certificate in {CERTIFICATE}, or no valid key in {KEY}."
+            f"{files.key.parent} has no valid certificate in {files.certificate.name}, or no valid key in "
+            f"{files.key.name}."
         ) from None
     return context
 

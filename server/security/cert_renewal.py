@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Final, Never
 
 from server.net.errors import ClusterError
-from server.net.tls import CA_CERTIFICATE, CERTIFICATE, KEY, Tls
+from server.net.tls import Tls, tls_files
 from util.log_message import LogMessage
 
 CHECK_INTERVAL_S: Final = 60.0
@@ -22,7 +22,7 @@ class CertificateReloader:
     def __init__(
         self, folder: Path, tls: Tls, log: Callable[[str], None], renew: Callable[[], object] = lambda: None
     ) -> None:
-        self._files: Final = tuple(folder / name for name in (CA_CERTIFICATE, CERTIFICATE, KEY))
+        self._files: Final = tls_files(folder)
         self._tls: Final = tls
         self._log: Final = log
         self._renew: Final = renew

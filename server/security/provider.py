@@ -10,7 +10,7 @@ from server.net.errors import ClusterError
 from server.net.tls import Tls, tls_from
 from server.security.cert_renewal import CertificateReloader
 from server.security.invite_service import InviteServiceFactory, NoInviteService
-from util.text_files import unmarked
+from util.text_files import read_input, unmarked
 
 
 class CredentialProvider(Protocol):
@@ -82,7 +82,7 @@ class FileProvider:
 def read_password(path: Path) -> bytes:
     """Read the client password from a file; raises ClusterError, also for an empty one, which would admit anyone."""
     try:
-        password = unmarked(path.read_bytes()).rstrip(b"\r\n")
+        password = unmarked(read_input(path)).rstrip(b"\r\n")
     except OSError as error:
         raise ClusterError(f"Cannot read {path}: {(error.strerror or str(error)).lower()}.") from None
     except UnicodeDecodeError as error:

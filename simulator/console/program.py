@@ -14,12 +14,13 @@ from simulator.console.plain import PlainDisplay
 from simulator.real.hub import Display
 from simulator.real.interruption import InterruptedRunError
 from simulator.real.processes import ProgramError
-from simulator.report.output_paths import write_file
+from simulator.report.output_paths import text_beside, write_file
 from simulator.report.report import Report, encode_reports
 from simulator.report.text import full_text, summary_line, summary_table
 from simulator.scenarios.built_in import SCENARIOS
 from simulator.scenarios.loading import ConfigError
 from util.exit_codes import exit_code_of
+from util.systems import NEEDS_POSIX, is_posix
 from util.terminal import as_text, show_any_character
 
 TOO_BUSY: Final = 3
@@ -60,7 +61,10 @@ def _do(options: Options) -> int:
         return 0
     for remark in options.remarks:
         print(remark, file=sys.stderr)
-    return _run(options)
+    if not (is_posix() or all(job.virtual for job in options.jobs)):
+        raise ProgramError(f"A run with real processes {NEEDS_POSIX}; add --virtual.")
+    with text_beside(options.json):
+        return _run(options)
 
 
 def _list() -> int:

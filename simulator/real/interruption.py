@@ -7,9 +7,11 @@ from collections.abc import Callable
 from types import FrameType, TracebackType
 from typing import Final, Self, TypeAlias
 
+from util.signals import TERMINATING
+
 Handler: TypeAlias = Callable[[int, FrameType | None], object] | int | signal.Handlers | None
 
-_SIGNALS: Final = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+_SIGNALS: Final = (signal.SIGINT, *TERMINATING)
 
 
 class InterruptedRunError(Exception):

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import os
-import resource
 import signal
 import subprocess
 import sys
@@ -13,13 +12,16 @@ from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import IO, Final
+from typing import IO, TYPE_CHECKING, Final
 
 from simulator.network.actions import Exit
 from simulator.real.orphans import BEFORE_EXEC
 from simulator.real.programs import ProgramError, command_of
 from simulator.real.startup_diagnosis import diagnose_missing_hello
 from simulator.scenarios.ids import NodeId
+
+if TYPE_CHECKING:
+    import resource
 
 __all__ = ["GRACE_S", "Output", "Process", "ProgramError", "command_of", "waited_s"]
 
@@ -29,7 +31,6 @@ _POLL_S: Final = 0.0005
 _KEPT_CHUNKS: Final = 16
 _CHUNK_BYTES: Final = 4096
 _LAST_LINES: Final = 12
-_TICKS_PER_S: Final = os.sysconf("SC_CLK_TCK")
 _MEMORY_UNIT_PER_KB: Final = 1024 if sys.platform == "darwin" else 1
 
 
@@ -109,7 +110,7 @@ class Process:
             fields = Path(f"/proc/{self._popen.pid}/stat").read_text().rpartition(")")[2].split()
         except OSError:
             return None
-        return (int(fields[11]) + int(fields[12])) / _TICKS_PER_S
+        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
     def waited_s(self) -> float | None:
         """Return the seconds that the process has waited for a CPU; None if the OS does not report them."""

@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
+import sys
 import tempfile
+from contextlib import AbstractContextManager, nullcontext, redirect_stdout
 from pathlib import Path
 
 from simulator.scenarios.loading import ConfigError
+from util.text_files import STANDARD_STREAM
 
 
 def check_file(path: Path, what: str) -> None:
     """Raise `ConfigError` unless `path` is writable; `what` names the content in the message, such as 'the report'."""
+    if str(path) == STANDARD_STREAM:
+        return
     try:
         if path.is_dir() or not path.parent.is_dir():
             raise ConfigError(f"{path}: cannot write {what}; name a file in an existing directory.")
@@ -31,10 +36,18 @@ def check_directory(path: Path) -> None:
         raise ConfigError(f"{path}: cannot write trails: {reason_of(error)}.") from None
 
 
+def text_beside(path: Path | None) -> AbstractContextManager[object]:
+    """Send printed text to standard error while `path` is `-`, so that standard output gets that file alone."""
+    return redirect_stdout(sys.stderr) if str(path) == STANDARD_STREAM else nullcontext()
+
+
 def write_file(path: Path, content: bytes, what: str) -> None:
     """Write `content` to `path`, or raise `ConfigError`; `what` names the content in the message."""
     try:
-        path.write_bytes(content)
+        if str(path) == STANDARD_STREAM and sys.__stdout__ is not None:
+            sys.__stdout__.buffer.write(content)
+        else:
+            path.write_bytes(content)
     except OSError as error:
         raise _refused(path, what, error) from None
 

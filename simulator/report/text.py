@@ -9,7 +9,7 @@ from typing import Final
 from simulator.report.explanation import Explanation
 from simulator.report.report import ReplicaStats, Report
 from simulator.report.stats import Benchmark, Latency
-from util.program_name import command
+from util.program_name import command, quoted
 
 _INDENT: Final = "  "
 _JOURNAL_SHOWN: Final = 60
@@ -131,7 +131,7 @@ def _trail(report: Report) -> Iterator[str]:
     """Yield the trail directory and, if a check failed, the command that summarizes it."""
     yield report.trail
     if not all(check.held for check in report.checks):
-        yield f"{command()} audit summary {report.trail}    # overview; see also audit timeline and audit page"
+        yield f"{command()} audit summary {quoted(report.trail)}    # overview; see also audit timeline and audit page"
 
 
 def _section(title: str, lines: Iterable[str]) -> Iterator[str]:

@@ -47,7 +47,7 @@ class Authority:
         own = self._key.public_key()
         builder = builder.add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(own), critical=False)
         if is_authority:  # Python 3.13 wants to see both
-            builder = builder.add_extension(x509.SubjectKeyIdentifier.from_public_key(own), critical=False)
+            builder = builder.add_extension(x509.SubjectKeyIdentifier.from_public_key(key), critical=False)
             builder = builder.add_extension(key_usage(signs=True), critical=True)
         if names:
             builder = builder.add_extension(x509.SubjectAlternativeName(map(x509.DNSName, names)), critical=False)

@@ -2,12 +2,13 @@
 
 import argparse
 import os
+import secrets
 import socket
 import ssl
 import sys
 from collections import deque
-from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from typing import BinaryIO, Final
 
@@ -22,8 +23,11 @@ from server.net.tls import describe_tls_error
 from server.peers.dialer import connect_to
 from storage.schema import sync
 from typed_raft.cli.client import Access, NodeClient, tls_context
+from typed_raft.cli.configuration import parse_client_arguments
 from typed_raft.cli.status import access_from, add_access
 from util.exit_codes import exit_code_of
+from util.systems import full_sync, is_posix
+from util.text_files import STANDARD_STREAM
 
 UNFINISHED: Final = ".part"
 IDLE_TIMEOUT_S: Final = 30.0
@@ -35,12 +39,16 @@ SYNC_BYTES: Final = 1_000_000
 
 def main(arguments: list[str]) -> int:
     """Run `backup`. Exit code 0 once the file is complete and durable; 2, with a message, on failure."""
-    parsed = _parser().parse_args(arguments)
-    os.nice(NICENESS)  # a node on this machine has priority
+    parsed = parse_client_arguments(_parser(), arguments)
+    if hasattr(os, "nice"):
+        os.nice(NICENESS)  # a node on this machine has priority
 
     def do() -> int:
-        head, keys, size = fetch(Address.parse(parsed.address), access_from(parsed), parsed.file)
-        sys.stdout.write(f"{parsed.file}: {describe_backup(head, keys, size)}\n")
+        address, access = Address.parse(parsed.address), access_from(parsed)
+        if str(parsed.file) == STANDARD_STREAM:
+            sys.stderr.write(f"Wrote {describe_backup(*_to_standard_output(address, access))}\n")
+        else:
+            sys.stdout.write(f"{parsed.file}: {describe_backup(*fetch(address, access, parsed.file))}\n")
         return 0
 
     return exit_code_of(do, ClusterError, BackupError)
@@ -54,7 +62,9 @@ def _parser() -> argparse.ArgumentParser:
         epilog="Use 'typed-raft restore' to create a new cluster from the backup.",
     )
     parser.add_argument("address", metavar="HOST:PORT", help="node to back up from")
-    parser.add_argument("file", metavar="FILE", type=Path, help="backup file to create; must not exist")
+    parser.add_argument(
+        "file", metavar="FILE", type=Path, help="backup file to create, which must not exist; - for stdout"
+    )
     add_access(parser)
     return parser
 
@@ -74,30 +84,55 @@ def fetch(address: Address, access: Access, path: Path) -> tuple[Head, KeyCounte
     """
     if path.exists():
         raise BackupError(f"{path} already exists; choose a new file name.")
-    part = path.with_name(path.name + UNFINISHED)
-    with closing(NodeClient(address, access)) as client:  # a read first, so that the backup has all acknowledged writes
+    _confirm_current(address, access)
+    # A name of its own: the remains of a killed backup do not block the next one.
+    part = path.with_name(f"{path.name}.{secrets.token_hex(4)}{UNFINISHED}")
+    try:
+        with _create_private(part) as file:
+            found = _download(address, access, _SyncingWriter(file).write)
+            file.flush()
+            full_sync(file.fileno())
+        part.rename(path)
+        if is_posix():  # Windows cannot open a directory
+            sync(path.absolute().parent)
+    except OSError as error:
+        if error.filename is not None:
+            raise BackupError(f"Cannot write {path}: {(error.strerror or '').lower()}.") from None
+        raise BackupError(f"Cannot copy the backup from {address} to {path}: {error.strerror or error}.") from None
+    finally:
+        with suppress(OSError):
+            part.unlink()
+    return found
+
+
+def _to_standard_output(address: Address, access: Access) -> tuple[Head, KeyCounter, int]:
+    """Stream a backup to standard output. After a failure the output is incomplete, and `restore` rejects it."""
+    if sys.stdout.isatty():
+        raise BackupError("A backup is binary data; redirect standard output to a file or a pipe.")
+    _confirm_current(address, access)
+    try:
+        found = _download(address, access, sys.stdout.buffer.write)
+        sys.stdout.buffer.flush()
+    except BrokenPipeError:
+        raise
+    except OSError as error:
+        raise BackupError(f"Cannot copy the backup from {address} to stdout: {error.strerror or error}.") from None
+    return found
+
+
+def _confirm_current(address: Address, access: Access) -> None:
+    """Complete a read at the node, so that a backup taken afterwards has all acknowledged writes."""
+    with closing(NodeClient(address, access)) as client:
         answer = client.ask("TIME")
     if isinstance(answer, hiredis.ReplyError) and not str(answer).startswith("NOPERM"):
         raise ClusterError(f"Cannot back up from {address}: it cannot confirm that its data is current: {answer}.")
-    try:
-        with _request_backup(address, access) as stream, _create_private(part) as file:
-            reader = BackupReader(stream.makefile("rb"), f"The backup from {address}", _SyncingWriter(file).write)
-            keys = KeyCounter()
-            deque(keys.among(reader.rows()), maxlen=0)
-            file.flush()
-            os.fsync(file.fileno())
-        part.rename(path)
-        sync(path.absolute().parent)
-    except FileExistsError:
-        raise BackupError(f"{part} exists: another backup is running or was aborted; remove it first.") from None
-    except OSError as error:
-        if error.filename is not None:
-            raise BackupError(f"Cannot write {error.filename}: {(error.strerror or '').lower()}.") from None
-        part.unlink(missing_ok=True)
-        raise BackupError(f"Cannot copy the backup from {address} to {path}: {error.strerror or error}.") from None
-    except BaseException:
-        part.unlink(missing_ok=True)
-        raise
+
+
+def _download(address: Address, access: Access, write: Callable[[bytes], object]) -> tuple[Head, KeyCounter, int]:
+    with _request_backup(address, access) as stream, stream.makefile("rb") as source:
+        reader = BackupReader(source, f"The backup from {address}", write)
+        keys = KeyCounter()
+        deque(keys.among(reader.rows()), maxlen=0)
     return reader.head, keys, reader.bytes
 
 
@@ -121,7 +156,7 @@ class _SyncingWriter:
 
 def _create_private(path: Path) -> BinaryIO:
     """Create a new file that only its owner can read, since it will contain client data."""
-    return os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb")
+    return open(path, "xb", opener=lambda name, flags: os.open(name, flags, 0o600))
 
 
 @contextmanager

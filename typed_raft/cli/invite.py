@@ -8,6 +8,7 @@ from server.net.address import Address
 from server.net.bind import loopback_warning
 from server.net.errors import ClusterError
 from server.security.invitation import Invitation
+from typed_raft.cli.configuration import parse_client_arguments
 from typed_raft.cli.members import raft_command
 from typed_raft.cli.status import access_from, add_access
 from util.program_name import COMMAND
@@ -33,7 +34,7 @@ def main(arguments: list[str]) -> int:
     )
     parser.add_argument("address", metavar="HOST:PORT", help="any member that the new machine can reach")
     add_access(parser)
-    parsed = parser.parse_args(arguments)
+    parsed = parse_client_arguments(parser, arguments)
     try:
         found = raft_command(Address.parse(parsed.address), access_from(parsed), "INVITE")
     except ClusterError as error:

@@ -16,6 +16,7 @@ from server.admin import PENDING
 from server.net.address import Address
 from server.net.errors import ClusterError
 from typed_raft.cli.client import Access, NodeClient
+from typed_raft.cli.configuration import parse_client_arguments
 from typed_raft.cli.status import access_from, add_access, aligned
 from util.exit_codes import exit_code_of
 
@@ -40,7 +41,7 @@ def members(arguments: list[str]) -> int:
     """Run `members`. Exit code 0 if there is a leader, 1 if there is none, 2 if the node cannot be queried."""
     parser = _parser("members", "List the members with their role, replication lag in entries, and last contact.")
     parser.add_argument("--json", action="store_true", help="print one line of JSON")
-    parsed = parser.parse_args(arguments)
+    parsed = parse_client_arguments(parser, arguments)
     return exit_code_of(lambda: _members(parsed, access_from(parsed)), ClusterError)
 
 
@@ -65,7 +66,7 @@ def upgrade(arguments: list[str]) -> int:
         "Enable the features of a new release once every node runs it. Otherwise they are enabled when a client first "
         "uses one. Afterwards, no node can be downgraded to an older release."
     )
-    parsed = _parser("upgrade", description).parse_args(arguments)
+    parsed = parse_client_arguments(_parser("upgrade", description), arguments)
     return exit_code_of(
         lambda: _run_change("upgrade", "", Address.parse(parsed.address), access_from(parsed)), ClusterError
     )
@@ -81,7 +82,7 @@ def _parser(name: str, description: str) -> argparse.ArgumentParser:
 def _change(verb: str, description: str, arguments: list[str]) -> int:
     parser = _parser(verb, description)
     parser.add_argument("node", metavar="NODE", help="node ID, such as 0003 (see 'typed-raft members')")
-    parsed = parser.parse_args(arguments)
+    parsed = parse_client_arguments(parser, arguments)
     return exit_code_of(
         lambda: _run_change(verb, _name(parsed.node), Address.parse(parsed.address), access_from(parsed)), ClusterError
     )

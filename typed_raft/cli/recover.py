@@ -18,12 +18,13 @@ from storage import SqliteStorage, StorageError
 from storage.schema import VERSION_OF_CLUSTERS, data_files
 from typed_raft.cli.start import check_stopped
 from util.exit_codes import exit_code_of
+from util.program_name import quoted
 
 _WARNING: Final = """\
 {directory} holds the log of node {node} up to entry {last}. Nothing was changed.
 Recovery abandons cluster {cluster} and permanently loses all writes after that entry. Use it only if a majority of
 the nodes is lost for good, and on the surviving node with the highest entry.
-To proceed, run: typed-raft recover {directory} --yes
+To proceed, run: typed-raft recover {argument} --yes
 """
 
 
@@ -52,7 +53,9 @@ def _recover(directory: Path, *, is_sure: bool) -> int:
     ) as storage:
         last = storage.last_index()
         if not is_sure:
-            told = _WARNING.format(directory=directory, node=who.node, last=last, cluster=who.cluster[:8])
+            told = _WARNING.format(
+                directory=directory, argument=quoted(directory), node=who.node, last=last, cluster=who.cluster[:8]
+            )
             sys.stdout.write(told)
             return 1
         alone = _single_node_identity(who, storage)
@@ -60,7 +63,7 @@ def _recover(directory: Path, *, is_sure: bool) -> int:
         _append_configuration(storage, alone)
     sys.stdout.write(
         f"Node {who.node} is now the only member of the new cluster {alone.cluster[:8]}, with the log up to entry "
-        f"{last}.\nStart it with: typed-raft start {directory}\n"
+        f"{last}.\nStart it with: typed-raft start {quoted(directory)}\n"
         "Delete the data directories of the other nodes, and add new nodes with --join or an invitation.\n"
     )
     return 0

@@ -2,6 +2,7 @@
 
 import argparse
 import sys
+from contextlib import nullcontext
 from pathlib import Path
 from typing import Final
 
@@ -17,6 +18,11 @@ from server.peers.identity import FILE
 from storage import StorageError
 from typed_raft.cli.backup import describe_backup
 from util.exit_codes import exit_code_of
+from util.program_name import quoted
+from util.text_files import STANDARD_STREAM
+
+_IGNORED: Final = frozenset({RESTORED, "lost+found"})
+"""What the directory may contain: an interrupted restore, and the folder that a new ext4 volume has."""
 
 EPILOG: Final = """\
 The new cluster gets a new ID, and can have any number of nodes. For several nodes, restore the same file into each
@@ -48,7 +54,9 @@ def _parser() -> argparse.ArgumentParser:
         epilog=EPILOG,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
-    parser.add_argument("file", metavar="FILE", type=Path, nargs="?", help="file written by 'typed-raft backup'")
+    parser.add_argument(
+        "file", metavar="FILE", type=Path, nargs="?", help="file written by 'typed-raft backup'; - for stdin"
+    )
     parser.add_argument("directory", metavar="DIR", type=Path, help="new or empty directory, for 'typed-raft start'")
     parser.add_argument(
         "--from",
@@ -72,20 +80,24 @@ def _restore(parsed: argparse.Namespace) -> str:
     directory: Path = parsed.directory
     if (directory / FILE).exists():
         raise ClusterError(f"{directory} already belongs to a node; use a new directory.")
-    if directory.exists() and (not directory.is_dir() or any(path.name != RESTORED for path in directory.iterdir())):
+    if directory.exists() and (
+        not directory.is_dir() or any(path.name not in _IGNORED for path in directory.iterdir())
+    ):
         raise ClusterError(f"{directory} is not empty; use a new directory.")
-    keys = KeyCounter()
+    keys, start = KeyCounter(), f"Start the node with: typed-raft start {quoted(directory)}"
     if parsed.file is None:
         with open_newest_image(parsed.old, incomplete=parsed.incomplete) as image:
             restore_into(directory, image.last, keys.among(image.rows), image.version)
-        return f"Restored {keys} from node {image.identity.replica}. Start the node with: typed-raft start {directory}"
+        return f"Restored {keys} from node {image.identity.replica}. {start}"
+    is_piped = str(parsed.file) == STANDARD_STREAM
+    name = "Standard input" if is_piped else str(parsed.file)
     try:
-        with parsed.file.open("rb") as file:
-            reader = BackupReader(file, str(parsed.file))
+        with nullcontext(sys.stdin.buffer) if is_piped else parsed.file.open("rb") as file:
+            reader = BackupReader(file, name)
             head = reader.head
             if head.version > NEWEST:
                 raise BackupError(
-                    f"{parsed.file} was written by release {head.release}; restore it with that release or a newer one."
+                    f"{name} was written by release {head.release}; restore it with that release or a newer one."
                 )
             last = LogPosition(index=LogIndex(head.index), term=Term(head.term))
             restore_into(directory, last, keys.among(reader.rows()), head.version)
@@ -93,4 +105,4 @@ def _restore(parsed: argparse.Namespace) -> str:
         if isinstance(error, StorageError):
             raise
         raise BackupError(f"Cannot read {parsed.file}: {(error.strerror or str(error)).lower()}.") from None
-    return f"Restored {describe_backup(head, keys, reader.bytes)}. Start the node with: typed-raft start {directory}"
+    return f"Restored {describe_backup(head, keys, reader.bytes)}. {start}"

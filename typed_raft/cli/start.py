@@ -2,7 +2,6 @@
 
 import contextlib
 import os
-import resource
 import shlex
 import signal
 import socket
@@ -19,11 +18,11 @@ from server.backup.restore import RESTORED, adopt_restored
 from server.bootstrap.initial_cluster import bootstrap_node
 from server.bootstrap.join import JoinByAddress
 from server.log import Log, process_log
-from server.metrics_endpoint import metrics_server_factory
+from server.metrics_endpoint import MetricsEndpoint
 from server.net.address import Address
 from server.net.bind import listen, loopback_warning
 from server.net.errors import ClusterError
-from server.net.tls import CA_CERTIFICATE, CA_KEY, CREDENTIALS_DIR, KEY, PASSWORD_FILE
+from server.net.tls import CA_KEY, CREDENTIALS_DIR, KEY, PASSWORD_FILE, tls_files
 from server.peers.identity import FILE, Identity, IdentityFile
 from server.peers.transport import Network
 from server.process import STOP_SIGNALS, NodeOptions, NodeProcess
@@ -32,10 +31,14 @@ from storage import StorageError, WrongDirectoryError
 from storage.lock import Lock
 from storage.permissions import make_private
 from trail import TrailError
+from typed_raft.cli.configuration import parse_settings, unknown_variables, with_origins
 from typed_raft.cli.connecting import failover_hint
 from typed_raft.cli.start_options import StartPlan, parser, plan_of
 from util.log_message import LogMessage
 from util.log_stream import open_standard_streams
+from util.program_name import quoted
+from util.systems import raise_file_limit
+from util.text_files import unmarked
 from util.version import VERSION
 
 
@@ -44,12 +47,21 @@ def main(arguments: list[str]) -> int:
     Ctrl-C.
     """
     open_standard_streams()
-    parsed = parser().parse_args(arguments)
+    options = parser()
+    try:
+        parsed, settings = parse_settings(options, arguments)
+    except ClusterError as error:
+        sys.stderr.write(f"{error}\n")
+        return 2
+    if parsed.directory is None:
+        options.error("the data directory is required: DIR, $TYPED_RAFT_DIRECTORY, or `directory` in the --config file")
     with process_log(parsed.log_format) as log:
+        for remark in unknown_variables(options):
+            log.say(LogMessage("warning", "start.notice", remark))
         try:
             _start(parsed, log)
         except (ClusterError, StorageError, TrailError) as error:
-            log.say(LogMessage("error", "start.failed", str(error)))
+            log.say(LogMessage("error", "start.failed", with_origins(str(error), settings)))
         except KeyboardInterrupt:
             return 130
         except Exception as error:  # noqa: BLE001  # Python's own report would block on a full stderr
@@ -64,10 +76,14 @@ def _start(parsed: Namespace, log: Log) -> Never:
     if plan.before is not None:
         check_stopped(plan.directory / plan.before.node, plan.before.node)
     raise_file_limit()
-    metrics = None if plan.metrics is None else listen(plan.metrics, option="--metrics")
+    metrics_listener = None if plan.metrics is None else listen(plan.metrics, option="--metrics")
     listener = listen(plan.address, plan.listens_at)
     log.say(_starting(plan))
+    plan.protection.begin()
+    metrics = None if metrics_listener is None else MetricsEndpoint(metrics_listener, plan.protection)
     who = _bootstrap(plan, listener, log)
+    if metrics is not None:
+        metrics.update_tls()
     log.bind(node=who.node)
     _make_private(plan.directory, who.node, log)
     adopt_restored(plan.directory, who.node, who.members)
@@ -108,7 +124,6 @@ def _make_private(directory: Path, node: NodeId, log: Log) -> None:
 def _bootstrap(plan: StartPlan, listener: socket.socket, log: Log) -> Identity:
     """Return the node's identity; on a first start, bootstrap or join a cluster to obtain it."""
     protection = plan.protection
-    protection.begin()
     who = bootstrap_node(
         plan.directory,
         address=plan.address,
@@ -123,16 +138,15 @@ def _bootstrap(plan: StartPlan, listener: socket.socket, log: Log) -> Identity:
     return who
 
 
-def _options(parsed: Namespace, plan: StartPlan, metrics: socket.socket | None) -> NodeOptions:
+def _options(parsed: Namespace, plan: StartPlan, metrics: MetricsEndpoint | None) -> NodeOptions:
     protection = plan.protection
-    is_open = protection.password is None
     return NodeOptions(
         directory=plan.directory,
         address=plan.address,
         trail=parsed.trail,
         password=protection.password,
         memory_max=parsed.memory or memory_limit(),
-        metrics=None if metrics is None else metrics_server_factory(metrics, protection.tls, is_open=is_open),
+        metrics=None if metrics is None else metrics.attach,
         settings=replace(plan.settings, lease_reads=int(parsed.reads == "lease")),
         script_time_limit_ms=parsed.script_time_limit,
         hosts=protection.invite_service_factory(plan.address),
@@ -202,7 +216,7 @@ def option_warnings(plan: StartPlan) -> Iterator[str]:
     if isinstance(plan.joining, JoinByAddress) and plan.joining.replaces in before.members:
         yield (
             f"Ignoring --replace: this node is already a member. To remove the other node, run: typed-raft remove "
-            f"{plan.address} {plan.joining.replaces}"
+            f"{shlex.quote(str(plan.address))} {plan.joining.replaces}{_access_options(plan)}"
         )
     if before.members[before.node] != plan.address:
         yield f"Node {before.node} has moved from {before.members[before.node]} to {plan.address}."
@@ -225,25 +239,36 @@ def _ready_messages(who: Identity, plan: StartPlan, *, is_secure: bool) -> Itera
             "info", "metrics.listening", f"Serving metrics, health checks and a dashboard on {url}", url=url
         )
     if is_secure:
-        files = shlex.quote(str(plan.protection.folder))
-        text = (
-            loopback_warning(plan.address) or f"To add a machine, run: typed-raft invite {plan.address} --tls {files}"
-        )
+        invite = f"typed-raft invite {shlex.quote(str(plan.address))}{_access_options(plan)}"
+        text = loopback_warning(plan.address) or f"To add a machine, run: {invite}"
         yield LogMessage("info", "start.notice", text)
+
+
+def _access_options(plan: StartPlan) -> str:
+    """Return the options with which an administrative command reaches this node from the same machine."""
+    folder, file = plan.protection.folder, plan.protection.password_file
+    tls = "" if folder is None else f" --tls {quoted(folder)}"
+    is_implied = file is None or (folder is not None and file == folder / PASSWORD_FILE)
+    return tls if file is None or is_implied else f"{tls} --password-file {quoted(file)}"
+
+
+def _is_plain_text(password_file: Path) -> bool:
+    """Return True if `$(cat FILE)` yields the password: a regular file without a byte-order mark or CRLF."""
+    try:
+        content = password_file.read_bytes() if password_file.is_file() else b""
+    except OSError:
+        return False
+    return bool(content) and content == unmarked(content) and b"\r" not in content
 
 
 def _client_command(address: Address, tls: Path | None, password_file: Path | None) -> str:
     """Build the `redis-cli` command line that connects to this node from the same machine."""
     host = "" if address.host in {"127.0.0.1", "localhost"} else f"-h {address.host} "
-    safely = "" if tls is None else f" --tls --cacert {shlex.quote(str(tls / CA_CERTIFICATE))}"
-    known = "" if password_file is None else f"REDISCLI_AUTH=$(cat {shlex.quote(str(password_file))}) "
+    safely = "" if tls is None else f" --tls --cacert {quoted(tls_files(tls).authority)}"
+    if password_file is not None and not _is_plain_text(password_file):
+        return f"redis-cli {host}-p {address.port}{safely} --askpass"
+    known = "" if password_file is None else f"REDISCLI_AUTH=$(cat {quoted(password_file)}) "
     return f"{known}redis-cli {host}-p {address.port}{safely}"
-
-
-def raise_file_limit() -> None:
-    """Raise the soft limit on open files to the hard limit, since each client needs a descriptor."""
-    _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
 
 
 if __name__ == "__main__":

@@ -2,7 +2,6 @@
 
 import argparse
 import re
-import sys
 from collections import Counter
 from dataclasses import dataclass
 from datetime import timedelta
@@ -25,7 +24,7 @@ from server.security.provider import CredentialProvider, FileProvider, read_pass
 from server.timeouts import with_timeouts
 from storage.schema import DATABASE, data_files
 from util.durations import seconds_of
-from util.text_files import text_of
+from util.text_files import read_input, text_of
 
 DEFAULT: Final = Address(host="127.0.0.1", port=7001)
 
@@ -45,6 +44,9 @@ invitation is ignored.
 
   typed-raft start data --address db1:7001 --secure                       bootstrap a cluster with TLS
   typed-raft invite db1:7001 --tls data/secure                            print the next machine's join command
+
+Every option can also be a key in the --config file (log-format = "json") or a variable (TYPED_RAFT_LOG_FORMAT=json);
+DIR is `directory`. Flags override variables, which override the file.
 """
 
 
@@ -57,8 +59,9 @@ def parser() -> argparse.ArgumentParser:
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     parser.add_argument(
-        "directory", metavar="DIR", type=Path, help="data directory; holds the node's data and identity"
+        "directory", metavar="DIR", type=Path, nargs="?", help="data directory; holds the node's data and identity"
     )
+    parser.add_argument("--config", metavar="FILE", help="read options from this TOML file (- for stdin)")
     parser.add_argument(
         "--address",
         metavar="HOST:PORT",
@@ -141,9 +144,14 @@ def _add_security_options(parser: argparse.ArgumentParser) -> None:
         help="lifetime of self-issued certificates, which are renewed automatically (default: 30d)",
     )
     parser.add_argument(
-        "--tls", metavar="DIR", type=Path, help="directory with authority.pem, node.pem and node.key from your own CA"
+        "--tls",
+        metavar="DIR",
+        type=Path,
+        help="directory with authority.pem, node.pem and node.key from your own CA, or ca.crt, tls.crt and tls.key",
     )
-    parser.add_argument("--password-file", metavar="FILE", type=Path, help="file that contains the client password")
+    parser.add_argument(
+        "--password-file", metavar="FILE", type=Path, help="file that contains the client password (- for stdin)"
+    )
 
 
 def _add_timeout_options(parser: argparse.ArgumentParser) -> None:
@@ -359,7 +367,7 @@ def _invitation(parsed: argparse.Namespace) -> Invitation | None:
     if path is None:
         return None if parsed.invitation is None else Invitation.parse(parsed.invitation)
     try:
-        return Invitation.parse(text_of(sys.stdin.buffer.read() if path == "-" else Path(path).read_bytes()))
+        return Invitation.parse(text_of(read_input(Path(path))))
     except (OSError, UnicodeDecodeError) as error:
         reason = error.strerror if isinstance(error, OSError) else None
         raise ClusterError(f"Cannot read {path}: {(reason or str(error)).lower()}.") from None

@@ -13,13 +13,14 @@ import msgspec
 
 from server.net.address import Address
 from server.net.errors import ClusterError
-from server.net.tls import CA_CERTIFICATE, PASSWORD_FILE
+from server.net.tls import PASSWORD_FILE, tls_files
 from server.node_info import RAFT
 from server.peers.clock_skew import describe_skew
 from typed_raft.cli.client import Access, NodeClient, UnconfirmedError
+from typed_raft.cli.configuration import parse_client_arguments
 from typed_raft.cli.connecting import failover_hint
 from util.exit_codes import exit_code_of
-from util.text_files import text_of
+from util.text_files import read_input, text_of
 
 _TITLES: Final = ("node", "address", "role", "term", "applied", "lag", "release", "max data version")
 
@@ -57,7 +58,7 @@ class ClusterStatus:
 
 def main(arguments: list[str]) -> int:
     """Run `status`. Exit code 0 if the cluster is available through this node, 1 if not, 2 if it cannot be queried."""
-    parsed = _parser().parse_args(arguments)
+    parsed = parse_client_arguments(_parser(), arguments)
 
     def do() -> int:
         access = access_from(parsed)
@@ -98,9 +99,9 @@ def access_from(parsed: argparse.Namespace) -> Access:
     authority, file = parsed.tls, parsed.password_file
     if authority is not None and authority.is_dir():
         beside = authority / PASSWORD_FILE
-        authority, file = authority / CA_CERTIFICATE, beside if file is None and beside.exists() else file
+        authority, file = tls_files(authority).authority, beside if file is None and beside.exists() else file
     try:
-        password = None if file is None else text_of(file.read_bytes()).rstrip("\r\n")
+        password = None if file is None else text_of(read_input(file)).rstrip("\r\n")
     except OSError as error:
         raise ClusterError(f"Cannot read {file}: {(error.strerror or str(error)).lower()}.") from None
     except UnicodeDecodeError as error:

@@ -15,6 +15,7 @@ from kvstore.commands.changes import CLUSTER_DIGITS, CURSOR_BLOCK_MS_MAX, INDEX_
 from server.net.address import Address
 from server.net.errors import ClusterError
 from typed_raft.cli.client import Access, NodeClient
+from typed_raft.cli.configuration import parse_client_arguments
 from typed_raft.cli.status import access_from, add_access, node_info
 from util.exit_codes import exit_code_of
 
@@ -257,7 +258,7 @@ class Watcher:
 
 def main(arguments: list[str]) -> int:
     """Run `watch`. Exit code 1 if the position is refused, 2 if the node is unusable, 130 on Ctrl-C, 141 on SIGPIPE."""
-    parsed = _parser().parse_args(arguments)
+    parsed = parse_client_arguments(_parser(), arguments)
 
     def do() -> int:
         """Print changes until no node can resume the feed at the position reached, and then return exit code 1."""

@@ -20,7 +20,7 @@ from simulator.explore.campaign.summary_text import closing_text
 from simulator.explore.campaign.workers import Processes, Workers, WorkersError
 from simulator.explore.campaign.workers_dask import Dask
 from simulator.real.interruption import InterruptedRunError, Interruption
-from simulator.report.output_paths import reason_of, write_file
+from simulator.report.output_paths import reason_of, text_beside, write_file
 from simulator.scenarios.loading import ConfigError
 from util.exit_codes import exit_code_of
 
@@ -81,6 +81,11 @@ def explore(options: Options, workers: Workers, *, clock: Clock = time.monotonic
 
 
 def _run(options: Options) -> int:
+    with text_beside(options.json):
+        return _run_and_report(options)
+
+
+def _run_and_report(options: Options) -> int:
     print(f"Running seeds from {options.plan.first}, {_describe_workers(options)}.", flush=True)
     workers = Dask(options.dask) if options.dask is not None else Processes(options.jobs)
     ended = explore(options, workers)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import multiprocessing
 import signal
+import sys
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ProcessPoolExecutor
 from concurrent.futures.process import BrokenProcessPool
@@ -96,14 +97,19 @@ class Processes:
 
 def _initialize_worker() -> None:
     """Make a new worker process ignore Ctrl-C and exit with its parent."""
-    work_for_parent(signal.SIGKILL)
+    if sys.platform == "linux":
+        work_for_parent(signal.SIGKILL)
     signal.signal(signal.SIGINT, signal.SIG_IGN)
-    signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGINT})
+    if hasattr(signal, "pthread_sigmask"):
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGINT})
 
 
 @contextmanager
 def _sigint_blocked() -> Iterator[None]:
     """Block SIGINT, so that a process started meanwhile cannot receive Ctrl-C before it ignores that signal."""
+    if not hasattr(signal, "pthread_sigmask"):  # Windows
+        yield
+        return
     before = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
     try:
         yield

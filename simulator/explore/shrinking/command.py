@@ -23,6 +23,7 @@ from simulator.scenarios.loading import ConfigError
 from simulator.scenarios.scenario import Scenario
 from simulator.virtual import RunResult, simulate
 from util.exit_codes import exit_code_of
+from util.text_files import STANDARD_STREAM
 
 
 class Play(Protocol):
@@ -44,6 +45,8 @@ def main(arguments: list[str], player: Play = simulate) -> int:
 
 
 def _run(options: Options, player: Play) -> int:
+    if str(options.out) == STANDARD_STREAM:
+        raise ConfigError("--out needs a file name, because the commands that reproduce the failure read that file.")
     print(f"{options.name.removeprefix('shrunk-')}: at most {options.tries:,} tries in {options.seconds:.0f} s.")
     with Interruption() as interruption:
         found = _shrink(options, player, interruption)

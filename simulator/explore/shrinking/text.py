@@ -10,7 +10,7 @@ import msgspec
 from simulator.explore.shrinking.shrinking import ShrinkResult
 from simulator.explore.shrinking.trials import Failure
 from simulator.scenarios.events import AnyEvent, type_of
-from util.program_name import command
+from util.program_name import command, quoted
 
 
 def text_of(shrunk: ShrinkResult, out: Path, trails: Path | None) -> str:
@@ -75,12 +75,12 @@ def _circumstances(failure: Failure) -> Iterator[str]:
 
 
 def _commands(out: Path, trails: Path | None) -> Iterator[str]:
-    yield f"{command()} simulate --virtual {out}    # reproduce the failure"
+    yield f"{command()} simulate --virtual {quoted(out)}    # reproduce the failure"
     if trails is not None:
         page = out.with_suffix(".html")
-        yield f"{command()} audit verify {trails}    # show the violated rule and its trail lines"
-        yield f"{command()} audit summary {trails}    # summarize the run"
-        yield f"{command()} audit page {trails} -o {page}    # show every message in a browser"
+        yield f"{command()} audit verify {quoted(trails)}    # show the violated rule and its trail lines"
+        yield f"{command()} audit summary {quoted(trails)}    # summarize the run"
+        yield f"{command()} audit page {quoted(trails)} -o {quoted(page)}    # show every message in a browser"
 
 
 def _shown(value: object) -> str:

@@ -120,11 +120,32 @@ def test_as_soon_as_a_password_is_needed_it_is_asked_for(serve) -> None:
 def test_whoever_speaks_no_tls_where_it_is_needed_disturbs_nobody(serve, tmp_path) -> None:
     tls = tls_from(Authority().directory(tmp_path / "tls"))
     served = serve(context=tls.accepting)
-    with pytest.raises(ConnectionError):
-        served.ask()
+    assert served.ask() == (400, b"This node requires TLS: use https.\n")
     context = ssl.create_default_context(cafile=tmp_path / "tls" / "authority.pem")
     context.check_hostname = False
     assert served.ask(context=context) == (200, b"seen")
+
+
+@pytest.mark.parametrize("protection", ["host", "password", "tls"])
+def test_probes_give_their_status_to_everyone_and_details_to_users(serve, tmp_path, protection) -> None:
+    routes = {
+        "/livez": lambda _: Response(body=b"details"),
+        "/readyz": lambda _: Response(body=b"details", status=http.HTTPStatus.SERVICE_UNAVAILABLE),
+        "/metrics": lambda _: Response(body=b"details"),
+    }
+    guard = None if protection == "host" else BasicAuth(lambda *_: True)
+    context = tls_from(Authority().directory(tmp_path / "tls")).accepting if protection == "tls" else None
+    served = serve(routes=routes, guard=guard, context=context)
+    answers = [served.ask(path, Host="") for path in routes]
+    assert [status for status, _ in answers] == [200, 503, {"host": 403, "password": 401, "tls": 400}[protection]]
+    assert not any(b"details" in body for _, body in answers)
+    assert (served.ask("/livez", Authorization=basic("ann:a"))[1] == b"details") == (protection != "tls")
+
+
+def test_a_starting_node_is_live_and_not_ready(serve) -> None:
+    served = serve(knows_users=lambda: False)
+    served.server.use_routes({})
+    assert [served.ask(path)[0] for path in ("/livez", "/readyz", "/metrics")] == [200, 503, 503]
 
 
 @pytest.mark.parametrize("is_safe", [False, True])

@@ -1,0 +1,146 @@
+"""Options from a TOML file and from `TYPED_RAFT_*` variables."""
+
+import argparse
+from pathlib import Path
+
+import pytest
+
+from server.net.errors import ClusterError
+from typed_raft.cli import start
+from typed_raft.cli.configuration import (
+    options_of,
+    parse_client_arguments,
+    parse_settings,
+    unknown_variables,
+    variable,
+)
+from typed_raft.cli.start_options import parser
+from typed_raft.cli.status import add_access
+from util.installation import child_environment
+
+TEXT = '# Zürich\naddress = "db1:7001"\ncluster = "db1:7001,db2:7001"\nmemory = 500\nlearner = true\ntrail = "off"\n'
+FLAGS = ["--address", "db1:7001", "--cluster", "db1:7001,db2:7001", "--memory", "500", "--learner", "--trail", "off"]
+FILE = ["--config", "node.toml"]
+
+
+@pytest.fixture(autouse=True)
+def _in_scratch_directory(tmp_path, monkeypatch) -> None:
+    monkeypatch.chdir(tmp_path)
+
+
+def read(content: str | bytes, *flags: str) -> argparse.Namespace:
+    Path("node.toml").write_bytes(content.encode() if isinstance(content, str) else content)
+    return parse_settings(parser(), [*FILE, *flags])[0]
+
+
+@pytest.mark.parametrize("name", sorted(options_of(parser()).keys() - {"config"}))
+def test_every_option_means_the_same_as_flag_key_and_variable(name, monkeypatch) -> None:
+    action = options_of(parser())[name]
+    samples = {"HOST:PORT": "db1:7001", "A,B": "db1:7001", "A,B,C": "db1:7001", "TIME": "10s"}
+    text = "true" if action.nargs == 0 else action.choices[-1] if action.choices else samples.get(action.metavar, "7")
+    flags = [*action.option_strings[-1:], *([] if action.nargs == 0 else [text])]
+    expected = parser().parse_args([*FILE, *flags])
+    assert expected != parser().parse_args(FILE)
+    assert read(f'{name} = "{text}"') == expected
+    monkeypatch.setenv(variable(name), text)
+    assert read("") == expected
+
+
+def test_flags_override_variables_which_override_the_file(monkeypatch) -> None:
+    monkeypatch.setenv("TYPED_RAFT_TRAIL", "full")
+    monkeypatch.setenv("TYPED_RAFT_MEMORY", "")
+    assert (read(TEXT).trail, read(TEXT).memory) == ("full", 500_000_000)
+    assert read(TEXT, "--trail", "events").trail == "events", "also a flag that gives the default"
+    assert read('directory = "a"', "--learner", "b").directory == Path("b")
+
+
+@pytest.mark.parametrize(
+    "content",
+    [
+        TEXT.encode("utf-8-sig"),
+        TEXT.replace("\n", "\r\n").encode("utf-16"),
+        TEXT.replace("\n", "\r"),
+        TEXT.upper().replace("TRUE", '"TRUE"').replace("DB", "db"),
+        TEXT.replace("500", '" 500 "').replace("true", '"yes"'),
+        TEXT.replace('"db1:7001,db2:7001"', '["db1:7001", "db2:7001"]'),
+    ],
+)
+def test_files_are_read_as_editors_save_them(content) -> None:
+    assert read(content) == parser().parse_args([*FILE, *FLAGS])
+
+
+@pytest.mark.parametrize(
+    ("line", "cause"),
+    [
+        ("adress = 1", "unknown option 'adress'. Did you mean address?"),
+        ("address = 7001", "address: '7001' is not a valid address"),
+        ('join = ["db1"]', "join: 'db1' is not a valid address"),
+        ("address = db1:7001", 'write name = "text"'),
+        ("address = “db1:7001”", "LEFT DOUBLE QUOTATION MARK"),
+        ("memory = 1.5", "not a positive whole number"),
+        ("memory = [1]", "not a list"),
+        ('secure = "maybe"', "neither true nor false"),
+        ("trail = false", "not one of off, events, full"),
+        ('tls = "C:\\temp"', "single quotes"),
+        ('tls = "C:\\keys"', "single quotes"),
+        ("[node]", "is a section"),
+        ('LOG_FORMAT = "text"', "already set at node.toml:1"),
+        ('log-format = "text"', "set twice"),
+        ("# \xfc".encode("latin-1"), "save the file as UTF-8"),
+    ],
+)
+def test_an_error_names_file_line_and_cause(line, cause) -> None:
+    with pytest.raises(ClusterError) as raised:
+        read(b'log-format = "json"\r\n\r\n' + (line.encode() if isinstance(line, str) else line) + b"\r\n")
+    assert str(raised.value).startswith("node.toml:3: ")
+    assert cause in str(raised.value)
+
+
+def test_paths_are_relative_to_the_file(tmp_path, monkeypatch) -> None:
+    (tmp_path / "etc").mkdir()
+    (tmp_path / "etc" / "node.toml").write_text('directory = "/data"\ntls = "keys"\n')
+    monkeypatch.setenv("TYPED_RAFT_CONFIG", "etc/node.toml")
+    parsed, _ = parse_settings(parser(), [])
+    assert (parsed.directory, parsed.tls) == (Path("/data"), Path("etc/keys"))
+
+
+def test_a_conflict_between_options_names_where_each_was_set(monkeypatch, capfd) -> None:
+    Path("node.toml").write_text('directory = "data"\ncluster = "db1:7001"\n')
+    monkeypatch.setenv("TYPED_RAFT_JOIN", "db2:7001")
+    assert start.main(FILE) == 2
+    assert "(--cluster is set by node.toml:2; --join is set by TYPED_RAFT_JOIN)" in capfd.readouterr().err
+
+
+def test_variables_of_kubernetes_are_ignored_and_misspelled_ones_reported(monkeypatch) -> None:
+    for name in ("PORT", "SERVICE_HOST", "SERVICE_PORT_REDIS", "PORT_7001_TCP_ADDR", "METRICS_PORT", "ADRESS"):
+        monkeypatch.setenv(f"TYPED_RAFT_{name}", "tcp://10.0.0.1:7001")
+    assert read("") == parser().parse_args(FILE)
+    assert list(unknown_variables(parser())) == [
+        "Ignoring TYPED_RAFT_ADRESS: there is no such option. Did you mean TYPED_RAFT_ADDRESS?"
+    ]
+    assert "TYPED_RAFT_ADRESS" not in child_environment()
+
+
+@pytest.mark.parametrize(
+    ("arguments", "address", "tls"),
+    [
+        (["0003"], "db1:7001", "keys"),
+        (["--tls", "c:1", "0003"], "db1:7001", "c:1"),
+        (["db2:7001", "--tls", "other", "0003"], "db2:7001", "other"),
+    ],
+)
+def test_administrative_commands_take_the_same_variables(arguments, address, tls, monkeypatch) -> None:
+    monkeypatch.setenv("TYPED_RAFT_ADDRESS", "db1:7001")
+    monkeypatch.setenv("TYPED_RAFT_TLS", "keys")
+    monkeypatch.setenv("TYPED_RAFT_PASSWORD_FILE", "secret")
+    remove = argparse.ArgumentParser()
+    remove.add_argument("address", metavar="HOST:PORT")
+    remove.add_argument("node")
+    add_access(remove)
+    parsed = parse_client_arguments(remove, arguments)
+    assert (parsed.address, parsed.node, parsed.tls, parsed.password_file) == (
+        address,
+        "0003",
+        Path(tls),
+        Path("secret"),
+    )

@@ -1,0 +1,29 @@
+"""With this folder on `PYTHONPATH`, Python lacks the modules and functions that it lacks on Windows.
+
+The standard library is imported first, because on this system it needs them itself.
+"""
+
+import asyncio  # noqa: F401
+import concurrent.futures.process  # noqa: F401
+import getpass  # noqa: F401
+import multiprocessing.resource_tracker
+import os
+import select
+import signal
+import sys
+import time
+
+MISSING = {
+    os: "nice sysconf pread pwrite wait4 killpg sched_getaffinity getloadavg getuid posix_fadvise fork statvfs",
+    select: "epoll",
+    signal: "SIGHUP SIGKILL SIGSTOP SIGCONT SIGPIPE pthread_sigmask sigwait setitimer alarm",
+    time: "clock_gettime clock_gettime_ns pthread_getcpuclockid CLOCK_MONOTONIC CLOCK_BOOTTIME",
+}
+
+multiprocessing.resource_tracker._HAVE_SIGMASK = False
+for module, names in MISSING.items():
+    for name in names.split():
+        if hasattr(module, name):
+            delattr(module, name)
+sys.modules.update(dict.fromkeys(("fcntl", "resource", "termios")))
+sys.platform = "without-posix"

@@ -1,0 +1,243 @@
+"""Options from a TOML file and from `TYPED_RAFT_*` variables. Flags override variables, which override the file.
+
+The keys, the variables and their validation are derived from the argument parser, so a new option needs no code here.
+"""
+
+import argparse
+import difflib
+import os
+import re
+import tomllib
+import unicodedata
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from server.net.address import Address
+from server.net.errors import ClusterError
+from util.installation import VARIABLE_PREFIX
+from util.text_files import STANDARD_STREAM, read_input, text_of
+
+CONFIG: Final = "config"
+CLIENT_OPTIONS: Final = ("tls", "user", "password-file")
+"""The options of the administrative commands that have a variable, besides the address."""
+
+_ADDRESS_LISTS: Final = frozenset({"cluster", "join"})
+_BOOLEANS: Final = dict.fromkeys(("true", "yes", "on", "1"), True) | dict.fromkeys(("false", "no", "off", "0"), False)
+_SERVICE_LINK: Final = re.compile(r".*_(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT(_\d+_(TCP|UDP|SCTP)\w*)?)")
+"""The variables that Kubernetes injects for a service whose name begins with `typed-raft`."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Setting:
+    """An option's value as it was written. `origin` is a variable's name or `FILE:LINE`; paths start at `base`."""
+
+    name: str
+    value: object
+    origin: str
+    base: Path = Path()
+
+
+def variable(name: str) -> str:
+    """Return the environment variable of an option: `TYPED_RAFT_LOG_FORMAT` for `log-format`."""
+    return VARIABLE_PREFIX + name.upper().replace("-", "_")
+
+
+def options_of(parser: argparse.ArgumentParser) -> dict[str, argparse.Action]:
+    """Return the parser's arguments by their key: the long flag without dashes, or a positional argument's name."""
+    return {
+        max(action.option_strings, key=len, default=action.dest).lstrip("-"): action
+        for action in parser._actions  # argparse has no public list of them
+        if action.dest != "help"
+    }
+
+
+def parse_settings(
+    parser: argparse.ArgumentParser, arguments: Sequence[str]
+) -> tuple[argparse.Namespace, list[Setting]]:
+    """Parse the command line on top of the variables and the `--config` file. Raises ClusterError.
+
+    Also returns the settings that are in effect and did not come from the command line.
+    """
+    options = options_of(parser)
+    path = parser.parse_args(arguments).config or os.environ.get(variable(CONFIG), "").strip()
+    keys = [name for name in options if name != CONFIG]
+    settings = [*(_from_file(Path(path), keys) if path else ()), *_from_variables(keys)]
+    # A parse without defaults shows which options the command line sets.
+    defaults = {action: action.default for action in options.values()}
+    for action in defaults:
+        action.default = None
+    flags = vars(parser.parse_args(arguments))
+    for action, default in defaults.items():
+        action.default = default
+    parsed = parser.parse_args(arguments)
+    used = {each.name: each for each in settings if flags[options[each.name].dest] is None}
+    for name, setting in used.items():
+        setattr(parsed, options[name].dest, _value_of(setting, options[name]))
+    return parsed, list(used.values())
+
+
+def with_origins(message: str, settings: Sequence[Setting]) -> str:
+    """Add to an error message where the options and values that it mentions were set."""
+
+    def is_mentioned(setting: Setting) -> bool:
+        words = (f"--{setting.name}", str(setting.value))
+        return any(re.search(rf"(?<![\w-]){re.escape(word)}(?![\w-])", message) for word in words)
+
+    origins = [f"--{each.name} is set by {each.origin}" for each in settings if is_mentioned(each)]
+    return f"{message} ({'; '.join(origins).replace('--directory', 'DIR')})" if origins else message
+
+
+def unknown_variables(parser: argparse.ArgumentParser) -> Iterator[str]:
+    """Yield a warning for each `TYPED_RAFT_*` variable that is neither an option nor injected by Kubernetes."""
+    known = [variable(name) for name in (*options_of(parser), *CLIENT_OPTIONS)]
+    for name in sorted(os.environ):
+        if name.upper().startswith(VARIABLE_PREFIX) and name not in known and not _SERVICE_LINK.fullmatch(name):
+            names = [each.removeprefix(VARIABLE_PREFIX) for each in known]
+            hint = _suggestion(name.upper().removeprefix(VARIABLE_PREFIX), names, VARIABLE_PREFIX)
+            yield f"Ignoring {name}: there is no such option.{hint}"
+
+
+def parse_client_arguments(parser: argparse.ArgumentParser, arguments: Sequence[str]) -> argparse.Namespace:
+    """Parse the command line of an administrative command; variables supply the address, the CA and the login.
+
+    The first positional argument is the address if it has the form HOST:PORT, or if no variable gives one.
+    """
+    options = options_of(parser)
+    options["address"].help = f"{options['address'].help} (default: ${variable('address')})"
+    for name in CLIENT_OPTIONS:
+        options[name].help = f"{options[name].help}; or set ${variable(name)}"
+    parser.set_defaults(**{options[each.name].dest: each.value for each in _from_variables(CLIENT_OPTIONS)})
+    for setting in _from_variables(["address"]):
+        if not _begins_with_address(options, arguments):
+            try:
+                arguments = [str(_value_of(setting, options["address"])), *arguments]
+            except ClusterError as error:
+                parser.error(str(error))
+    return parser.parse_args(arguments)
+
+
+def _begins_with_address(options: Mapping[str, argparse.Action], arguments: Sequence[str]) -> bool:
+    flags = argparse.ArgumentParser(add_help=False)
+    for action in options.values():
+        if action.option_strings and action.nargs != 0:
+            flags.add_argument(*action.option_strings, nargs="?")
+    positional = [each for each in flags.parse_known_args(arguments)[1] if not each.startswith("-")]
+    return bool(positional and re.fullmatch(r"[^/]+:[0-9]+", positional[0]))
+
+
+def _from_variables(names: Sequence[str]) -> Iterator[Setting]:
+    for name in names:
+        if value := os.environ.get(variable(name), "").strip():
+            yield Setting(name=name, value=value, origin=variable(name))
+
+
+def _from_file(path: Path, names: Sequence[str]) -> Iterator[Setting]:
+    text = _read(path)
+    try:
+        table = tomllib.loads(text)
+    except tomllib.TOMLDecodeError as error:
+        raise ClusterError(_syntax_error(path, text, str(error))) from None
+    seen: dict[str, str] = {}
+    for key, value in table.items():
+        name, origin = key.strip().lower().replace("_", "-").lstrip("-"), _origin(path, text, key)
+        if isinstance(value, dict):
+            raise ClusterError(f"{origin}: {key!r} is a section; write all options at the top level, without sections.")
+        if name not in names:
+            hint = _suggestion(name.removeprefix("typed-raft-"), names) or " 'typed-raft start --help' lists them."
+            raise ClusterError(f"{origin}: unknown option {key!r}.{hint}")
+        if name in seen:
+            raise ClusterError(f"{origin}: {name} is already set at {seen[name]}.")
+        seen[name] = origin
+        if not isinstance(value, str) or value.strip():
+            yield Setting(name=name, value=value, origin=origin, base=path.parent)
+
+
+def _read(path: Path) -> str:
+    """Return the file's text with LF line ends."""
+    try:
+        text = text_of(read_input(path))
+    except OSError as error:
+        raise ClusterError(f"Cannot read {path}: {(error.strerror or str(error)).lower()}.") from None
+    except UnicodeDecodeError as error:
+        line = error.object[: error.start].count(b"\n") + 1
+        raise ClusterError(f"{path}:{line}: not valid {error.encoding.upper()}; save the file as UTF-8.") from None
+    if "\0" in text:
+        raise ClusterError(f"{path}:1: binary data, or UTF-16 without a byte-order mark; save the file as UTF-8.")
+    return re.sub(r"\r+\n|\r", "\n", text).lstrip("\ufeff").removesuffix("\x1a")
+
+
+def _origin(path: Path, text: str, key: str) -> str:
+    found = re.search(rf"""^[ \t\[]*["']?{re.escape(key)}["']?[ \t]*[=.\]]""", text, re.MULTILINE)
+    return str(path) if found is None else f"{path}:{len(text[: found.start()].split(chr(10)))}"
+
+
+def _syntax_error(path: Path, text: str, error: str) -> str:
+    """Explain an error of `tomllib`. The line is not quoted, because it may contain an invitation."""
+    cause, _, place = error.partition(" (at ")
+    lines = text.split("\n")
+    found = re.match(r"line (\d+), column (\d+)", place)
+    number, column = (int(found[1]), int(found[2])) if found else (len(text.rstrip("\n").split("\n")), 0)
+    line = lines[number - 1]
+    character = line[column - 1 : column]
+    if not character.isascii():
+        hint = f"replace the character {unicodedata.name(character, ascii(character))} with plain ASCII"
+    elif "overwrite" in cause:
+        hint = "the option is set twice"
+    elif "\\" in line:
+        hint = "write a value that contains backslashes in single quotes"
+    else:
+        hint = 'write name = "text", name = 500 or name = true, and begin comments with #'
+    return f"{path}:{number}: invalid TOML ({cause[:1].lower()}{cause[1:]}): {hint}."
+
+
+def _suggestion(name: str, known: Sequence[str], prefix: str = "") -> str:
+    return "".join(f" Did you mean {prefix}{each}?" for each in difflib.get_close_matches(name, known, n=1))
+
+
+def _value_of(setting: Setting, action: argparse.Action) -> object:
+    """Convert and validate a setting as argparse does for the flag. Raises ClusterError."""
+    try:
+        text = _as_text(setting.value, is_list="," in str(action.metavar))
+        if action.nargs == 0:
+            if text.lower() not in _BOOLEANS:
+                raise ClusterError(f"{text!r} is neither true nor false")  # noqa: TRY301  # the origin is added below
+            return action.const if _BOOLEANS[text.lower()] else action.default
+        return _converted(setting, text, action)
+    except (argparse.ArgumentTypeError, ClusterError, ValueError) as error:
+        name = "" if setting.origin == variable(setting.name) else f"{setting.name}: "
+        raise ClusterError(f"{setting.origin}: {name}{str(error).rstrip('.')}.") from None
+
+
+def _converted(setting: Setting, text: str, action: argparse.Action) -> object:
+    if action.choices is not None:
+        text = text.lower()
+        if text not in action.choices:
+            raise ClusterError(f"{text!r} is not one of {', '.join(action.choices)}")
+    elif action.metavar in {"DIR", "FILE"} and text != STANDARD_STREAM:
+        text = str(setting.base / os.path.expanduser(text))  # noqa: PTH111  # Path's method raises for an unknown user
+    elif action.metavar == "HOST:PORT":
+        Address.parse(text)
+    elif setting.name in _ADDRESS_LISTS:
+        for each in filter(str.strip, text.split(",")):
+            Address.parse(each)
+    elif action.metavar in {"TIME", "MB"}:
+        text = re.sub(r"(?<=[0-9]) (?=[a-z])", "", text.lower())
+    return action.type(text) if callable(action.type) else text
+
+
+def _as_text(value: object, *, is_list: bool) -> str:
+    """Return a TOML value or a variable as it would be written on the command line."""
+    if isinstance(value, list):
+        if not is_list:
+            raise ClusterError("expected one value, not a list")
+        return ",".join(_as_text(each, is_list=False) for each in value)
+    if isinstance(value, float) and value.is_integer():
+        value = int(value)
+    text = str(value).lower() if isinstance(value, bool) else str(value).strip()
+    if len(text) > 1 and text[0] == text[-1] and text[0] in "\"'":  # `docker run --env-file` keeps quotes
+        text = text[1:-1]
+    if not text.isprintable():
+        raise ClusterError("the value contains an invisible character; write backslashes in single quotes")
+    return text

@@ -1,0 +1,46 @@
+"""Differences between Linux, macOS and Windows."""
+
+import contextlib
+import os
+import sys
+from importlib.util import find_spec
+from typing import Final
+
+NEEDS_POSIX: Final = "needs Linux, macOS or WSL"
+
+_DARWIN_FILES_MAX: Final = 10_240
+"""`OPEN_MAX` of macOS, which rejects a higher soft limit although its hard limit is infinite."""
+
+
+def is_posix() -> bool:
+    """Return True if the system has the file locks and signals that a node needs."""
+    return find_spec("fcntl") is not None
+
+
+def full_sync(descriptor: int) -> None:
+    """Make a file durable. On macOS, `fsync` alone leaves the data in the drive's cache. Raises OSError."""
+    os.fsync(descriptor)
+    if sys.platform == "darwin":
+        import fcntl  # noqa: PLC0415  # not on Windows
+
+        with contextlib.suppress(OSError):  # some file systems lack it; SQLite falls back to fsync too
+            fcntl.fcntl(descriptor, fcntl.F_FULLFSYNC)
+
+
+def raise_file_limit() -> None:
+    """Raise the soft limit on open files as far as the system allows, since each client needs a descriptor."""
+    import resource  # noqa: PLC0415  # not on Windows
+
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    try:
+        resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
+    except (ValueError, OSError):
+        with contextlib.suppress(ValueError, OSError):
+            resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, _DARWIN_FILES_MAX), hard))
+
+
+def peak_memory_kb() -> int:
+    """Return this process's peak resident memory in KiB. macOS reports it in bytes."""
+    import resource  # noqa: PLC0415  # not on Windows
+
+    return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss // (1024 if sys.platform == "darwin" else 1)
