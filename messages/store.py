@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from typing import Literal, TypeAlias
 
 from messages.call import Call
-from messages.ids import Instant, LogIndex, Term
+from messages.ids import Instant, LogIndex, NodeId, Term
 from messages.leadership import Confirmed, Leadership, Usable
 from messages.message import Message
 from messages.state_machine import StateMachineMessage
@@ -54,6 +54,13 @@ class Identified(Message):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class PeerDisconnected(Message):
+    """A notice that a connection from `node` has closed, so its process and its clients may be gone."""
+
+    node: NodeId
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Cursor(Message):
     """The parts of a client's change feed cursor other than the log index.
 
@@ -95,5 +102,15 @@ class Follow(Message):
 
 
 StoreMessage: TypeAlias = (
-    StateMachineMessage | Forwarded | Look | Follow | Identified | Leadership | Confirmed | Usable | TimeOfDay | Rang
+    StateMachineMessage
+    | Forwarded
+    | Look
+    | Follow
+    | Identified
+    | PeerDisconnected
+    | Leadership
+    | Confirmed
+    | Usable
+    | TimeOfDay
+    | Rang
 )

@@ -27,7 +27,7 @@ from messages.address import Address
 from messages.consensus import ConsensusMessage, DiskWorking, HandOver
 from messages.leadership import ForSuperior, HandedOver, Leadership
 from messages.members import Configured, Founded, Known, Ruled, Survey, Surveyed
-from messages.store import Identified
+from messages.store import Identified, PeerDisconnected
 from messages.versions import NEWEST
 from recording import Recorder, source_digest, wire_recorded
 from server import resources
@@ -386,6 +386,7 @@ class NodeProcess:
         )
         self._info.network = network
         network.clients = requests.to(serving.to_gateway)
+        network.on_disconnected = lambda node: serving.to_store.tell(PeerDisconnected(node=node))
         network.timekeeper.tell_store = serving.to_store.tell
         sources = MetricSources(
             serving=serving,

@@ -52,7 +52,7 @@ DIFFERENCES: Final = {
         "`ZRANK` and `ZREVRANK` accept `WITHSCORE`, as in Redis 7.2.",
         "Lexicographic ranges are exact even if scores differ (unspecified in Redis); they then scan the set.",
         "`ZSCAN` formats scores like `ZSCORE` (`1e+17`), even for small sets.",
-        "Blocking commands skip clients whose node has been unreachable for 3 seconds, until it returns.",
+        "Blocking commands skip clients whose node has disconnected or been silent for 3 seconds, until it returns.",
     ),
     "Transactions and pub/sub": (
         "`WATCH` compares states: it misses a key that is created and deleted again before `EXEC`.",

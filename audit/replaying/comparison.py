@@ -52,6 +52,7 @@ _FROM_OUTSIDE: Final = frozenset(
         "ConfirmUsers",
         "PeerFeatures",
         "TopologyChanged",
+        "PeerDisconnected",
         "Traffic",
     }
 )

@@ -41,7 +41,7 @@ from messages.leadership import Confirm, Confirmed, Leadership, Propose, Usable
 from messages.log_store import SaveSnapshot
 from messages.snapshot import Change
 from messages.state_machine import Apply, ForgetChunks, Read, TakeChunk
-from messages.store import Follow, Forwarded, Identified, Look, StoreMessage, TimeOfDay
+from messages.store import Follow, Forwarded, Identified, Look, PeerDisconnected, StoreMessage, TimeOfDay
 from messages.timer import Rang
 from messages.wire import Answers
 
@@ -148,7 +148,7 @@ class Store(Actor):
     def on_receive(self, message: StoreMessage) -> None:
         """Dispatch a committed entry, a request, a snapshot chunk, or a change of leadership or time."""
         match message:
-            case Forwarded() | Look() | Follow() | Identified():
+            case Forwarded() | Look() | Follow() | Identified() | PeerDisconnected():
                 self._on_request(message)
             case Apply():
                 self._apply(message)
@@ -319,7 +319,7 @@ class Store(Actor):
 
     # --- requests -----------------------------------------------------------------------------------------------
 
-    def _on_request(self, message: Forwarded | Look | Follow | Identified) -> None:
+    def _on_request(self, message: Forwarded | Look | Follow | Identified | PeerDisconnected) -> None:
         """Handle a request. Forwarded requests are ignored unless this node leads their term; the sender will retry."""
         if isinstance(message, Look):
             self._read_locally(message)
@@ -327,6 +327,9 @@ class Store(Actor):
             self._feed.request(message, self._records.keyspace)
         elif isinstance(message, Identified):
             self._feed.identify(message.cluster)
+        elif isinstance(message, PeerDisconnected):
+            if self._leading is not None:
+                self._leading.skip_blocked_of(message.node)
         elif self._leading is not None:
             at = self._asked_at = max(self._asked_at, message.at)
             forwards = message.forwards

@@ -186,6 +186,12 @@ class LeaderState:
         self._parked[client_id] = request
         self._blocked.add(client_id, request.asked.call, waits)
 
+    def skip_blocked_of(self, node: NodeId) -> None:
+        """Skip a node's blocked clients until its next message: an element given to a dead client would be lost."""
+        for asker in self._gateways.values():
+            if asker.node == node:
+                asker.last_contact_at = Instant(float("-inf"))
+
     def _note_contact(self, asker: RequestDeduplicator, at: Instant) -> None:
         """Record contact with a gateway. If it had timed out, retry its blocked requests, which were skipped
         meanwhile.

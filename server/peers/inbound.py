@@ -102,6 +102,8 @@ class InboundConnections:
         self._refusals: Final[set[str]] = set()
         self.on_request: Callable[[socket.socket, WorkerRequest], None] | None = None
         """Callback that takes over the connection of a slow request: a backup, or a join by invitation."""
+        self.closed: list[NodeId] = []
+        """The peers whose connections have closed, until the owner clears the list."""
         self.payloads: list[bytes] = []
         """The payloads of the complete frames received, in order of arrival."""
 
@@ -225,6 +227,8 @@ class InboundConnections:
     def _drop(self, connection: InboundConnection) -> None:
         if self._detach(connection):
             connection.stream.close()
+            if connection.sender is not None:
+                self.closed.append(NodeId(connection.sender.node))
 
     def _detach(self, connection: InboundConnection) -> bool:
         """Stop polling a connection without closing it; returns False if it was already detached."""

@@ -110,6 +110,8 @@ class Network:
     ) -> None:
         self.read: Callable[[Datagrams], object] | None = None
         self.clients: mailboxes.Address[Traffic] | None = None
+        self.on_disconnected: Callable[[NodeId], None] = lambda _: None
+        """Called on the core thread when a connection from a peer has closed."""
         self.listener: Final = listener
         self._clock: Final = clock
         self._audit: Final = audit
@@ -350,6 +352,8 @@ class Network:
             stamps = tuple(map(stamp_of, payloads))
             self._clock.heard(stamps)
             self.read(Datagrams(payloads=payloads, at=now(), stamps=stamps))
+        while self._listener.inbound.closed:
+            self.on_disconnected(self._listener.inbound.closed.pop())
         if self._listener.serves_clients and (events := tuple(self.connections.events)):
             assert self.clients is not None, "the clients have a gateway"
             self.connections.events.clear()

@@ -126,6 +126,14 @@ def test_clients_of_a_node_that_is_not_heard_are_passed_over_until_it_is() -> No
     assert nodes.say("0002", later, 2, (), waiting=(1,))["0002", 1] == given("l", "b")
 
 
+def test_clients_of_a_node_that_has_disconnected_are_skipped_at_once() -> None:
+    nodes = Nodes()
+    nodes.ask("0002", "BLPOP", "l", "0")
+    nodes.leader.led.skip_blocked_of("0002")
+    assert nodes.ask("0003", "RPUSH", "l", "a") == {("0003", 1): ":1\r\n"}
+    assert nodes.say("0002", 1.1, 2, (), waiting=(1,))["0002", 1] == given("l", "a")
+
+
 def test_who_finds_nothing_when_his_node_is_heard_again_waits_on() -> None:
     nodes = Nodes()
     nodes.ask("0002", "BLPOP", "l", "0")
