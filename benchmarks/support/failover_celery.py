@@ -67,5 +67,10 @@ def run_celery(nodes: Sequence[Node], directory: Path, packages: Path) -> Iterat
         while finished() < TASKS and time.monotonic() < deadline:
             time.sleep(0.5)
     print(f"celery: {finished()} of {TASKS} tasks finished while each node was killed once.")
-    if finished() != TASKS:
-        yield f"celery lost tasks: {(directory / 'worker.log').read_text('utf-8')[-600:]}"
+    with nodes[0].endpoint.connect() as client:
+        results = client.mget([f"celery-task-meta-{number}" for number in range(TASKS)])
+        if unfinished := [number for number, result in enumerate(results) if result is None]:
+            yield (
+                f"celery: tasks {unfinished[:20]} did not finish, and {client.hlen('unacked')} await redelivery; nodes "
+                f"were killed before tasks {share}, {3 * share} and {5 * share}"
+            )

@@ -43,7 +43,7 @@ class SnippetClient:
         store = self._store = _django_store(names["CACHES"]) if self._name == "django" else names["store"]
         self._result(store.exists(key))
         if self._name == "subscriber":
-            self._subscriber = store.pubsub(ignore_subscribe_messages=True)
+            self._subscriber = store.pubsub()
             self._subscriber.subscribe(key)
         if self._name.endswith("cluster"):
             return str(store.get_node_from_key(key).host)
@@ -56,15 +56,19 @@ class SnippetClient:
         """
         reply = self._result(self._store.hincrby(key, field, 1))
         if self._subscriber is not None:
-            self._subscriber.get_message()  # reconnects after an error
-            self._store.publish(key, field)
-            while (message := self._subscriber.get_message(timeout=HEARD_WITHIN_S)) is None or int(
-                message["data"]
-            ) < field:
-                if message is None:
-                    self._subscriber.connection.disconnect()
-                    raise TimeoutError("no message")
+            self._hear(key, field)
         return reply
+
+    def _hear(self, key: str, field: int) -> None:
+        """Publish until the message is heard: one that is published before a new subscription is missed."""
+        self._store.publish(key, field)
+        while (message := self._subscriber.get_message(timeout=HEARD_WITHIN_S)) is not None:
+            if message["type"] == "subscribe":
+                self._store.publish(key, field)
+            elif int(message["data"]) == field:
+                return
+        self._subscriber.connection.disconnect()
+        raise TimeoutError("no message")
 
     def close(self) -> None:
         """Close the connections of the current client."""
