@@ -15,7 +15,7 @@ pytestmark = pytest.mark.processes
 
 
 def expressions() -> dict[str, str]:
-    dashboard = json.loads((ROOT / "docs" / "grafana.json").read_text(encoding="utf-8"))
+    dashboard = json.loads((ROOT / "deploy" / "grafana.json").read_text(encoding="utf-8"))
     return {
         f"{panel['title']} {target['refId']}": target["expr"].replace("$job", JOB)
         for panel in dashboard["panels"]
@@ -26,7 +26,7 @@ def expressions() -> dict[str, str]:
 @pytest.mark.skipif(not is_installed(), reason="needs prometheus")
 def test_every_panel_of_the_dashboard_and_every_alarm_finds_its_figures(nodes, tmp_path) -> None:
     targets = [metrics_of(node) for node in nodes.all]
-    alarms = (ROOT / "docs" / "alerts.yml").read_text(encoding="utf-8")
+    alarms = (ROOT / "deploy" / "alerts.yml").read_text(encoding="utf-8")
     missing = {**expressions(), **{name: name for name in re.findall(r"typed_raft_\w+", alarms)}}
     with Prometheus(tmp_path / "prometheus", targets, every="100ms") as prometheus:
         until = time.monotonic() + READY_TIMEOUT_S
@@ -42,9 +42,16 @@ def test_every_panel_of_the_dashboard_and_every_alarm_finds_its_figures(nodes, t
 @pytest.mark.skipif(not is_installed(), reason="needs promtool")
 def test_the_alarms_are_rules_of_prometheus_and_it_is_said_what_to_do() -> None:
     checked = subprocess.run(
-        ["promtool", "check", "rules", ROOT / "docs" / "alerts.yml"], capture_output=True, check=False
+        ["promtool", "check", "rules", ROOT / "deploy" / "alerts.yml"], capture_output=True, check=False
     )
     assert checked.returncode == 0, checked.stderr
     page = (ROOT / "docs" / "operations.md").read_text(encoding="utf-8")
-    named = re.findall(r"- alert: (\w+)", (ROOT / "docs" / "alerts.yml").read_text(encoding="utf-8"))
+    named = re.findall(r"- alert: (\w+)", (ROOT / "deploy" / "alerts.yml").read_text(encoding="utf-8"))
     assert named == re.findall(r"^\| `([A-Z]\w+)` \|", page, re.MULTILINE)
+
+
+@pytest.mark.skipif(not is_installed(), reason="needs promtool")
+def test_the_leader_alert_fires_when_all_nodes_are_down() -> None:
+    command = ["promtool", "test", "rules", str(ROOT / "deploy" / "alerts_test.yml")]
+    tested = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert tested.returncode == 0, tested.stdout + tested.stderr

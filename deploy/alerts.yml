@@ -1,9 +1,10 @@
-# Prometheus alerting rules; operations.md says what to do when one fires. Adapt `job` to your configuration.
+# Prometheus alerting rules; docs/operations.md says what to do when one fires. Adapt `job` to your configuration.
 groups:
   - name: typed-raft
     rules:
       - alert: NobodyLeads
-        expr: sum by (job) (typed_raft_server_is_leader) < 1
+        # Nodes that are down export nothing, so `up` supplies the 0.
+        expr: (sum by (job) (typed_raft_server_is_leader) or 0 * sum by (job) (up{job="typed-raft"})) < 1
         for: 15s
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.job }} has no leader: reads and writes fail."}

@@ -1,0 +1,14 @@
+# From the root of a checkout: docker build -f deploy/Dockerfile -t typed-raft:0.1.0 .
+FROM python:3.12-slim AS build
+COPY . /source
+RUN python -m venv /opt/typed-raft && /opt/typed-raft/bin/pip install --no-cache-dir /source
+
+FROM python:3.12-slim
+COPY --from=build /opt/typed-raft /opt/typed-raft
+RUN install -d -o 10001 -g 10001 -m 700 /data
+ENV PATH=/opt/typed-raft/bin:$PATH TYPED_RAFT_DIRECTORY=/data
+USER 10001:10001
+VOLUME /data
+EXPOSE 7001 9101
+ENTRYPOINT ["typed-raft"]
+CMD ["start"]

@@ -1,0 +1,41 @@
+# Three nodes on one machine. The directories db1, db2 and db3 beside this file hold each node's TLS files and the
+# password (docs/cluster.md, "Using your own CA"), and must be readable by user 10001.
+name: typed-raft
+
+x-settings: &settings
+  TYPED_RAFT_CLUSTER: db1:7001,db2:7001,db3:7001
+  TYPED_RAFT_TLS: /tls
+  TYPED_RAFT_PASSWORD_FILE: /tls/password
+  TYPED_RAFT_METRICS: 0.0.0.0:9101
+
+x-node: &node
+  build: {context: .., dockerfile: deploy/Dockerfile}
+  restart: unless-stopped
+  healthcheck:
+    test: [CMD, python, -c, "import urllib.request as r; r.urlopen('http://127.0.0.1:9101/readyz')"]
+    interval: 10s
+
+services:
+  db1:
+    <<: *node
+    environment:
+      <<: *settings
+      TYPED_RAFT_ADDRESS: db1:7001
+    volumes: ["data1:/data", "./db1:/tls:ro"]
+  db2:
+    <<: *node
+    environment:
+      <<: *settings
+      TYPED_RAFT_ADDRESS: db2:7001
+    volumes: ["data2:/data", "./db2:/tls:ro"]
+  db3:
+    <<: *node
+    environment:
+      <<: *settings
+      TYPED_RAFT_ADDRESS: db3:7001
+    volumes: ["data3:/data", "./db3:/tls:ro"]
+
+volumes:
+  data1:
+  data2:
+  data3:
