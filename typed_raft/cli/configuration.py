@@ -217,6 +217,10 @@ def _converted(setting: Setting, text: str, action: argparse.Action) -> object:
             raise ClusterError(f"{text!r} is not one of {', '.join(action.choices)}")
     elif action.metavar in {"DIR", "FILE"} and text != STANDARD_STREAM:
         text = str(setting.base / os.path.expanduser(text))  # noqa: PTH111  # Path's method raises for an unknown user
+        try:
+            os.fsencode(text)
+        except UnicodeEncodeError:
+            raise ClusterError(f"{text!a} is not a valid file name in this locale; use a UTF-8 locale") from None
     elif action.metavar == "HOST:PORT":
         Address.parse(text)
     elif setting.name in _ADDRESS_LISTS:
