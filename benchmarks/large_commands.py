@@ -36,7 +36,7 @@ _FILL: Final = """
 """
 _READ: Final = """
     GET string; GETRANGE string 0 -1; SUBSTR string 0 -1; GETEX string EX 9000; MGET {keys}; EXISTS {keys}
-    TOUCH {keys}; KEYS *; KEYS *9?[0-4]; SCAN 0 COUNT {size}; WATCH {keys}, UNWATCH
+    TOUCH {keys}; KEYS *; KEYS *9?[0-4]; SCAN 0 COUNT {size}; WATCH {half-members}, UNWATCH
     HGETALL hash; HKEYS hash; HVALS hash; HMGET hash {members}; HRANDFIELD hash {size} WITHVALUES
     HSCAN hash 0 COUNT {size}; LRANGE list 0 -1; LPOS list none; LINSERT list BEFORE none v; LREM list 0 {middle}
     SMEMBERS set; SMISMEMBER set {members}; SRANDMEMBER set {half}; SSCAN set 0 COUNT {size}; SDIFF set none

@@ -183,7 +183,8 @@ def test_replicas_are_given_the_environment_of_the_configuration_beside_the_simu
         "name = os.path.join(os.environ['RAFT_TRAIL'], sys.argv[2])\n"
         "open(name, 'w').write(os.environ['RAFT_COLOUR'] + os.environ['RAFT_SHADE'])\n"
     )
-    config = msgspec.structs.replace(short(), environment={"RAFT_COLOUR": "blue"})
+    # The run ends when all three have exited, however slowly they start.
+    config = msgspec.structs.replace(short(), start_wait=60.0, environment={"RAFT_COLOUR": "blue"})
     report = run(config, (sys.executable, str(writer)), trails=tmp_path / "trails")
     assert [path.read_text() for path in Path(report.trail).glob("000?")] == ["bluedark"] * 3
 
