@@ -9,7 +9,7 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from tests.process_guard import ProcessGuard
-from tests.sizes import sized
+from tests.sizes import SOAK, sized
 from tests.standstill import Pulse, Standstill
 
 LONGEST: Final = (
@@ -31,6 +31,7 @@ def pytest_configure(config: pytest.Config) -> None:
         "any speed",
         settings.default,
         max_examples=sized(100),
+        derandomize=not SOAK,  # only a soak run tries new examples
         deadline=None,
         suppress_health_check=[HealthCheck.too_slow],
     )

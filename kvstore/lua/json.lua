@@ -176,7 +176,7 @@ local function read_number(text, at)
   word = word and string.lower(word)
   for _, name in next, {"infinity", "inf", "nan"} do
     if word and sub(word, 1, #name) == name then
-      local value = name == "nan" and 0 / 0 or huge
+      local value = name == "nan" and tonumber("nan") or huge -- 0 / 0 has its sign bit set on x86
       return sign == "-" and -value or value, at + #sign + #name
     end
   end

@@ -105,7 +105,7 @@ def test_only_a_type_tag_a_write_what_is_of_disks_and_what_old_requests_need_hav
     assert defaulted == {
         *("type", "write", "disk", "disks", "introduced", "since", "index", "transfer"),
         *("batch", "stamps", "applied", "is_urgent", "configuration", "to", "waiting"),
-        *("knows", "needs", "at"),
+        *("knows", "needs", "at", "unanswered"),
     }
 
 

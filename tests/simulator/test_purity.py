@@ -39,7 +39,7 @@ OUTER_SHELL = {
     "explore/campaign/batches": {"time"},
     "explore/campaign/progress": {"sys"},
     "explore/shrinking/command": {"sys", "time"},
-    "explore/campaign/workers": {"concurrent", "multiprocessing", "signal"},
+    "explore/campaign/workers": {"concurrent", "multiprocessing", "signal", "sys"},
     "explore/campaign/workers_dask": {"concurrent", "importlib", "threading", "time"},
 }
 """The modules around runs in virtual time that touch the world, and with what."""

@@ -126,6 +126,7 @@ TOGETHER = st.one_of(
 """Transactions, and what happens between WATCH and EXEC."""
 HANDED = st.sampled_from(["", "0", "1", "a", "-1", "nx", "ex", "count", "match", "\xff", "'", "a b"])
 NOT_ANYHOW = {"changes", "spop", "quit", "time", "randomkey", "command", "readonly", "readwrite", "raft"}
+NOT_ANYHOW |= {"sentinel", "cluster", "role", "asking"}  # a standalone Redis lacks or disables these
 ANSWERED_PIECEMEAL = {"subscribe", "psubscribe", "unsubscribe", "punsubscribe"}
 """What has an answer for each argument."""
 WAITING = {name for name, command in COMMANDS.items() if "blocking" in command.flags} | ANSWERED_PIECEMEAL

@@ -85,8 +85,10 @@ def test_an_isolated_script_has_the_same_result(runner, script: str) -> None:
 
 
 @pytest.mark.processes
-def test_an_isolated_script_is_aborted_at_the_time_limit() -> None:
-    batch = batch_of(ScriptRunner(100))
+def test_an_isolated_script_is_aborted_at_the_time_limit(request) -> None:
+    runner = ScriptRunner(100)
+    request.addfinalizer(runner.release)
+    batch = batch_of(runner)
     assert "exceeded its time limit" in batch.execute(retry("EVAL", ENDLESS, "0"))
     assert batch.execute(call("EXISTS", "a")) == ":0\r\n"
 
