@@ -13,7 +13,9 @@ def now() -> Instant:
     hypervisor pauses the machine, as kvm-clock does: only lease reads and `READONLY` rely on it running.
     """
     if sys.platform == "linux":
-        return Instant(time.clock_gettime(time.CLOCK_BOOTTIME))
-    if hasattr(time, "clock_gettime"):
-        return Instant(time.clock_gettime(time.CLOCK_MONOTONIC))
-    return Instant(time.monotonic())  # Windows, where only simulations and replays run
+        seconds = time.clock_gettime(time.CLOCK_BOOTTIME)
+    elif hasattr(time, "clock_gettime"):
+        seconds = time.clock_gettime(time.CLOCK_MONOTONIC)
+    else:  # Windows, where only simulations and replays run
+        seconds = time.monotonic()
+    return Instant(seconds)
