@@ -28,6 +28,7 @@ RANKED: Final = (
         wrong="bits ^ _SIGN",
         bug="The bits of negative numbers are compared as if these grew with them.",
         shows="The least of several negative scores comes last, and a range of scores misses some.",
+        situation="lists_and_sorted_sets",
     ),
     Mutant(
         name="open-bound-is-closed",
