@@ -8,8 +8,8 @@ from typing import Final
 from weakref import ref
 
 from kvstore.commands import transactions
-from kvstore.commands.acl_users import DEFAULT, DIGEST_CALL, digest_reply
-from kvstore.commands.permissions import Permissions, is_rule, permissions_of
+from kvstore.commands.admin.acl_users import DEFAULT, DIGEST_CALL, digest_reply
+from kvstore.commands.admin.permissions import Permissions, is_rule, permissions_of
 from kvstore.commands.table import find, quoted
 from kvstore.execution import errors
 from kvstore.execution.blocking import BlockedCommand

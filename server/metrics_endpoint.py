@@ -5,7 +5,7 @@ import socket
 from collections.abc import Mapping
 from typing import Final
 
-from kvstore.commands.acl_users import DEFAULT
+from kvstore.commands.admin.acl_users import DEFAULT
 from kvstore.session.auth import Users
 from server.monitoring.auth import BasicAuth
 from server.monitoring.http_server import MetricsServer, Route

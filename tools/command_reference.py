@@ -12,7 +12,7 @@ from kvstore.commands.changes import (
     CURSOR_BLOCK_MS_MAX,
     RENAMED_MEMBERS_MAX,
 )
-from kvstore.commands.script_cache import SCRIPTS_BYTES_MAX, SCRIPTS_MAX
+from kvstore.commands.scripting.script_cache import SCRIPTS_BYTES_MAX, SCRIPTS_MAX
 from kvstore.commands.table import GROUPS
 from kvstore.keyspace.records import DATABASES, KEY_BYTES_MAX, VALUE_BYTES_MAX
 from kvstore.lua.engine import MEMORY_BYTES_MAX, TEXT_BYTES_MAX

@@ -2,14 +2,14 @@
 
 from typing import Final
 
-from kvstore.commands.acl_users import ACL
+from kvstore.commands.admin.acl_users import ACL
+from kvstore.commands.admin.server import CONNECTION, PUBSUB, SERVER
 from kvstore.commands.blocking import BLOCKING_LISTS, BLOCKING_SORTED_SETS
 from kvstore.commands.expire import EXPIRY
 from kvstore.commands.hashes import HASHES
 from kvstore.commands.keys import DATABASE_COMMANDS, KEYS
 from kvstore.commands.lists import LISTS
-from kvstore.commands.scripts import SCRIPTS
-from kvstore.commands.server import CONNECTION, PUBSUB, SERVER
+from kvstore.commands.scripting.scripts import SCRIPTS
 from kvstore.commands.sets import SETS
 from kvstore.commands.sorted_sets import SORTED_SETS
 from kvstore.commands.strings import STRINGS

@@ -5,7 +5,7 @@ from typing import Final, NamedTuple
 
 from msgspec import UNSET, UnsetType
 
-from kvstore.commands.acl_users import DIGEST_CALL, UNCONFIRMED, digest_reply
+from kvstore.commands.admin.acl_users import DIGEST_CALL, UNCONFIRMED, digest_reply
 from kvstore.gateway.pending import NO_OP, NOT_EXECUTED, PendingRequest
 from kvstore.gateway.stale_reads import GATEWAY_CONNECTION
 from kvstore.session.auth import Users

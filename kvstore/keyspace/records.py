@@ -10,7 +10,7 @@
 | `m/3.0/l1241.0/8000000000000000` | an element of a list, whose ID starts with `l`; the names sort in list order |
 | `o/notify-keyspace-events` | a cluster-wide setting |
 | `l/e0e1...` | a Lua script, by SHA-1: `r17:return 1`; `l` if cached by `SCRIPT LOAD`, `r` if by `EVAL` |
-| `a/ann` | the ACL rules and password hashes of the user `ann`: see `kvstore.commands.acl_users` |
+| `a/ann` | the ACL rules and password hashes of the user `ann`: see `kvstore.commands.admin.acl_users` |
 
 A key's record holds its type (`s` string, `h` hash, `u` set, `z` sorted set, `l` list), its version, its expiry time
 (Unix milliseconds; empty without a TTL) and its data. The version is the index of the log entry that last changed the

@@ -5,8 +5,8 @@ import math
 from collections.abc import Mapping
 from typing import Final
 
-from kvstore.commands.acl_users import DEFAULT, NODE_PASSWORD, password_hash, user_from
-from kvstore.commands.permissions import permissions_of
+from kvstore.commands.admin.acl_users import DEFAULT, NODE_PASSWORD, password_hash, user_from
+from kvstore.commands.admin.permissions import permissions_of
 from kvstore.commands.table import find
 from kvstore.execution.errors import CommandError
 from kvstore.execution.spec import Command

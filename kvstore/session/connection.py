@@ -5,7 +5,7 @@ from typing import Final
 
 from msgspec import UNSET, UnsetType
 
-from kvstore.commands.acl_users import DEFAULT, password_hash
+from kvstore.commands.admin.acl_users import DEFAULT, password_hash
 from kvstore.execution.errors import SYNTAX, CommandError, parse_integer
 from kvstore.execution.spec import REDIS_VERSION, Command
 from kvstore.keyspace.records import DATABASES

@@ -6,7 +6,7 @@ Most values of INFO and CONFIG GET are constants that client libraries look for;
 from collections.abc import Callable, Mapping
 from typing import Final, TypeAlias
 
-from kvstore.commands import introspection
+from kvstore.commands.admin import introspection
 from kvstore.execution.errors import SYNTAX, CommandError
 from kvstore.execution.glob import matcher
 from kvstore.execution.spec import REDIS_VERSION

@@ -7,7 +7,7 @@ is checked against users that were confirmed after the client sent it, which mak
 import math
 from typing import Final, NamedTuple
 
-from kvstore.commands.acl_users import UNCONFIRMED
+from kvstore.commands.admin.acl_users import UNCONFIRMED
 from kvstore.execution.errors import CommandError
 from kvstore.execution.spec import Command
 from kvstore.session.connection import Connection

@@ -9,7 +9,7 @@ from collections.abc import Collection
 from itertools import islice
 from typing import Final
 
-from kvstore.commands.acl_users import DEFAULT
+from kvstore.commands.admin.acl_users import DEFAULT
 from kvstore.commands.hashes import HASHES
 from kvstore.commands.sets import SETS
 from kvstore.commands.strings import STRINGS

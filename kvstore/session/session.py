@@ -8,9 +8,9 @@ from typing import Final
 
 from msgspec import UNSET
 
-from kvstore.commands.acl_users import DEFAULT, UNCONFIRMED
+from kvstore.commands.admin.acl_users import DEFAULT, UNCONFIRMED
+from kvstore.commands.admin.permissions import NO_AUTH
 from kvstore.commands.changes import parse_changes
-from kvstore.commands.permissions import NO_AUTH
 from kvstore.commands.table import find
 from kvstore.execution import blocking
 from kvstore.execution.errors import CommandError

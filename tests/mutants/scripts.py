@@ -4,8 +4,8 @@ from typing import Final
 
 from tests.mutants.mutant import Mutant
 
-_SCRIPTS: Final = "kvstore/commands/scripts.py"
-_KNOWN: Final = "kvstore/commands/script_cache.py"
+_SCRIPTS: Final = "kvstore/commands/scripting/scripts.py"
+_KNOWN: Final = "kvstore/commands/scripting/script_cache.py"
 _STATE: Final = "kvstore/execution/context.py"
 
 SCRIPTS: Final = (

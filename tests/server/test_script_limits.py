@@ -9,7 +9,7 @@ from redis.retry import Retry
 
 from benchmarks.support.checked_clients import CheckedClients
 from benchmarks.support.nodes import Nodes, until
-from kvstore.commands.scripts import CRASHED
+from kvstore.commands.scripting.scripts import CRASHED
 
 pytestmark = pytest.mark.processes
 

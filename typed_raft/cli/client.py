@@ -8,7 +8,7 @@ from typing import Final
 
 import hiredis
 
-from kvstore.commands.acl_users import DEFAULT, UNCONFIRMED
+from kvstore.commands.admin.acl_users import DEFAULT, UNCONFIRMED
 from server.net.address import Address
 from server.net.errors import ClusterError
 from server.net.tls import describe_tls_error

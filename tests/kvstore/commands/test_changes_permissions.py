@@ -2,7 +2,7 @@
 
 import pytest
 
-from kvstore.commands.permissions import Permissions
+from kvstore.commands.admin.permissions import Permissions
 from kvstore.commands.table import find
 from kvstore.execution.errors import CommandError
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from kvstore.commands import script_cache
+from kvstore.commands.scripting import script_cache
 from kvstore.execution.errors import OUT_OF_MEMORY
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace

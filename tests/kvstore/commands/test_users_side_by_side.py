@@ -6,7 +6,7 @@ from contextlib import closing
 
 import pytest
 
-from kvstore.commands.acl_users import password_hash
+from kvstore.commands.admin.acl_users import password_hash
 from kvstore.execution.glob import matcher
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace

@@ -3,7 +3,7 @@
 import hiredis
 import pytest
 
-from kvstore.commands.acl_users import DIGEST_CALL, UNCONFIRMED, digest_reply, password_hash
+from kvstore.commands.admin.acl_users import DIGEST_CALL, UNCONFIRMED, digest_reply, password_hash
 from kvstore.gateway.actor import REPLY_TIMEOUT_S, Gateway
 from kvstore.gateway.pending import NOT_EXECUTED
 from kvstore.session.node_port import StubNode

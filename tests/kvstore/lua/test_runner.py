@@ -2,7 +2,7 @@
 
 import pytest
 
-from kvstore.commands.scripts import CRASHED
+from kvstore.commands.scripting.scripts import CRASHED
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.lua.runner import ScriptRunner

@@ -10,7 +10,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from kvstore.commands.acl_users import password_hash
+from kvstore.commands.admin.acl_users import password_hash
 from kvstore.session.auth import Users
 from server.monitoring import auth, http_server
 from server.monitoring.auth import BasicAuth

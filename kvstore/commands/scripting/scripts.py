@@ -5,7 +5,7 @@ A script's first line may declare flags: `#!lua flags=no-writes`.
 
 from typing import Final
 
-from kvstore.commands import script_cache
+from kvstore.commands.scripting import script_cache
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import CommandError, parse_integer
 from kvstore.execution.spec import REDIS_VERSION, Command, KeySpec, Outcome

@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterable, Iterator
 from functools import cache
 from typing import Final
 
-from kvstore.commands.redis_names import REDIS_CATEGORIES
+from kvstore.commands.admin.redis_names import REDIS_CATEGORIES
 from kvstore.commands.table import COMMANDS, GROUPS
 from kvstore.execution.errors import SYNTAX, CommandError
 from kvstore.execution.glob import matcher

@@ -4,10 +4,10 @@ from collections.abc import Callable, Iterator, Mapping
 from functools import lru_cache
 from typing import Final
 
-from kvstore.commands.acl_users import DEFAULT, user_from
+from kvstore.commands.admin.acl_users import DEFAULT, user_from
+from kvstore.commands.admin.introspection import categories, key_positions, with_subcommands
+from kvstore.commands.admin.redis_names import REDIS_CATEGORIES, REDIS_COMMANDS
 from kvstore.commands.changes import parse_changes
-from kvstore.commands.introspection import categories, key_positions, with_subcommands
-from kvstore.commands.redis_names import REDIS_CATEGORIES, REDIS_COMMANDS
 from kvstore.commands.table import COMMANDS
 from kvstore.execution.errors import CommandError
 from kvstore.execution.glob import matcher

@@ -1,0 +1,1 @@
+"""The commands that administer a node or the cluster: users, permissions, introspection and statistics."""
