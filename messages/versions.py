@@ -13,7 +13,10 @@ FIRST: Final = 9
 EDITS: Final = 11
 """The data version from which an entry may change a large string by an edit (`kvstore.keyspace.edits`)."""
 
-NEWEST: Final = 11
+STREAMS: Final = 12
+"""The data version that adds streams, TTLs of hash fields, functions and swapped databases."""
+
+NEWEST: Final = 12
 """The newest data version that this release supports. Version 10 records the cluster's version in the log."""
 
 GUARD: Final = "!"
