@@ -1,5 +1,7 @@
 """A real Redis and ours, which are sent the same bytes."""
 
+import os
+import re
 import shutil
 import socket
 import subprocess
@@ -8,16 +10,36 @@ from collections.abc import Collection, Iterator
 from pathlib import Path
 from typing import Any, TypeAlias
 
+import pytest
+
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.session.node_port import StubNode
 from kvstore.session.session import Session
 
-SERVER = shutil.which("redis-server")
+SERVER = os.environ.get("REDIS_SERVER") or shutil.which("redis-server")
+"""The server to compare with."""
 _LIMIT_S = 60
 
 Reply: TypeAlias = tuple[str, Any]
 """The first character says the type; parts of an aggregate are replies themselves, and None is nothing at all."""
+
+
+def _read_version() -> tuple[int, ...]:
+    if SERVER is None:
+        return ()
+    banner = subprocess.run([SERVER, "--version"], capture_output=True, text=True, check=True).stdout
+    return tuple(map(int, re.findall(r"v=(\d+)\.(\d+)", banner)[0]))
+
+
+VERSION = _read_version()
+"""The major and minor version of `SERVER`, such as (7, 2); empty if there is no server."""
+
+
+def needs_redis(*version: int) -> pytest.MarkDecorator:
+    """A marker that skips a test unless the server has at least this version."""
+    name = ".".join(map(str, version))
+    return pytest.mark.skipif(version > VERSION, reason=f"needs Redis {name} or newer in REDIS_SERVER")
 
 
 def request(*words: str | bytes) -> bytes:
