@@ -1,7 +1,7 @@
 """Detection of busy nodes, so that the gateway and the Consensus actor do not mistake slow work for a failure.
 
-A watchdog thread samples the actors' message handlers. While this node or the leader is busy, the gateway extends its
-request deadlines, and after very long handlers Consensus is told to expect pauses.
+A watchdog thread samples the actors' message handlers. While any node is busy, the gateway extends its request
+deadlines, and after very long handlers Consensus is told to expect pauses.
 """
 
 from collections.abc import Callable, Collection, Mapping
@@ -63,15 +63,18 @@ class Activity:
         self.may_pause = False
         """True if a handler on this node recently reached `LARGE_WORK_CPU_S`. Reachability reports tell the peers."""
         self._large_until = self._peer_large_until = Instant(0.0)
-        self._leader_is_working = self._expects_pauses = False
+        self._peer_is_working = self._expects_pauses = False
         self._ticks = self._working_ticks = 0
 
     def reported(self, report: Report, at: Instant) -> None:
-        """Record a peer's report. It counts only if the peer receives this node's messages."""
+        """Record a peer's report. It counts only if the peer receives this node's messages.
+
+        A follower's work extends deadlines too, because an idle leader may be waiting for that follower's disk.
+        """
         if self._me not in report.hears.get(report.node, ()):
             return
-        if report.node == self.leader and (report.is_working or report.may_pause):
-            self._leader_is_working = True
+        if report.is_working or report.may_pause:
+            self._peer_is_working = True
         if report.may_pause and self.leader in {self._me, report.node}:
             self._peer_large_until = Instant(at + LARGE_WORK_LASTS_S)
 
@@ -98,7 +101,7 @@ class Activity:
 
     def _end_window(self, at: Instant) -> None:
         self.is_working = self._working_ticks >= WORKING_TICKS_MIN
-        if self.leader is not None and (self.is_working or self._leader_is_working):
+        if self.leader is not None and (self.is_working or self._peer_is_working):
             self.tell_gateway(Working(at=at))
         self._ticks = self._working_ticks = 0
-        self._leader_is_working = False
+        self._peer_is_working = False

@@ -63,13 +63,13 @@ from messages.topology import TopologyChanged
 from messages.wire import Answers, Forward
 
 REPLY_TIMEOUT_S: Final = 3.5
-"""Seconds until a client gets a reply or an error, unless this node or the leader is known to be busy.
+"""Seconds until a client gets a reply or an error, unless a node is known to be busy.
 
 Many client libraries time out after 4 s.
 """
 
 WORKING_GRACE_S: Final = 3.0
-"""Seconds for which request deadlines are extended after a notice that this node or the leader is busy (`Working`).
+"""Seconds for which request deadlines are extended after a notice that a node is busy (`Working`).
 This leaves time for replication and for writing to disk.
 """
 
@@ -151,7 +151,7 @@ class Gateway(Actor):
         self._session_clock: Final = SessionClock()
         self._working_grace_s: Final = WORKING_GRACE_S * wait_scale
         self._extended_until = Instant(0.0)
-        """The time until which request deadlines are extended, because the leader or this node is busy."""
+        """The time until which request deadlines are extended, because a node is busy."""
         self._retry_timer = RetryTimer()
         self._clock_lag_s = TICK_S
         """Maximum by which `_now` may lag the true time, in seconds; 0 while client traffic, which has a timestamp, is

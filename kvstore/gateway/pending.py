@@ -27,7 +27,7 @@ RETRY_AFTER_S: Final = 0.3
 """Seconds without a reply after which a request is resent, or its reply is requested again."""
 
 BUSY_RETRY_AFTER_S: Final = 2.0
-"""Seconds before the first retry while the leader or this node is busy; each further retry doubles the waiting time."""
+"""Seconds before the first retry while any node is busy; each further retry doubles the waiting time."""
 
 BACKOFF_MAX_S: Final = 1.0
 """Maximum interval between two requests for the same reply, in seconds; up to that, the waiting time doubles."""

@@ -42,14 +42,13 @@ def test_own_work_extends_deadlines_while_it_lasts_and_only_with_a_leader() -> N
 
 
 @pytest.mark.parametrize(
-    ("peer", "hears", "counts"), [(LEADER, (ME,), True), (LEADER, (), False), (OTHER, (ME,), False)]
+    ("peer", "hears", "sent"),
+    [(LEADER, (ME,), [ON, Working(at=START)]), (LEADER, (), []), (OTHER, (ME,), [Working(at=START)]), (OTHER, (), [])],
 )
-def test_only_the_work_of_a_leader_that_hears_this_node_counts(
-    peer: NodeId, hears: tuple[NodeId, ...], *, counts: bool
-) -> None:
+def test_only_the_work_of_a_peer_that_hears_this_node_counts(peer, hears, sent) -> None:
     node = Node()
     node.hears(peer, may_pause=True, hears=hears)
-    assert node.window() == ([ON, Working(at=START)] if counts else [])
+    assert node.window() == sent
 
 
 def test_pauses_are_expected_for_a_while_after_large_work() -> None:
@@ -59,10 +58,10 @@ def test_pauses_are_expected_for_a_while_after_large_work() -> None:
     assert node.window(at=START + LARGE_WORK_LASTS_S) == [OFF]
 
 
-def test_a_leader_expects_pauses_of_any_follower() -> None:
+def test_an_idle_leader_waits_for_a_busy_follower() -> None:
     node = Node(leader=ME)
     node.hears(OTHER, may_pause=True)
-    assert node.window() == [ON]
+    assert node.window() == [ON, Working(at=START)]
 
 
 def test_a_crash_of_the_leader_is_not_taken_for_a_pause() -> None:

@@ -35,7 +35,7 @@ WORK: Final = (
     Mutant(
         name="only-own-work-extends-deadlines",
         file="kvstore/activity.py",
-        right="(self.is_working or self._leader_is_working):",
+        right="(self.is_working or self._peer_is_working):",
         wrong="self.is_working:",
         bug="A follower ignores the leader's reports that it is working.",
         shows="The clients of an idle follower get UNKNOWN or UNAVAILABLE while the leader runs a large command.",
