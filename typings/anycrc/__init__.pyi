@@ -1,0 +1,6 @@
+"""Type stubs for the parts of anycrc that kvstore/rdb/primitives.py uses; anycrc ships no types."""
+
+class _CRC:
+    def calc(self, data: bytes | memoryview, init: int | None = None) -> int: ...
+
+def Model(name: str) -> _CRC: ...
