@@ -138,7 +138,7 @@ class ConfirmUsers(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Working(Message):
-    """A notice that at time `at` a leader was known, and that the leader or this node was busy and making progress.
+    """A notice that at time `at` a leader was known, and that a node was busy and making progress.
 
     It tells the gateway that late replies are due to load, not to a failure.
     """

@@ -1,12 +1,12 @@
 """Celery with the settings of `docs/connecting.md`, while each node is killed once."""
 
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
-from benchmarks.support.failover_clients import running, source_of
-from benchmarks.support.nodes import READY_TIMEOUT_S, Node, until
+from benchmarks.support.failover_clients import running, snippets, source_of
+from benchmarks.support.nodes import Node, until
 
 TASKS: Final = 1000
 
@@ -31,11 +31,18 @@ if __name__ == "__main__":
             sys.exit(1)
         print(flush=True)
 """
+_COLLECTOR: Final = f"""
+from tasks import double, result_of
+
+print(sum(result_of(double, str(number), (number,), timeout=5) == 2 * number for number in range({TASKS})))
+"""
+IDLE_S: Final = 10.0
+"""Seconds without a new result after which the worker counts as idle."""
 
 
 def run_celery(nodes: Sequence[Node], directory: Path, packages: Path) -> Iterator[str]:
     """Submit `TASKS` tasks to one worker, and yield a message if any has no result in the end."""
-    (directory / "tasks.py").write_text(source_of("celery") + _PROGRAM, "utf-8")
+    (directory / "tasks.py").write_text(source_of("celery") + snippets()["celery-result"] + _PROGRAM, "utf-8")
     python = packages / "venv/bin/python"
     worker = (python, "-m", "celery", "-q", "-A", "tasks", "worker", "--pool", "solo", "--without-mingle")
 
@@ -63,14 +70,26 @@ def run_celery(nodes: Sequence[Node], directory: Path, packages: Path) -> Iterat
             if not producer.stdout.readline():
                 yield f"celery cannot submit tasks: {(directory / 'producer.log').read_text('utf-8')[-600:]}"
                 return
-        deadline = time.monotonic() + READY_TIMEOUT_S
-        while finished() < TASKS and time.monotonic() < deadline:
-            time.sleep(0.5)
-    print(f"celery: {finished()} of {TASKS} tasks finished while each node was killed once.")
-    with nodes[0].endpoint.connect() as client:
-        results = client.mget([f"celery-task-meta-{number}" for number in range(TASKS)])
-        if unfinished := [number for number, result in enumerate(results) if result is None]:
-            yield (
-                f"celery: tasks {unfinished[:20]} did not finish, and {client.hlen('unacked')} await redelivery; nodes "
-                f"were killed before tasks {share}, {3 * share} and {5 * share}"
-            )
+        first = _count_when_idle(finished)
+        with running((python, "-c", _COLLECTOR), directory / "collector.log", directory) as collector:
+            assert collector.stdout is not None
+            until(lambda: collector.poll() is not None, "Celery's results are incomplete")
+            correct = int(collector.stdout.read() or 0)
+    print(
+        f"celery: {correct} of {TASKS} tasks finished while each node was killed once; "
+        f"{TASKS - first} of them were submitted again."
+    )
+    if correct < TASKS:
+        yield f"celery: results are missing or wrong: {(directory / 'collector.log').read_text('utf-8')[-600:]}"
+    if TASKS - first > len(nodes):
+        yield "celery: more tasks were lost than the one per kill that the worker may have been fetching"
+
+
+def _count_when_idle(finished: Callable[[], int]) -> int:
+    """Return the number of results, once all tasks have one or the worker is idle."""
+    count, changed_at = finished(), time.monotonic()
+    while count < TASKS and time.monotonic() < changed_at + IDLE_S:
+        time.sleep(0.5)
+        if (latest := finished()) > count:
+            count, changed_at = latest, time.monotonic()
+    return count

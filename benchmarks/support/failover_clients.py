@@ -39,7 +39,7 @@ def source_of(name: str) -> str:
 
 @dataclass(slots=True)
 class Round:
-    """What one client has reported in one round. Each increment has its own field, so a repetition always shows."""
+    """The reports of one client in one round. Each increment has its own field, so a repetition always shows."""
 
     key: str
     acknowledged: dict[str, tuple[float, str]] = field(default_factory=dict)

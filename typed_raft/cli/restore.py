@@ -22,7 +22,7 @@ from util.program_name import quoted
 from util.text_files import STANDARD_STREAM
 
 _IGNORED: Final = frozenset({RESTORED, "lost+found"})
-"""What the directory may contain: an interrupted restore, and the folder that a new ext4 volume has."""
+"""The entries that the directory may contain: an interrupted restore, and the folder that a new ext4 volume has."""
 
 EPILOG: Final = """\
 The new cluster gets a new ID, and can have any number of nodes. For several nodes, restore the same file into each
