@@ -1,6 +1,6 @@
 """Fault test of a real cluster under load: nodes are repeatedly killed, paused and partitioned.
 
-The nodes run on loopback, connected through a relay (`benchmarks.relay`). Clients at each node increment shared
+The nodes run on loopback, connected through a relay (`typed_raft.testing`). Clients at each node increment shared
 counters and read and write shared registers. They never retry, unless `--retries` selects redis-py's default policy.
 
 Each round injects one fault: the leader or a follower gets SIGKILL or SIGTERM and restarts on its directory; it is

@@ -1,6 +1,8 @@
 """Typed Raft: a replicated key-value store on the Raft consensus protocol.
 
 This package is the public API and the `typed-raft` command. It is the only top-level name that the wheel installs.
+
+PYTEST_DONT_REWRITE: this word stops pytest from warning when the package was imported before its plugin.
 """
 
 import warnings

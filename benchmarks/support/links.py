@@ -1,17 +1,15 @@
 """Directed links between the nodes of a real cluster, which can be cut to create network partitions."""
 
-import subprocess
-import sys
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from itertools import permutations
-from typing import Final, Literal, TypeAlias
+from typing import Final, TypeAlias
 
-from benchmarks.support.nodes import ROOT, Endpoint, free_ports
-
-LinkState: TypeAlias = Literal["open", "closed", "stalled"]
-"""The state of a link: connections on a `closed` one are closed, and those on a `stalled` one pass no data."""
+from benchmarks.support.nodes import Endpoint
+from typed_raft.testing.links import LinkState as LinkState  # noqa: PLC0414  # part of this module's interface
+from typed_raft.testing.links import Relay
+from typed_raft.testing.ports import reserved_ports
 
 Link: TypeAlias = tuple[int, int]
 """A directed link, as the indexes of the sending and the receiving node."""
@@ -44,9 +42,9 @@ class Links(ABC):
 
 
 class RelayedLinks(Links):
-    """Links that pass through a `benchmarks.relay` process, which exits when this process does."""
+    """Links that pass through a relay process, which exits when this process does."""
 
-    def __init__(self, relay: "subprocess.Popen[str]", advertised: tuple[int, ...], listening: tuple[int, ...]) -> None:
+    def __init__(self, relay: Relay, advertised: tuple[int, ...], listening: tuple[int, ...]) -> None:
         super().__init__(len(advertised))
         self._relay: Final = relay
         self._advertised: Final = advertised
@@ -58,31 +56,13 @@ class RelayedLinks(Links):
     def set_state(self, link: Link, state: LinkState) -> None:
         """Send the new state to the relay and wait for its confirmation."""
         sender, receiver = (self._advertised[node] for node in link)
-        assert self._relay.stdin is not None
-        self._relay.stdin.write(f"{sender} {receiver} {state}\n")
-        self._relay.stdin.flush()
-        self.ready()
-
-    def ready(self) -> None:
-        """Wait for the relay's next confirmation line; raises RuntimeError if the relay has exited."""
-        assert self._relay.stdout is not None
-        if self._relay.stdout.readline() != "\n":
-            raise RuntimeError("The relay has exited.")
+        self._relay.set_link(sender, receiver, state)
 
 
 @contextmanager
 def relayed(count: int = 3) -> Iterator[RelayedLinks]:
     """Run a relay for `count` loopback nodes. Start the nodes at the `endpoints` of the yielded links."""
-    ports = free_ports(2 * count)
-    advertised, listening = ports[:count], ports[count:]
-    pairs = (f"{outside}={inside}" for outside, inside in zip(advertised, listening, strict=True))
-    command = (sys.executable, "-m", "benchmarks.relay", *pairs)
-    with subprocess.Popen(  # noqa: S603  # trusted command
-        command, cwd=ROOT, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
-    ) as relay:
-        try:
-            links = RelayedLinks(relay, advertised, listening)
-            links.ready()
-            yield links
-        finally:
-            relay.kill()
+    with reserved_ports(2 * count) as ports:
+        advertised, listening = ports[:count], ports[count:]
+        with closing(Relay(dict(zip(advertised, listening, strict=True)))) as relay:
+            yield RelayedLinks(relay, advertised, listening)

@@ -1,18 +1,21 @@
 """A TCP relay between the nodes of a loopback cluster, which can cut each directed link separately.
 
-    python -m benchmarks.relay ADVERTISED=LISTENING [...]
+    python -m typed_raft.testing.relay ADVERTISED=LISTENING [...]
 
 Each argument is one node's pair of ports on 127.0.0.1: the one advertised to its peers (`--address`), and the one on
 which it listens (`--listen`). A peer connection carries messages in one direction only, and its first frame identifies
 the sender, so a link can be cut without affecting the reverse direction.
 
-Commands are read from stdin, one per line: `FROM TO STATE`, with the advertised ports of the two nodes.
+Commands are read from stdin, one per line: `FROM TO STATE`, with the advertised ports of the two nodes. FROM is 0
+for the clients.
 
 | STATE | Effect on existing and new connections |
 |---|---|
 | `open` | all data is forwarded, including data held back earlier |
 | `closed` | each is closed after a random prefix of its next data, usually in the middle of a frame |
 | `stalled` | each stays open or is accepted, but no data is forwarded |
+
+`PORT refusing` closes an advertised port, like that of a node that is down, and `PORT accepting` opens it again.
 
 The relay prints an empty line when it is ready and after each command, and exits at the end of its input.
 """
@@ -24,10 +27,11 @@ from functools import partial
 from random import Random
 from typing import Final, get_args
 
-from benchmarks.support.links import LinkState
 from server.net.address import Address
 from server.net.errors import ClusterError
 from server.net.hello import BackupRequest, HelloReader, LinkRequest, decode_hello
+from typed_raft.testing.links import CLIENTS, LinkState
+from typed_raft.testing.ports import HOST
 
 LINK_STATES: Final[tuple[LinkState, ...]] = get_args(LinkState)
 
@@ -35,8 +39,6 @@ CLOSE_DELAY_S: Final = 0.15
 """Seconds after a link is set to `closed` at which a connection that has sent no data is closed too. Unlike an active
 one, it ends between two frames.
 """
-
-HOST: Final = "127.0.0.1"
 
 
 class RelayLink:
@@ -128,18 +130,16 @@ class RelayedConnection:
                 end.other.transport.write(data)
 
     def _sender(self, data: bytes) -> int | None:
-        """Return the sender's advertised port, 0 if the sender is not a node, or None until the first frame is
-        complete.
-        """
+        """Return the sender's advertised port, `CLIENTS` if it is no node, or None until its hello is complete."""
         try:
             payload = self._first.receive(data)
             if payload is None:
                 return None
             greeting = decode_hello(payload)
         except ClusterError:
-            return 0
+            return CLIENTS
         if isinstance(greeting, BackupRequest):
-            return 0
+            return CLIENTS
         return Address.parse(greeting.sender.address if isinstance(greeting, LinkRequest) else greeting.address).port
 
     def apply_state(self) -> None:
@@ -195,14 +195,25 @@ async def main(pairs: list[str]) -> None:
     """Run the relay and apply commands from stdin until it is closed."""
     loop, random = asyncio.get_running_loop(), Random(1)
     links: defaultdict[tuple[int, int], RelayLink] = defaultdict(RelayLink)
-    for pair in pairs:
-        advertised, listening = map(int, pair.split("="))
-        accept = partial(_accept, links, random, advertised, listening)
-        await loop.create_server(accept, HOST, advertised, backlog=1024)
+    listening = {int(advertised): int(port) for advertised, port in (pair.split("=") for pair in pairs)}
+
+    async def serve(port: int) -> asyncio.Server:
+        return await loop.create_server(
+            partial(_accept, links, random, port, listening[port]), HOST, port, backlog=1024
+        )
+
+    servers = {port: await serve(port) for port in listening}
     print(flush=True)
     while line := await asyncio.to_thread(sys.stdin.readline):
-        sender, receiver, state = line.split()
-        links[int(sender), int(receiver)].set_state(next(each for each in LINK_STATES if each == state))
+        match line.split():
+            case [port, "refusing"]:
+                servers[int(port)].close()
+            case [port, "accepting"]:
+                servers[int(port)].close()
+                servers[int(port)] = await serve(int(port))
+            case words:
+                sender, receiver, state = words
+                links[int(sender), int(receiver)].set_state(next(each for each in LINK_STATES if each == state))
         print(flush=True)
 
 

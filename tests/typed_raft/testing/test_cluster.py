@@ -1,0 +1,161 @@
+"""`LocalCluster` injects the faults that it names, shows logs after a failure, and leaves no process behind."""
+
+import os
+import select
+import signal
+import socket
+import subprocess
+import sys
+from contextlib import suppress
+
+import pytest
+import redis
+
+from benchmarks.support.nodes import ROOT, until
+from typed_raft.testing import LocalCluster, LocalClusterError, LocalNode, ports
+
+PASSWORD = "correct horse"
+
+
+def client(node: LocalNode) -> redis.Redis:
+    return redis.Redis(node.host, node.port, password=PASSWORD, retry=None, socket_timeout=30)
+
+
+def is_listening(port: int) -> bool:
+    with suppress(ConnectionError), socket.create_connection(("127.0.0.1", port)):
+        return True
+    return False
+
+
+@pytest.fixture(scope="module")
+def shared():
+    with LocalCluster(password=PASSWORD) as cluster:
+        yield cluster
+
+
+@pytest.fixture
+def cluster(shared):
+    shared.wait_until_serving()
+    return shared
+
+
+@pytest.mark.processes
+@pytest.mark.parametrize("end", [LocalNode.kill, LocalNode.stop])
+def test_an_ended_leader_refuses_connections_and_restarts_with_its_data(cluster, end):
+    old = cluster.leader()
+    with client(old) as store:
+        count = store.incr("n")
+    end(old)
+    assert (old.pid, is_listening(old.port)) == (None, False)
+    assert cluster.leader() is not old
+    assert len(cluster.followers()) == 1
+    old.restart()
+    cluster.wait_until_serving()
+    assert ("Received SIGTERM" in old.log.split("Starting typed-raft")[-2]) == (end is LocalNode.stop)
+    with client(old) as store:
+        assert store.incr("n") == count + 1
+
+
+@pytest.mark.processes
+@pytest.mark.parametrize(
+    ("fault", "repair"),
+    [(LocalNode.pause, LocalNode.resume), (lambda node: node.cut_off(from_clients=True), LocalNode.heal)],
+    ids=["pause", "cut_off"],
+)
+def test_a_silenced_leader_is_replaced_and_replies_only_after_the_repair(cluster, fault, repair):
+    old = cluster.leader()
+    fault(old)
+    with socket.create_connection((old.host, old.port), timeout=30) as waiting:
+        waiting.sendall(b"QUIT\r\n")
+        assert cluster.leader() is not old
+        assert select.select([waiting], [], [], 0)[0] == []
+        repair(old)
+        assert waiting.recv(5) == b"+OK\r\n"
+
+
+@pytest.mark.processes
+def test_a_node_that_is_cut_off_sends_sentinel_clients_to_another_one(cluster):
+    old = cluster.leader()
+    nodes = [(node.host, node.port) for node in (old, *cluster.followers())]
+    sentinel = redis.Sentinel(nodes, sentinel_kwargs={"password": PASSWORD, "retry": None})
+    assert sentinel.discover_master("typed-raft") == (old.host, old.port)
+    old.cut_off()
+    until(lambda: sentinel.discover_master("typed-raft") in nodes[1:], "Sentinel still names the node")
+    with client(old) as store, pytest.raises(redis.RedisError, match=r"UNAVAILABLE|closed"):
+        store.get("n")
+    old.heal()
+    for each in sentinel.sentinels:
+        each.close()
+
+
+@pytest.mark.processes
+def test_a_node_that_cannot_start_is_reported_with_its_log(tmp_path):
+    with pytest.raises(LocalClusterError, match="exited with code 2") as raised:
+        LocalCluster(1, options=["--reads", "guessed"], directory=tmp_path).__enter__()
+    assert "invalid choice: 'guessed'" in raised.value.__notes__[0]
+
+
+OWNER = """
+import os, sys
+from typed_raft.testing import LocalCluster
+with LocalCluster(1, directory=sys.argv[1]) as cluster:
+    (node,) = cluster.nodes
+    node.pause()
+    if os.fork():
+        print(node.port, node._direct.port, flush=True)
+    sys.stdin.read()
+    os._exit(0)
+"""
+
+
+@pytest.mark.processes
+def test_a_paused_node_and_the_relay_end_when_their_owner_is_killed_although_it_has_forked(tmp_path):
+    command = [sys.executable, "-c", OWNER, str(tmp_path)]
+    with subprocess.Popen(command, cwd=ROOT, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as owner:
+        used = [int(port) for port in owner.stdout.readline().split()]
+        assert [is_listening(port) for port in used] == [True, True]
+        os.kill(owner.pid, signal.SIGKILL)
+        until(lambda: not any(map(is_listening, used)), "a process is still listening")
+
+
+FAILING = """
+import sys, pytest
+
+def test_nothing_is_imported():
+    assert not [name for name in sys.modules if name.startswith(("typed_raft.testing", "server", "actors"))]
+
+@pytest.mark.raft_cluster(1)
+def test_failing(raft_cluster):
+    assert len(raft_cluster.addresses) == 3
+"""
+
+
+@pytest.mark.processes
+def test_the_plugin_is_lazy_and_shows_the_logs_of_a_failed_test(tmp_path):
+    (tmp_path / "test_failing.py").write_text(FAILING)
+    command = [sys.executable, "-m", "pytest", "--strict-markers", "-p", "typed_raft.pytest_plugin", str(tmp_path)]
+    variables = {**os.environ, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "PYTHONPATH": str(ROOT)}
+    shown = subprocess.run(command, cwd=tmp_path, env=variables, capture_output=True, text=True, check=False).stdout
+    assert "1 failed, 1 passed" in shown
+    assert "(this node) became leader" in shown
+
+
+@pytest.mark.parametrize(
+    ("arguments", "problem"),
+    [({"size": 0}, "at least one node"), ({"options": ["--tls=x"]}, "--tls"), ({"options": "--learner"}, "sequence")],
+)
+def test_wrong_arguments_are_refused_at_once(arguments, problem):
+    with pytest.raises((ValueError, TypeError), match=problem):
+        LocalCluster(**arguments)
+
+
+def test_a_cluster_that_was_not_entered_says_so():
+    with pytest.raises(LocalClusterError, match="not running"):
+        LocalCluster().leader()
+
+
+def test_a_reserved_port_is_not_handed_out_again(monkeypatch):
+    with ports.reserved_ports(1) as (port,):
+        monkeypatch.setattr(ports, "PORTS", range(port, port + 1))
+        with pytest.raises(OSError, match="Fewer than 1 ports"):
+            ports.free_ports(1)
