@@ -61,6 +61,15 @@ class Command:
     """The data version (of the replicated data's format) that introduced the command or what it writes. The command is
     rejected until all nodes support that version.
     """
+    usage: str = ""
+    """A subcommand's arguments as `HELP` shows them, such as `<key> [SAMPLES <count>]`."""
+
+    def __post_init__(self) -> None:
+        """Add `HELP` to the subcommands, if there are any."""
+        name = f"{self.name}|help"
+        if self.subcommands and all(each.name != name for each in self.subcommands):
+            row = Command(name, 2, "loading stale", self.since, "List the subcommands")
+            object.__setattr__(self, "subcommands", (*self.subcommands, row))
 
     def takes(self, count: int) -> bool:
         """Return True if `count` arguments, including the name, satisfy the arity."""

@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 from typing import Final, TypeAlias
 
 from kvstore.commands.admin import introspection
+from kvstore.commands.table import COMMANDS
 from kvstore.execution.errors import SYNTAX, CommandError
 from kvstore.execution.glob import matcher
 from kvstore.execution.spec import REDIS_VERSION
@@ -94,9 +95,14 @@ def _client_id(text: str) -> int:
     return number
 
 
+def _help(_: Connection, arguments: tuple[str, ...]) -> str:
+    return introspection.help_(arguments[0])
+
+
 LocalHandler: TypeAlias = Callable[[Connection, tuple[str, ...]], str]
 
 LOCAL_HANDLERS: Final[Mapping[str, LocalHandler]] = {
+    **{f"{name}|help": _help for name, command in COMMANDS.items() if command.subcommands},
     "acl|cat": lambda _, arguments: introspection.category(arguments[2:]),
     "acl|whoami": connection.whoami,
     "asking": lambda *_: replies.OK,

@@ -240,7 +240,7 @@ def _is_command_rule(context: ExecutionContext, rule: str) -> bool:
     """Return True if a rule names a command or category, or allows a command with one first argument (`+select|0`)."""
     command, _, first = rule[1:].partition("|")
     if rule[0] == "+" and re.fullmatch(r"[^\s\0|]+", first, re.ASCII) and not command.startswith("@"):
-        has_subcommands = context.is_rule(f"{command}|help") or command == "raft"
+        has_subcommands = context.is_rule(f"{command}|help")
         if not has_subcommands:
             return context.is_rule(command)
     return context.is_rule(rule[1:])

@@ -1,4 +1,4 @@
-"""`COMMAND` and `ACL CAT`: replies that describe the command table to clients."""
+"""`COMMAND`, `ACL CAT` and `HELP`: replies that describe the command table to clients."""
 
 from collections.abc import Collection, Iterable, Iterator
 from functools import cache
@@ -67,6 +67,16 @@ def category(named: tuple[str, ...]) -> str:
     return replies.array([replies.bulk(name) for name in found])
 
 
+def help_(name: str) -> str:
+    """HELP of any command that has subcommands: list them with their arguments and summaries."""
+    command = COMMANDS[ascii_lower(name)]
+    lines = [f"{command.name.upper()} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:"]
+    for each in command.subcommands:
+        usage = each.usage or ("" if each.arity == 2 else "...")
+        lines += (f"{each.name.partition('|')[2].upper()} {usage}".rstrip(), f"    {each.summary}.")
+    return replies.array([replies.simple(line) for line in lines])
+
+
 def getkeys(call: tuple[str, ...]) -> str:
     """COMMAND GETKEYS name [argument ...]: extract the key arguments of a call."""
     command = _named(call[0])
@@ -95,6 +105,8 @@ def categories(command: Command) -> list[str]:
     """Return a command's ACL categories. A command that only has subcommands gets none from its command group."""
     flags, group = command.flags.split(), _FROM_GROUP.get(_group(command), _group(command))
     derived = [category for flag in flags for category in _FROM_FLAGS.get(flag, ()) if group != "scripting"]
+    if command.name == "pubsub|help":  # unlike the HELP of other groups, in Redis
+        group = ""
     speed = "fast" if "fast" in flags else "slow"
     return [*command.categories.split(), *(group.split() if flags else ()), *derived, speed]
 

@@ -74,3 +74,11 @@ def test_subcommands_are_described_as_in_redis(real: Real) -> None:
 )
 def test_questions_about_commands_are_answered_as_by_redis(real: Real, words: str) -> None:
     assert described(Ours(), *words.split()) == described(real, *words.split())
+
+
+def test_help_lists_the_subcommands_of_each_container() -> None:
+    for command in (each for each in COMMANDS.values() if each.subcommands):
+        [(_, lines)] = replies(Ours().ask(request(command.name, "HELP")))
+        listed = [f"{command.name}|{line.split()[0].decode().lower()}" for _, line in lines[1::2]]
+        assert listed == [each.name for each in command.subcommands]
+        assert f"{command.name}|help" in listed
