@@ -21,6 +21,7 @@ from kvstore.execution.subscriber_counts import NO_SUBSCRIBERS, REPORT, Subscrib
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.records import DATABASES, KEY_BYTES_MAX
 from kvstore.keyspace.work import BYTES_PER_UNIT, WORK
+from kvstore.lua.engine import ACL_CHECK
 from kvstore.lua.runner import SIMULATED, ScriptRunner
 from kvstore.resp import replies
 from kvstore.resp.replies import OK, Protocol
@@ -71,6 +72,8 @@ class ScriptCalls:
 
     def __call__(self, protocol: Protocol, arguments: tuple[str, ...]) -> str:
         """Execute a command for the script, and return its reply in RESP."""
+        if arguments[0] == ACL_CHECK and len(arguments) > 1:
+            return self._check_acl(arguments[1:])
         try:
             command = _allowed(arguments)
             if self._only_reads and "write" in command.flags:
@@ -82,6 +85,21 @@ class ScriptCalls:
         except CommandError as refusal:
             return replies.error(str(refusal))
         return self._execute(Call(db=self._db, protocol=protocol, arguments=arguments))
+
+    def _check_acl(self, arguments: tuple[str, ...]) -> str:
+        """Reply to `redis.acl_check_cmd`: 1 if the script's user may run the command, otherwise 0."""
+        try:
+            command = find(arguments)
+        except CommandError as refusal:
+            if str(refusal).startswith("ERR wrong number"):
+                return replies.error("ERR Wrong number of args for redis.acl_check_cmd()")
+            return replies.error("ERR Invalid command passed to redis.acl_check_cmd()")
+        try:
+            if self._check is not None:
+                self._check(command, arguments)
+        except CommandError:
+            return replies.integer(0)
+        return replies.integer(1)
 
     def _answered_here(self, command: Command, arguments: tuple[str, ...]) -> str:
         """Handle the connection commands that a script may call (PING, ECHO, SELECT), and reject all other local

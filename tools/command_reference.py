@@ -73,7 +73,7 @@ DIFFERENCES: Final = {
         "A vararg function with more than 3 named parameters is [rewritten](../SECURITY.md), which uses one of Lua's "
         "200 locals and one of its 60 upvalues.",
         "`redis.log` and the flag `allow-oom` have no effect.",
-        "`cmsgpack`, `struct`, `redis.acl_check_cmd` and the settings of `cjson` are missing.",
+        "The settings of `cjson` last for one script. `server` is an alias of `redis`, as in Valkey.",
     ),
 }
 """The differences from Redis 7.0, by heading."""

@@ -26,8 +26,14 @@ With more memory a single instruction can copy much data, so the limits must be 
 TEXT_BYTES_MAX: Final = 1_000_000
 """Maximum size of a script's source in bytes, because compilation cannot be interrupted."""
 
+ACL_CHECK: Final = "acl check"
+"""The pseudo-command by which `redis.acl_check_cmd` asks whether the user may run the command that follows it."""
+
 _UNLIMITED_BYTES: Final = 2**40
-_LUA_FILES: Final = ("bounds", "varargs", "guards", "replies", "redis", "patterns", "json", "sandbox")
+_LUA_FILES: Final = (
+    *("bounds", "varargs", "guards", "replies", "redis", "patterns"),
+    *("binary", "json_settings", "json", "msgpack", "struct", "sandbox"),
+)
 """The Lua files in this folder, in load order. Each adds to the table `internal`, which scripts cannot see."""
 
 
@@ -80,6 +86,7 @@ class Engine:
                 "sha1hex": self._safe(sha1hex),
                 "bits": self._safe(lambda name, *numbers: bit.FUNCTIONS[name](*numbers)),
                 "version": version,
+                "acl_check": ACL_CHECK,
                 "source": "<python>",
                 "memory_max": MEMORY_BYTES_MAX,
                 "text_max": TEXT_BYTES_MAX,

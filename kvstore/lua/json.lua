@@ -6,8 +6,7 @@ local byte, char, find, floor, format, gsub, match, sub =
   string.byte, string.char, string.find, math.floor, string.format, string.gsub, string.match, string.sub
 local concat, huge, named, rawget = table.concat, math.huge, internal.named, rawget
 
-local NESTED_MAX = 1000
-local SPARSE_RATIO, SPARSE_SAFE = 2, 10 -- only a short array may have more than half of its items missing
+local settings -- the settings of the library whose `encode` or `decode` is running
 
 local null = newproxy(true)
 local about_null = getmetatable(null)
@@ -28,9 +27,16 @@ end
 
 local function number(given)
   if given ~= given or given == huge or given == -huge then
-    error("Cannot serialise number: must not be NaN or Inf", 0)
+    if not settings.encode_invalid_numbers then
+      error("Cannot serialise number: must not be NaN or Inf", 0)
+    elseif settings.encode_invalid_numbers == "null" then
+      return "null"
+    elseif given ~= given then
+      return "nan"
+    end
   end
-  return format("%.14g", given)
+  local precision = settings.encode_number_precision
+  return format(precision == 14 and "%.14g" or "%." .. precision .. "g", given)
 end
 
 local function array_length(given) -- returns nil unless all keys are indexes of a dense enough array
@@ -41,7 +47,11 @@ local function array_length(given) -- returns nil unless all keys are indexes of
     end
     length, count = key > length and key or length, count + 1
   end
-  if length > count * SPARSE_RATIO and length > SPARSE_SAFE then
+  local ratio = settings.sparse_ratio
+  if ratio > 0 and length > count * ratio and length > settings.sparse_safe then
+    if settings.sparse_convert then
+      return nil
+    end
     error("Cannot serialise table: excessively sparse array", 0)
   end
   return length > 0 and length or nil
@@ -84,8 +94,8 @@ function write(pieces, given, depth)
   elseif kind == "nil" or given == null then
     pieces[#pieces + 1] = "null"
   elseif kind == "table" then
-    if depth == NESTED_MAX then
-      error("Cannot serialise, excessive nesting (" .. NESTED_MAX + 1 .. ")", 0)
+    if depth == settings.encode_max_depth then
+      error("Cannot serialise, excessive nesting (" .. depth + 1 .. ")", 0)
     end
     given = internal.contents_of[given] or given
     local length = array_length(given)
@@ -99,7 +109,8 @@ function write(pieces, given, depth)
   end
 end
 
-local function encode(...)
+local function encode(own_settings, ...)
+  settings = own_settings
   if select("#", ...) ~= 1 then
     error("bad argument #1 to '?' (expected 1 argument)", 0)
   end
@@ -201,7 +212,9 @@ local function token(text, at) -- returns the next token's kind, value, start an
       return name == "null" and "T_NULL" or "T_BOOLEAN", value, at, at + #name
     end
   end
-  if find(letter, "[%d+-]") or find(text, "^[iInN]", at) then
+  if not settings.decode_invalid_numbers and (not find(text, "^%-?%d", at) or find(text, "^%-?0[%dxX]", at)) then
+    return find(letter, "[%d-]") and "invalid number" or "invalid token", nil, at, at
+  elseif find(letter, "[%d+-]") or find(text, "^[iInN]", at) then
     local found, after = read_number(text, at)
     if found then
       return "T_NUMBER", found, at, after
@@ -265,8 +278,8 @@ end
 function read(text, at, depth)
   local kind, value, place, after = token(text, at)
   if kind == "T_OBJ_BEGIN" or kind == "T_ARR_BEGIN" then
-    if depth == NESTED_MAX then
-      error("Found too many nested data structures (" .. NESTED_MAX + 1 .. ") at character " .. place, 0)
+    if depth == settings.decode_max_depth then
+      error("Found too many nested data structures (" .. depth + 1 .. ") at character " .. place, 0)
     end
     return (kind == "T_OBJ_BEGIN" and read_object or read_array)(text, after, depth + 1)
   elseif value == nil then
@@ -275,7 +288,8 @@ function read(text, at, depth)
   return value, after
 end
 
-local function decode(...)
+local function decode(own_settings, ...)
+  settings = own_settings
   local text = ...
   if select("#", ...) ~= 1 then
     error("bad argument #1 to '?' (expected 1 argument)", 0)
@@ -294,10 +308,18 @@ local function decode(...)
   return value
 end
 
-internal.json = {
-  _NAME = "cjson",
-  _VERSION = "2.1.0",
-  null = null,
-  encode = function(...) return named("encode", pcall(encode, ...)) end,
-  decode = function(...) return named("decode", pcall(decode, ...)) end,
-}
+local function new_library() -- returns a `cjson` table and those of its settings that differ from the defaults
+  local changed = setmetatable({}, internal.json_defaults)
+  local library = {
+    _NAME = "cjson",
+    _VERSION = "2.1.0",
+    null = null,
+    new = function() return (new_library()) end,
+    encode = function(...) return named("encode", pcall(encode, changed, ...)) end,
+    decode = function(...) return named("decode", pcall(decode, changed, ...)) end,
+  }
+  internal.add_json_setters(library, changed)
+  return library, changed
+end
+
+internal.json, internal.json_settings = new_library()

@@ -71,6 +71,18 @@ function redis.pcall(...)
   return (call(...))
 end
 
+function redis.acl_check_cmd(...)
+  local words, problem = wanted(...)
+  if not words then
+    error(failure(problem))
+  end
+  local reply, has_failed = call(internal.acl_check, ...)
+  if has_failed then
+    error(reply)
+  end
+  return reply == 1
+end
+
 function redis.sha1hex(...)
   local text = ...
   if select("#", ...) ~= 1 then

@@ -13,7 +13,7 @@ local KNOWN_MAX, KNOWN_BYTES_MAX = 1000, 4e6 -- maximum count and source bytes o
 
 -- Read-only tables ----------------------------------------------------------------------------------------------------
 
-local contents_of = internal.contents_of
+local contents_of, json_settings = internal.contents_of, internal.json_settings
 
 local function refuse()
   error(READ_ONLY, 2)
@@ -182,7 +182,10 @@ end
 globals._G = environment
 globals.coroutine = protected(internal.coroutine)
 globals.redis = protected(internal.redis)
+globals.server = globals.redis
 globals.cjson = protected(internal.json)
+globals.cmsgpack = protected(internal.msgpack)
+globals.struct = protected(internal.struct)
 
 local bits = {}
 local one, two, any = {1, 1}, {2, 2}, {1, math.huge}  -- minimum and maximum argument counts; extra ones are ignored
@@ -231,13 +234,6 @@ local texts = getmetatable("")
 texts.__index = strings
 texts.__metatable = protected({__index = globals.string})
 
--- Unsupported libraries raise an error that names them.
-for _, name in next, {"cmsgpack", "struct"} do
-  globals[name] = protected(setmetatable({}, {__index = function()
-    error("'" .. name .. "' is not supported", 2)
-  end}))
-end
-
 for _, name in next, {"debug", "dofile", "io", "loadfile", "module", "newproxy", "os", "package", "print", "python",
                       "require"} do
   _G[name] = nil
@@ -285,6 +281,9 @@ end
 
 function internal.reset() -- removes all that a script has left in the shared environment
   globals.KEYS, globals.ARGV = nil, nil
+  for name in next, json_settings do
+    json_settings[name] = nil
+  end
   clean()
 end
 

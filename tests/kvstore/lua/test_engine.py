@@ -202,9 +202,44 @@ def test_bytecode_is_not_loaded() -> None:
     assert ENGINE.compile("x", "\x1bLua") is not None
 
 
-@pytest.mark.parametrize("name", ["cmsgpack", "struct"])
-def test_a_library_that_is_not_there_is_refused_by_its_name(name: str) -> None:
-    assert f"'{name}' is not supported" in run(f"return {name}.pack(1)").reply
+@pytest.mark.parametrize("end", ["", "error('x')", "while true do end"])
+def test_the_settings_of_cjson_last_for_one_script(end: str) -> None:
+    change = "cjson.encode_number_precision(2) "
+    assert run(change + "return {cjson.encode(1 / 3), cjson.new().encode(0.125)}").reply.split()[2::2] == [
+        "0.33",
+        "0.125",
+    ]
+    run(change + end)
+    assert run("return cjson.encode(0.125)").reply == "$5\r\n0.125\r\n"
+
+
+@pytest.mark.parametrize(
+    "script",
+    [
+        "local t = {} for i = 1, 9 do t[i] = t end return cmsgpack.pack(t)",
+        "return cmsgpack.unpack(('\\1'):rep(1e6))",
+        "return struct.size(('b'):rep(1e6))",
+        "cjson.encode_sparse_array(false, 0) return cjson.encode({[2 ^ 30] = 1})",
+    ],
+)
+def test_the_limits_interrupt_the_libraries(script: str) -> None:
+    assert run(script, full_memory=True).stopped == "steps"
+
+
+@pytest.mark.parametrize(
+    "script",
+    [
+        "return cmsgpack.unpack(('\\145'):rep(1e5))",
+        "cjson.decode_max_depth(1e9) return cjson.decode(('['):rep(1e5))",
+        "local t = {} t[1] = t cjson.encode_max_depth(1e9) return cjson.encode(t)",
+    ],
+)
+def test_deep_nesting_in_a_library_is_an_error(script: str) -> None:
+    assert "stack overflow" in run(script, full_memory=True).reply
+
+
+def test_server_is_an_alias_of_redis() -> None:
+    assert run("return server == redis").reply == ":1\r\n"
 
 
 def test_more_scripts_than_are_kept_can_be_run() -> None:
