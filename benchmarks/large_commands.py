@@ -33,6 +33,7 @@ _PER_QUEUED_COMMAND: Final = 10
 _FILL: Final = """
     MSET {pairs}; MSETNX {other-pairs}; SET string {text}; SCRIPT LOAD {script}
     HSET hash {fields}; SADD set {members}; ZADD zset {scored}; RPUSH list {members}
+    *XADD stream 0-* f v; XGROUP CREATE stream g 0; XREADGROUP GROUP g c STREAMS stream >
 """
 _READ: Final = """
     GET string; GETRANGE string 0 -1; SUBSTR string 0 -1; GETEX string EX 9000; MGET {keys}; EXISTS {keys}
@@ -44,7 +45,8 @@ _READ: Final = """
     ZRANGE zset 0 -1 WITHSCORES; ZREVRANGE zset 0 -1; ZRANGEBYSCORE zset -inf +inf; ZREVRANGEBYSCORE zset +inf -inf
     ZRANGEBYLEX zset [m +; ZREVRANGEBYLEX zset + [m; ZLEXCOUNT zset [m +; ZMSCORE zset {members}
     ZRANDMEMBER zset {size}; ZSCAN zset 0 COUNT {size}; ZDIFF 2 zset none; ZINTER 2 zset set; ZINTERCARD 2 zset set
-    ZUNION 2 zset set
+    ZUNION 2 zset set; XRANGE stream - +; XREVRANGE stream + -; XREAD STREAMS stream 0; XINFO STREAM stream FULL COUNT 0
+    XPENDING stream g - + {size}; XCLAIM stream g d 0 {ids}; XAUTOCLAIM stream g c 0 0 COUNT {size}
     EVAL {script} 1 set; EVAL_RO {script} 1 set; EVALSHA {sha} 1 set; EVALSHA_RO {sha} 1 set; PUBLISH channel {text}
 """
 _LOCAL: Final = """
@@ -77,6 +79,7 @@ _AT_ONCE: Final = """
 _REMOVE: Final = """
     LTRIM list 0 {half}; HDEL hash {half-members}; ZREMRANGEBYRANK zset 0 {half}; ZREM zset {half-members}
     ZREMRANGEBYLEX zset [{middle} +; ZREMRANGEBYSCORE zset -inf +inf; DEL {keys}; UNLINK {other-keys}
+    XACK stream g {ids}; XDEL stream {ids}; XTRIM stream MAXLEN 9; XGROUP DESTROY stream g
     DEL set; FLUSHDB; SET string {text}, FLUSHALL
 """
 

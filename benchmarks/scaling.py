@@ -65,12 +65,17 @@ class Dataset:
         self._state = AppliedState()
         self._run(("SCRIPT", "LOAD", SCRIPT))
         self._run(("MSET", *(word for number in range(self._keys) for word in (key(number), "v"))))
-        for name in (*_FILLED_BY, "lex"):
+        for name in (*_FILLED_BY, "lex", "stream"):
             self._fill_key(name)
 
     def _fill_key(self, name: str) -> None:
         if name == "lex":
             self._run(("ZADD", name, *(word for number in range(self._size) for word in ("0", member(number)))))
+        elif name == "stream":
+            for _ in range(self._size // 10):
+                self._run(("XADD", name, "0-*", "f", "v"))
+            self._run(("XGROUP", "CREATE", name, "g", "0"))
+            self._run(("XREADGROUP", "GROUP", "g", "c", "STREAMS", name, ">"))
         else:
             self._run(words_of(_FILLED_BY[name], self._size))
 

@@ -10,9 +10,10 @@ from weakref import ref
 from kvstore.commands import transactions
 from kvstore.commands.admin.acl_users import DEFAULT, DIGEST_CALL, digest_reply
 from kvstore.commands.admin.permissions import Permissions, is_rule, permissions_of
+from kvstore.commands.streams import reading
 from kvstore.commands.table import find, quoted
 from kvstore.execution import errors
-from kvstore.execution.blocking import BlockedCommand
+from kvstore.execution.blocking import RESOLVED, BlockedCommand
 from kvstore.execution.context import ExecutionContext, ScriptCallsFactory
 from kvstore.execution.errors import OUT_OF_MEMORY, CommandError, TooLargeError, parse_integer, wrong_arity
 from kvstore.execution.notifications import events, messages
@@ -220,10 +221,15 @@ class BatchExecutor:
         return self._work + WORK.units + self._state.bytes // BYTES_PER_UNIT
 
     def ready(self, awaited: Container[tuple[int, str]]) -> Iterator[tuple[int, str]]:
-        """Yield those of the `awaited` (database, key) pairs that the last call has changed and that exist."""
+        """Yield those of the `awaited` (database, key) pairs that the last call has changed or deleted."""
         for db, key in tuple(self._state.touched()):
-            if (db, key) in awaited and self.type_of(db, key) is not None:
+            if (db, key) in awaited:
                 yield db, key
+
+    def is_ready(self, db: int, key: str, waits: BlockedCommand) -> bool:
+        """Return True if a blocked stream read would now reply because of this key."""
+        self._state.use(db, 2)
+        return reading.is_ready(self._state, key, waits)
 
     def type_of(self, db: int, key: str) -> str | None:
         """Return the current type of a key, as the code used in records; None if the key does not exist."""
@@ -251,7 +257,10 @@ class BatchExecutor:
             answer = self._execute(call)
             waits = self._state.blocked
             if waits is not None and waits.arguments is call.arguments:
-                self.blocked = waits
+                if waits.resolved:
+                    answer = f"{RESOLVED}{' '.join(waits.resolved)}\r\n"
+                else:
+                    self.blocked = waits
             return answer  # noqa: TRY300 - clearer than an else block
         except (TooLargeError, CommandError) as refusal:
             self._state.abandon()

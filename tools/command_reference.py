@@ -13,6 +13,7 @@ from kvstore.commands.changes import (
     RENAMED_MEMBERS_MAX,
 )
 from kvstore.commands.scripting.script_cache import SCRIPTS_BYTES_MAX, SCRIPTS_MAX
+from kvstore.commands.streams.stream import NAME_BYTES_MAX
 from kvstore.commands.table import GROUPS
 from kvstore.keyspace.records import DATABASES, KEY_BYTES_MAX, VALUE_BYTES_MAX
 from kvstore.lua.engine import MEMORY_BYTES_MAX, TEXT_BYTES_MAX
@@ -53,6 +54,12 @@ DIFFERENCES: Final = {
         "Lexicographic ranges are exact even if scores differ (unspecified in Redis); they then scan the set.",
         "`ZSCAN` formats scores like `ZSCORE` (`1e+17`), even for small sets.",
         "Blocking commands skip clients whose node has disconnected or been silent for 3 seconds, until it returns.",
+    ),
+    "Streams": (
+        "Consumers are created and timed as in Redis 7.2, and blocked reads end with its errors.",
+        "`~` trims in multiples of 100 entries, or of 4 kB, so the count can differ from Redis'.",
+        "`XINFO STREAM` derives `radix-tree-keys` and `radix-tree-nodes` from the length.",
+        "`XGROUP SETID` wakes blocked consumers. It and `XGROUP DESTROY` count as changes for `WATCH`.",
     ),
     "Transactions and pub/sub": (
         "`WATCH` compares states: it misses a key that is created and deleted again before `EXEC`.",
@@ -135,6 +142,7 @@ def text() -> str:
     limits = {
         "Databases": DATABASES,
         "Bytes per key, field or member": KEY_BYTES_MAX,
+        "Bytes per name of a stream's group or consumer": NAME_BYTES_MAX,
         "Bytes per value": VALUE_BYTES_MAX,
         "Arguments per request": Limits().arguments_max,
         "Bytes per request": Limits().request_bytes_max,

@@ -1,7 +1,7 @@
 """An example command line (a case) for every command that touches data, with the complexity that Redis documents.
 
-A case uses the keys `string`, `number`, `hash`, `set`, `zset`, `lex` (equal scores) and `list`. A word in braces is a
-placeholder: see `words_of`.
+A case uses the keys `string`, `number`, `hash`, `set`, `zset`, `lex` (equal scores), `list` and `stream`, which has a
+tenth of the size and is all pending in the group `g`. A word in braces is a placeholder: see `words_of`.
 """
 
 import hashlib
@@ -43,6 +43,8 @@ def words_of(line: str, size: int) -> tuple[str, ...]:
         "{half}": lambda: [str(size // 2 - 2)],
         "{middle}": lambda: [member(size // 2)],
         "[{middle}": lambda: [f"[{member(size // 2)}"],
+        "{id}": lambda: [f"0-{size // 20}"],
+        "{ids}": lambda: (f"0-{number}" for number in range(1, size // 10 + 2, 3)),
         "{text}": lambda: ["x" * (size * STRING_BYTES_PER_MEMBER)],
         "{script}": lambda: [SCRIPT],
         "{sha}": lambda: [hashlib.sha1(SCRIPT.encode(), usedforsecurity=False).hexdigest()],
@@ -82,6 +84,12 @@ _CONSTANT: Final = """
     ZREMRANGEBYLEX lex [{middle} [{middle}; ZREMRANGEBYRANK zset {half} {half}; ZREMRANGEBYSCORE zset {half} {half}
     ZREVRANGE zset 0 5; ZREVRANGEBYLEX lex [{middle} - LIMIT 0 5; ZREVRANGEBYSCORE zset {half} 0 LIMIT 0 5
     ZREVRANK zset {middle}; ZSCAN zset 0; ZSCORE zset {middle}
+    XADD stream * f v; XADD stream MAXLEN ~ {size} * f v; XLEN stream; XRANGE stream {id} + COUNT 5
+    XREVRANGE stream {id} - COUNT 5; XREAD COUNT 5 STREAMS stream {id}; XREADGROUP GROUP g c COUNT 5 STREAMS stream {id}
+    XPENDING stream g {id} + 5 c; XCLAIM stream g d 0 {id}; XAUTOCLAIM stream g d 0 {id} COUNT 5; XACK stream g {id}
+    XDEL stream {id}; XTRIM stream MINID 0-2; XSETID stream 9999999999999; XINFO STREAM stream; XINFO GROUPS stream
+    XINFO CONSUMERS stream g; XGROUP CREATE stream new $; XGROUP SETID stream g 0; XGROUP CREATECONSUMER stream g new
+    XGROUP DELCONSUMER stream g new
     EXISTS string; EXPIRE hash 900; EXPIRETIME string; OBJECT ENCODING string; OBJECT ENCODING hash
     PEXPIRETIME string; PTTL string; RANDOMKEY; RENAME hash new; RENAMENX hash new; SCAN 0; TOUCH string; TTL string
     TYPE string; UNLINK hash; DEL string; DBSIZE; TIME; WATCH string; PUBLISH channel v
@@ -102,6 +110,7 @@ _LINEAR: Final = """
     ZADD new {scored}; ZDIFF 2 zset none; ZDIFFSTORE new 2 zset none; ZINTER 2 zset set; ZINTERCARD 2 zset set
     ZINTERSTORE new 2 zset set; ZPOPMIN zset {half}; ZRANGE zset 0 -1 WITHSCORES; ZRANGESTORE new zset 0 -1
     ZREMRANGEBYRANK zset 0 {half}; ZUNION 2 zset set; ZUNIONSTORE new 2 zset set
+    XRANGE stream - +; XACK stream g {ids}; XTRIM stream MINID {id}; XGROUP DESTROY stream g
     COPY hash new; COPY string new; DEL hash
     EVAL {script} 1 set; EVAL_RO {script} 1 set; EVALSHA {sha} 1 set; EVALSHA_RO {sha} 1 set
 """

@@ -11,7 +11,7 @@ from kvstore.execution.glob import matcher
 from kvstore.execution.key_specs import INSPECT, INSPECT_ALL
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.keyspace.collection_view import CollectionView
-from kvstore.keyspace.records import DATABASES, HASH, LIST, SET, SORTED_SET, STRING, Value
+from kvstore.keyspace.records import DATABASES, HASH, LIST, SET, SORTED_SET, STREAM, STRING, Value
 from kvstore.keyspace.work import interruptible
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
@@ -173,6 +173,7 @@ _ENCODINGS: Final[Mapping[str, tuple[str, Callable[[CollectionView], bool], str]
     SET: ("intset", _fits_intset, "hashtable"),
     SORTED_SET: ("listpack", lambda collection: _fits_listpack(collection, _COMPACT_SORTED_MEMBERS_MAX), "skiplist"),
     LIST: ("quicklist", lambda _: True, ""),
+    STREAM: ("stream", lambda _: True, ""),
 }
 """For each collection type: Redis' compact encoding, the test for using it, and the general encoding."""
 

@@ -12,6 +12,11 @@ from kvstore.commands.lists import LISTS
 from kvstore.commands.scripting.scripts import SCRIPTS
 from kvstore.commands.sets import SETS
 from kvstore.commands.sorted_sets import SORTED_SETS
+from kvstore.commands.streams.entries import ENTRY_COMMANDS
+from kvstore.commands.streams.groups import XGROUP
+from kvstore.commands.streams.info import XINFO
+from kvstore.commands.streams.pending import PENDING_COMMANDS
+from kvstore.commands.streams.reading import READ_COMMANDS
 from kvstore.commands.strings import STRINGS
 from kvstore.commands.transactions import TRANSACTIONS
 from kvstore.execution.errors import CommandError, wrong_arity
@@ -25,6 +30,7 @@ GROUPS: Final = {
     "list": (*BLOCKING_LISTS, *LISTS),
     "set": SETS,
     "sorted-set": (*BLOCKING_SORTED_SETS, *SORTED_SETS),
+    "stream": (*ENTRY_COMMANDS, *READ_COMMANDS, XGROUP, *PENDING_COMMANDS, XINFO),
     "generic": tuple(sorted((*KEYS, *EXPIRY), key=lambda command: command.name)),
     "server": (*DATABASE_COMMANDS, *ACL, *SERVER),
     "connection": CONNECTION,

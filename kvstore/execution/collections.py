@@ -15,7 +15,7 @@ from kvstore.resp.text import ascii_lower, integer
 from messages.snapshot import Change
 
 _EMPTY: Final = CollectionView()
-_REWRITE_MIN: Final = 1000
+REWRITE_MIN: Final = 1000
 """Minimum number of removed members at which a command may rebuild the collection instead of deleting each of them."""
 
 
@@ -50,7 +50,7 @@ class CollectionHandle(NamedTuple):
         """
         if not removed:
             return UNCHANGED
-        if len(removed) < _REWRITE_MIN or 2 * len(removed) < self.members.count:
+        if len(removed) < REWRITE_MIN or 2 * len(removed) < self.members.count:
             return self.change(dict.fromkeys(interruptible(removed)))
         without = frozenset(interruptible(removed))
         kept = {name: content for name, content in self.members.items() if name not in without}

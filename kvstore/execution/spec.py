@@ -34,6 +34,8 @@ class KeySpec:
     step: int = 1
     are_counted: bool = False
     """True if the argument at `first` is a `numkeys` count, which the keys follow."""
+    follow_streams: bool = False
+    """True if the keys are the first half of the arguments after the option `STREAMS`, as in `XREAD`."""
 
 
 @dataclass(frozen=True, slots=True)

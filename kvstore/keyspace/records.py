@@ -8,19 +8,20 @@
 | `m/3.0/1235.0/name` | the field `name` of that collection: `Ann` |
 | `m/3.0/z1240.0/Ann` | the member `Ann` of a sorted set, whose ID starts with `z`: its score, `1.5` |
 | `m/3.0/l1241.0/8000000000000000` | an element of a list, whose ID starts with `l`; the names sort in list order |
+| `m/3.0/x1242.0/h` | a record of a stream, whose ID starts with `x`: see `stream_records.py` |
 | `o/notify-keyspace-events` | a cluster-wide setting |
 | `l/e0e1...` | a Lua script, by SHA-1: `r17:return 1`; `l` if cached by `SCRIPT LOAD`, `r` if by `EVAL` |
 | `a/ann` | the ACL rules and password hashes of the user `ann`: see `kvstore.commands.admin.acl_users` |
 
-A key's record holds its type (`s` string, `h` hash, `u` set, `z` sorted set, `l` list), its version, its expiry time
-(Unix milliseconds; empty without a TTL) and its data. The version is the index of the log entry that last changed the
-key. Several changes in one entry share a version: `WATCH` replies once its entry is committed, and so refers to the
-state at the end of that entry.
+A key's record holds its type (`s` string, `h` hash, `u` set, `z` sorted set, `l` list, `x` stream), its version, its
+expiry time (Unix milliseconds; empty without a TTL) and its data. The version is the index of the log entry that last
+changed the key. Several changes in one entry share a version: `WATCH` replies once its entry is committed, and so
+refers to the state at the end of that entry.
 
 For all types but strings, the data is a collection ID, which is assigned when the key is created and never reused. Each
 field, member or element is a record of its own; those of set members have empty content. A change to any of them also
-rewrites the key's record. Records of a collection that no key refers to, or of an earlier generation, are garbage: they
-are ignored, and deleted in the background.
+rewrites the key's record, except in the consumer groups of a stream. Records of a collection that no key refers to, or
+of an earlier generation, are garbage: they are ignored, and deleted in the background.
 
 `g/` sorts before `k/`, and `k/` before `m/`, so a reader in name order sees a generation before its keys, and keys
 before their members.
@@ -47,9 +48,10 @@ HASH: Final = "h"
 SET: Final = "u"
 SORTED_SET: Final = "z"
 LIST: Final = "l"
+STREAM: Final = "x"
 EDIT: Final = "e"
 """The first character of an edit, which a log entry may hold instead of a string's record: see `edits.py`."""
-TYPES: Final = {STRING: "string", HASH: "hash", SET: "set", SORTED_SET: "zset", LIST: "list"}
+TYPES: Final = {STRING: "string", HASH: "hash", SET: "set", SORTED_SET: "zset", LIST: "list", STREAM: "stream"}
 """The type names that `TYPE` replies with, by type code."""
 
 

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from bisect import bisect_left, insort
+from bisect import bisect_left, bisect_right, insort
 from collections.abc import Callable, Iterator
 from heapq import merge
 from itertools import islice
 from struct import Struct
 from typing import Final, TypeAlias
 
-from kvstore.keyspace.records import LIST, SORTED_SET
+from kvstore.keyspace.records import LIST, SORTED_SET, STREAM
 from kvstore.keyspace.work import WORK
 
 SortKey: TypeAlias = Callable[[str, str], str]
@@ -147,6 +147,33 @@ class SortedIndex:
             found += self._chunks[at][: end - start - len(found)]
         return found
 
+    def ascending(self, low: str, high: str) -> Iterator[str]:
+        """Yield the strings from `low` to `high`, both inclusive. The index must not change meanwhile."""
+        for at in range(bisect_left(self._lasts, low), len(self._chunks)):
+            chunk = self._chunks[at]
+            for number in range(bisect_left(chunk, low), bisect_right(chunk, high)):
+                WORK.units += 1
+                yield chunk[number]
+            if chunk[-1] >= high:
+                return
+
+    def descending(self, low: str, high: str) -> Iterator[str]:
+        """Yield the strings from `high` down to `low`, both inclusive. The index must not change meanwhile."""
+        for at in reversed(range(min(bisect_left(self._lasts, high) + 1, len(self._chunks)))):
+            chunk = self._chunks[at]
+            for number in reversed(range(bisect_left(chunk, low), bisect_right(chunk, high))):
+                WORK.units += 1
+                yield chunk[number]
+            if chunk[0] <= low:
+                return
+
+    def count_between(self, low: str, high: str) -> int:
+        """Count the strings from `low` (inclusive) to `high` (exclusive), visiting only the chunks that hold them."""
+        chunks = self._chunks[bisect_left(self._lasts, low) : bisect_left(self._lasts, high) + 1]
+        if not chunks:
+            return 0
+        return sum(map(len, chunks[:-1])) - bisect_left(chunks[0], low) + bisect_left(chunks[-1], high)
+
     def _find(self, number: int) -> tuple[int, int]:
         """Return the chunk and offset of a rank. The search starts from the nearer end, where queues are pushed and
         popped.
@@ -188,7 +215,7 @@ def _by_name(name: str, content: str) -> str:  # noqa: ARG001 - the signature of
     return name
 
 
-_SORT_KEYS: Final[dict[str, SortKey]] = {SORTED_SET: _by_score, LIST: _by_name}
+_SORT_KEYS: Final[dict[str, SortKey]] = {SORTED_SET: _by_score, LIST: _by_name, STREAM: _by_name}
 
 
 def sort_key_of(collection_id: str) -> SortKey | None:

@@ -132,7 +132,7 @@ class Session:
         self.is_half_closed = False
         """True if the client has closed its sending side, or was dismissed; the session ends after the last reply."""
         self._batched_replies = 0
-        """Number of replies that `_replied` omits because it counts a batch as one request."""
+        """Number of replies that `_replied` omits because it counts a batch as one request, less the repeated ones."""
 
     @property
     def description(self) -> str:
@@ -358,7 +358,7 @@ class Session:
                 self._watch(number, arguments)
             elif command.name in _USER_CHANGES:
                 self._awaited = number, lambda answer: answer  # the next request may log in as the changed user
-            if "blocking" in command.flags:
+            if "blocking" in command.flags and blocking.may_block(arguments):
                 return self._begin_blocking(number, arguments)
             is_read = "readonly" in command.flags and not command.may_write
             may_be_old = True if connection.allows_stale_reads and is_read else UNSET
@@ -421,7 +421,16 @@ class Session:
     def _begin_blocking(self, number: int, arguments: tuple[str, ...]) -> Call:
         """Start a blocking command; later requests wait until it is served or times out."""
         patience_ms, connection = blocking.timeout_ms_of(arguments), self._connection
-        self._awaited = number, lambda answer: answer
+
+        def repeat_if_resolved(answer: str) -> str:
+            if not answer.startswith(blocking.RESOLVED):
+                return answer
+            if not self._connection.is_closing:
+                self._requests.appendleft(blocking.with_resolved(arguments, answer))
+            self._batched_replies -= 1
+            return ""
+
+        self._awaited = number, repeat_if_resolved
         self._is_blocking, self._blocked_in = patience_ms is not None, arguments
         waits_ms = UNSET if patience_ms is None else patience_ms
         return Call(

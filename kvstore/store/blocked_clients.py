@@ -1,14 +1,16 @@
 """Clients blocked in BLPOP and similar commands, served in arrival order as soon as their key has data."""
 
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from itertools import count
 from typing import Final, Generic, NamedTuple, TypeVar
 
 from kvstore.execution.blocking import BlockedCommand
-from kvstore.executor import BatchExecutor
+from kvstore.executor import BATCH_WORK, BatchExecutor
+from kvstore.keyspace import records
 from messages.call import Call
+from messages.snapshot import Change
 
 ClientId = TypeVar("ClientId")
 
@@ -32,6 +34,7 @@ class BlockedClients(Generic[ClientId]):
     def __init__(self) -> None:
         self._waiting: Final[dict[ClientId, _Blocked]] = {}
         self._by_key: Final[dict[tuple[int, str], dict[ClientId, None]]] = {}
+        self._stream_reads: Final[set[ClientId]] = set()
         self._places: Final = count()
         self._served: Final[dict[ClientId, _Blocked]] = {}
         """The clients served in the current batch, kept for `roll_back`."""
@@ -56,6 +59,8 @@ class BlockedClients(Generic[ClientId]):
 
     def _enter(self, client_id: ClientId, waiting: _Blocked) -> None:
         self._waiting[client_id] = waiting
+        if waiting.waits.type == records.STREAM:
+            self._stream_reads.add(client_id)
         for key in waiting.waits.keys:
             self._by_key.setdefault((waiting.call.db, key), {})[client_id] = None
 
@@ -77,6 +82,7 @@ class BlockedClients(Generic[ClientId]):
         found = self._waiting.pop(client_id, None)
         if found is None:
             return None
+        self._stream_reads.discard(client_id)
         for key in found.waits.keys:
             place = found.call.db, key
             if place in self._by_key:
@@ -84,6 +90,16 @@ class BlockedClients(Generic[ClientId]):
                 if not self._by_key[place]:
                     del self._by_key[place]
         return found.call
+
+    def note_removals(self, changes: Iterable[Change]) -> None:
+        """Have the next batch check the stream reads whose keys an entry removes, as by expiry or a flush."""
+        for name, content in changes if self._stream_reads else ():
+            if name.startswith(records.GENERATION):
+                self._ready.extend(self._by_key)
+            elif content is None and name.startswith(records.KEY):
+                place = records.database_of(name), name.split("/", 2)[2]
+                if place in self._by_key:
+                    self._ready.append(place)
 
     def serve(
         self,
@@ -103,11 +119,14 @@ class BlockedClients(Generic[ClientId]):
             type_ = batch.type_of(db, key)
             for client_id in tuple(self._by_key.get((db, key), ())):
                 call, waits, _ = waiting = self._waiting[client_id]
-                if type_ is None:
+                if type_ is None and not self._stream_reads:
                     break
-                if waits.type != type_ or not is_reachable(client_id):
+                is_stream_read = client_id in self._stream_reads
+                is_ready = batch.is_ready(db, key, waits) if is_stream_read else waits.type == type_
+                if not is_ready or not is_reachable(client_id):
                     continue
-                if not has_capacity():
+                # One stream entry can go to any number of readers, so their work is bounded too.
+                if not has_capacity() or (is_stream_read and self._served and batch.work >= BATCH_WORK):
                     ready.appendleft((db, key))
                     return
                 answer = batch.execute(replace(call, arguments=waits.on(key)))

@@ -6,10 +6,10 @@ from itertools import islice
 from typing import Final, NamedTuple
 
 from kvstore.commands.changes import CHANGED_CHARACTERS_MAX, CHANGED_ENTRIES_MAX, RENAMED_MEMBERS_MAX
-from kvstore.keyspace import records
+from kvstore.keyspace import records, stream_records
 from kvstore.keyspace.collection import COLLECTION_BYTES, MEMBER_BYTES
 from kvstore.keyspace.keyspace import Keyspace
-from kvstore.keyspace.records import EDIT, GENERATION, KEY, MEMBER, STRING, TYPES
+from kvstore.keyspace.records import EDIT, GENERATION, KEY, MEMBER, STREAM, STRING, TYPES
 from kvstore.resp import replies
 from kvstore.resp.replies import Protocol
 from kvstore.store.revisions import Revision, Revisions
@@ -213,6 +213,14 @@ def _items(index: int, changes: tuple[Change, ...], follow: Follow) -> Iterator[
         yield encode_item(index, key, content, changed, follow.protocol)
 
 
+def _stream_entries(members: Iterable[Change], protocol: Protocol) -> Iterator[str]:
+    """Yield the encoded ID and fields (null if removed) of each entry among a stream's records."""
+    for name, content in members:
+        if name.startswith(stream_records.ENTRY):
+            yield replies.bulk(stream_records.id_text(stream_records.id_in(name)))
+            yield content or replies.null(protocol)
+
+
 def encode_item(index: int, key: str | None, content: str | None, members: Iterable[Change], protocol: Protocol) -> str:
     """Encode `[index, key, type, expiry, value or members]` from a key's record; None stands for a removal."""
     type_, expiry, what = "none", "", replies.null(protocol)
@@ -221,6 +229,8 @@ def encode_item(index: int, key: str | None, content: str | None, members: Itera
         type_ = TYPES[head[0]]
         if head[0] == STRING:
             what = replies.bulk(data)
+        elif head[0] == STREAM:
+            what = replies.array([*_stream_entries(members, protocol)])
         else:
             what = replies.array([replies.bulk_or_null(word, protocol) for member in members for word in member])
     return replies.array(

@@ -155,7 +155,8 @@ class LeaderState:
                     self._leave((asker.name, asked.ends))
                 client = asker.name, asked.connection
                 request = AcceptedRequest(asker=asker, number=number, asked=asked, client=client)
-                if client in self._busy or self._holds_reads or asked.ends is not UNSET or may_change(asked.call):
+                is_queued = asked.ends is not UNSET or asked.call.waits_ms is not UNSET  # even a read may block
+                if client in self._busy or self._holds_reads or is_queued or may_change(asked.call):
                     self._wait(request)
                 else:
                     reads.append(request)
@@ -414,6 +415,7 @@ class LeaderState:
         overdue = self._expiry.deletions(self._now[1], batch) if batch.bytes < BATCH_BYTES else ()
         changes, needs = batch.for_log()
         made = entries.Batch(changes=overdue + changes + self._expiry.notifications(overdue), answers=answers)
+        self._blocked.note_removals(made.changes)
         self._consensus.tell(Propose(term=self.term, after=after, batch=made, needs=needs, at=self._now[0]))
 
     def _confirm(self, done: list[Executed], batch: BatchExecutor) -> None:
@@ -454,6 +456,7 @@ class LeaderState:
             after = self._records.last_applied
             self._in_flight = (LogIndex(after + 1), [])
             made = entries.Batch(changes=overdue + self._expiry.notifications(overdue), answers=())
+            self._blocked.note_removals(overdue)
             self._consensus.tell(Propose(term=self.term, after=after, batch=made, at=self._now[0]))
 
     # --- replies -----------------------------------------------------------------------------------------------

@@ -27,7 +27,7 @@ SETTING: Final = "o/"
 MESSAGE: Final = "p/"
 """Prefix of published messages, which are delivered to subscribers but not stored."""
 
-_COLLECTION_TYPES: Final = ("h", "u", "z", "l")
+_COLLECTION_TYPES: Final = ("h", "u", "z", "l", "x")
 _GONE: Final = 0
 _EDIT: Final = "e"
 _EDIT_FORMAT: Final = re.compile(r"e(?P<head>\d+:\d*:)(?P<base>\d+):(?P<ranges>(?:\d{1,9}\+\d{1,9}(?:,|(?=:)))*):")

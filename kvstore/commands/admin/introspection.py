@@ -6,6 +6,7 @@ from typing import Final
 
 from kvstore.commands.admin.redis_names import REDIS_CATEGORIES
 from kvstore.commands.table import COMMANDS, GROUPS
+from kvstore.execution.blocking import stream_options
 from kvstore.execution.errors import SYNTAX, CommandError
 from kvstore.execution.glob import matcher
 from kvstore.execution.spec import Command, KeySpec
@@ -94,6 +95,9 @@ def getkeys(call: tuple[str, ...]) -> str:
 
 def key_positions(keys: KeySpec, call: tuple[str, ...]) -> range:
     """Return the positions of the key arguments that one key specification selects in a call."""
+    if keys.follow_streams:
+        first = dict(stream_options(call)).get("streams", len(call))
+        return range(first, first + (len(call) - first) // 2)
     if keys.are_counted:
         count = integer(call[keys.first]) or 0
         return range(keys.first + 1, keys.first + 1 + (count if count < len(call) - keys.first else 0))
@@ -134,7 +138,7 @@ def _info(command: Command, protocol: Protocol) -> str:
     def words(texts: Iterable[str]) -> str:
         return replies.unordered([replies.simple(text) for text in texts], protocol)
 
-    ranges = [keys for keys in command.keys if not keys.are_counted]
+    ranges = [keys for keys in command.keys if not (keys.are_counted or keys.follow_streams)]
     first = ranges[0].first if ranges else 0
     last = ranges[-1].last or ranges[-1].first if ranges else 0
     return replies.array(
@@ -156,12 +160,19 @@ def _info(command: Command, protocol: Protocol) -> str:
 def _keys(keys: KeySpec, protocol: Protocol) -> str:
     """Encode a key specification for `COMMAND INFO`: its access flags, `begin_search` and `find_keys`."""
 
-    def spec(type_: str, **numbers: int) -> str:
-        fields = [(replies.bulk(name), replies.integer(number)) for name, number in numbers.items()]
+    def spec(type_: str, **values: int | str) -> str:
+        fields = [
+            (replies.bulk(name), replies.bulk(value) if isinstance(value, str) else replies.integer(value))
+            for name, value in values.items()
+        ]
         pairs = [(replies.bulk("type"), replies.bulk(type_)), (replies.bulk("spec"), replies.mapping(fields, protocol))]
         return replies.mapping(pairs, protocol)
 
-    if keys.are_counted:
+    begin = spec("index", index=keys.first)
+    if keys.follow_streams:
+        begin = spec("keyword", keyword="STREAMS", startfrom=keys.first)
+        find = spec("range", lastkey=-1, keystep=1, limit=2)
+    elif keys.are_counted:
         find = spec("keynum", keynumidx=0, firstkey=1, keystep=1)
     else:
         find = spec("range", lastkey=keys.last, keystep=keys.step, limit=0)
@@ -169,7 +180,7 @@ def _keys(keys: KeySpec, protocol: Protocol) -> str:
     return replies.mapping(
         [
             (replies.bulk("flags"), flags),
-            (replies.bulk("begin_search"), spec("index", index=keys.first)),
+            (replies.bulk("begin_search"), begin),
             (replies.bulk("find_keys"), find),
         ],
         protocol,

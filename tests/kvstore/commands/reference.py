@@ -16,6 +16,8 @@ from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.session.node_port import StubNode
 from kvstore.session.session import Session
+from messages.leadership import Usable
+from messages.versions import NEWEST
 
 SERVER = os.environ.get("REDIS_SERVER") or shutil.which("redis-server")
 """The server to compare with."""
@@ -128,7 +130,7 @@ class Ours:
                 self.session.end_auth_delay()
             self._index += 1
             now_ms = time.time_ns() // 1_000_000
-            batch = BatchExecutor(self.keyspace, index=self._index, now_ms=now_ms)
+            batch = BatchExecutor(self.keyspace, index=self._index, now_ms=now_ms, usable=Usable(version=NEWEST))
             for number, call in calls:
                 self.session.answer(number, batch.execute(call))
             assert batch.failures == []

@@ -1,0 +1,1 @@
+"""Stream commands: entries, consumer groups and blocking reads."""
