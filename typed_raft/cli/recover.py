@@ -64,6 +64,7 @@ def _recover(directory: Path, *, is_sure: bool) -> int:
     sys.stdout.write(
         f"Node {who.node} is now the only member of the new cluster {alone.cluster[:8]}, with the log up to entry "
         f"{last}.\nStart it with: typed-raft start {quoted(directory)}\n"
+        "Add its TLS and password options, if it had any.\n"
         "Delete the data directories of the other nodes, and add new nodes with --join or an invitation.\n"
     )
     return 0
