@@ -12,6 +12,7 @@ from kvstore.commands.changes import (
     CURSOR_BLOCK_MS_MAX,
     RENAMED_MEMBERS_MAX,
 )
+from kvstore.commands.scripting.libraries import FUNCTIONS_MAX, LIBRARIES_BYTES_MAX, NAME_BYTES_MAX
 from kvstore.commands.scripting.script_cache import SCRIPTS_BYTES_MAX, SCRIPTS_MAX
 from kvstore.commands.streams.stream import NAME_BYTES_MAX
 from kvstore.commands.table import GROUPS
@@ -81,6 +82,8 @@ DIFFERENCES: Final = {
         "200 locals and one of its 60 upvalues.",
         "`redis.log` and the flag `allow-oom` have no effect.",
         "The settings of `cjson` last for one script. `server` is an alias of `redis`, as in Valkey.",
+        "Functions have the limits and rollback of scripts. `FUNCTION KILL` always replies `NOTBUSY`.",
+        "Each `FCALL` runs the library's top-level code again, so its variables keep no state. Keep that code short.",
     ),
 }
 """The differences from Redis 7.0, by heading."""
@@ -152,6 +155,9 @@ def text() -> str:
         "Bytes of memory per script": MEMORY_BYTES_MAX,
         "Cached scripts": SCRIPTS_MAX,
         "Bytes of cached scripts": SCRIPTS_BYTES_MAX,
+        "Functions": FUNCTIONS_MAX,
+        "Bytes of function libraries": LIBRARIES_BYTES_MAX,
+        "Bytes per function name, or first line of a library": NAME_BYTES_MAX,
         "`CHANGES`: log entries kept": CHANGED_ENTRIES_MAX,
         "`CHANGES`: bytes kept": CHANGED_CHARACTERS_MAX,
         "`CHANGES`: members of renamed collections per entry (or about 1 MB)": RENAMED_MEMBERS_MAX,

@@ -9,6 +9,7 @@ from kvstore.commands.expire import EXPIRY
 from kvstore.commands.hashes import HASHES
 from kvstore.commands.keys import DATABASE_COMMANDS, KEYS
 from kvstore.commands.lists import LISTS
+from kvstore.commands.scripting.functions import FUNCTIONS
 from kvstore.commands.scripting.scripts import SCRIPTS
 from kvstore.commands.sets import SETS
 from kvstore.commands.sorted_sets import SORTED_SETS
@@ -36,7 +37,7 @@ GROUPS: Final = {
     "connection": CONNECTION,
     "transactions": TRANSACTIONS,
     "pubsub": PUBSUB,
-    "scripting": SCRIPTS,
+    "scripting": (*SCRIPTS, *FUNCTIONS),
 }
 COMMANDS: Final = {command.name: command for commands in GROUPS.values() for command in commands}
 
@@ -79,7 +80,7 @@ def uses_lua(call: Call) -> bool:
     """Return True if a call may compile or run a script."""
     if call.transaction is not None:
         return any(uses_lua(each) for each in call.transaction.calls if type(each) is Call)
-    return COMMANDS.get(ascii_lower(call.arguments[0])) in SCRIPTS
+    return COMMANDS.get(ascii_lower(call.arguments[0])) in GROUPS["scripting"]
 
 
 def _subcommand(command: Command, name: str) -> Command:

@@ -16,6 +16,7 @@ from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.edits import EDITED_BYTES_MIN, Range, edit_between
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.records import (
+    FUNCTIONS,
     GENERATION,
     KEY,
     KEY_BYTES_MAX,
@@ -184,8 +185,15 @@ class ExecutionContext:
 
     def scripts(self) -> dict[str, str]:
         """Return the records of all cached scripts, by record name."""
-        changed = {name: content for name, content in self._changes.items() if name.startswith(SCRIPT)}
-        return {name: content for name, content in (self._keyspace.scripts | changed).items() if content is not None}
+        return self._with_changes(self._keyspace.scripts, SCRIPT)
+
+    def functions(self) -> dict[str, str]:
+        """Return the records of all function libraries and their functions, by record name."""
+        return self._with_changes(self._keyspace.functions, FUNCTIONS)
+
+    def _with_changes(self, committed: dict[str, str], prefix: str) -> dict[str, str]:
+        changed = {name: content for name, content in self._changes.items() if name.startswith(prefix)}
+        return {name: content for name, content in (committed | changed).items() if content is not None}
 
     def users(self) -> dict[str, str]:
         """Return the ACL rules of all stored users, by user name."""

@@ -7,7 +7,17 @@ from typing import Final
 from kvstore.keyspace.collection_table import CollectionTable
 from kvstore.keyspace.database import RECORD_BYTES, Database
 from kvstore.keyspace.lazy_free import GarbageQueue, StaleNames
-from kvstore.keyspace.records import DATABASES, GENERATION, KEY, MEMBER, SCRIPT, SETTING, USER, generation_name
+from kvstore.keyspace.records import (
+    DATABASES,
+    FUNCTIONS,
+    GENERATION,
+    KEY,
+    MEMBER,
+    SCRIPT,
+    SETTING,
+    USER,
+    generation_name,
+)
 from messages.snapshot import Change
 
 
@@ -27,10 +37,13 @@ class Keyspace:
         for database in self._databases:
             self._enter(database)
         self.bytes = 0
-        """Estimated memory use of all keys and collections, in bytes."""
+        """Estimated memory use of all keys, collections and function libraries, in bytes."""
         self.garbage: Final = GarbageQueue()
         self.scripts: Final[dict[str, str]] = {}
         """The records of the script cache, by record name; there are few."""
+        self.functions: Final[dict[str, str]] = {}
+        """The records of the function libraries and their functions, by record name."""
+        self._functions_bytes = 0
         self.settings: Final[dict[str, str]] = {}
         """The records of cluster-wide settings, by record name; there are few."""
         self.users: Mapping[str, str] = {}
@@ -57,6 +70,9 @@ class Keyspace:
                 self._begin_generation(int(name.removeprefix(GENERATION)), int(content or 0))
             elif name.startswith((SCRIPT, SETTING)):
                 self._put_plain(self.scripts if name.startswith(SCRIPT) else self.settings, name, content)
+            elif name.startswith(FUNCTIONS):
+                self._functions_bytes += len(content or "") - len(self.functions.get(name, ""))
+                self._put_plain(self.functions, name, content)
             elif name.startswith(USER):
                 self._put_user(name.removeprefix(USER), content)
             elif name.startswith((KEY, MEMBER)) and content is not None:
@@ -68,7 +84,7 @@ class Keyspace:
 
     def _collect_garbage(self) -> None:
         """Detach the collections that no key refers to, and update `bytes`."""
-        self.bytes = 0
+        self.bytes = self._functions_bytes
         for database in self._databases:
             if database.collections.bytes:
                 for garbage in database.collections.collect_garbage():
@@ -101,6 +117,8 @@ class Keyspace:
             return table.get(name)
         if name.startswith((SCRIPT, SETTING)):
             return self.scripts.get(name) or self.settings.get(name)
+        if name.startswith(FUNCTIONS):
+            return self.functions.get(name)
         if name.startswith(USER):
             return self.users.get(name.removeprefix(USER))
         for each in self._databases:
@@ -111,6 +129,7 @@ class Keyspace:
     def records(self) -> Iterator[tuple[str, str]]:
         """Iterate over all records that a snapshot needs, unordered. The keyspace must not change meanwhile."""
         yield from self.scripts.items()
+        yield from self.functions.items()
         yield from self.settings.items()
         yield from ((USER + name, content) for name, content in self.users.items())
         for database in self._databases:

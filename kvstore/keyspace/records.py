@@ -11,6 +11,8 @@
 | `m/3.0/x1242.0/h` | a record of a stream, whose ID starts with `x`: see `stream_records.py` |
 | `o/notify-keyspace-events` | a cluster-wide setting |
 | `l/e0e1...` | a Lua script, by SHA-1: `r17:return 1`; `l` if cached by `SCRIPT LOAD`, `r` if by `EVAL` |
+| `f/l/locks` | the code of the function library `locks` |
+| `f/f/unlock` | the metadata of the function `unlock`, as JSON: see `kvstore.commands.scripting.libraries` |
 | `a/ann` | the ACL rules and password hashes of the user `ann`: see `kvstore.commands.admin.acl_users` |
 
 A key's record holds its type (`s` string, `h` hash, `u` set, `z` sorted set, `l` list, `x` stream), its version, its
@@ -35,6 +37,10 @@ VALUE_BYTES_MAX: Final = 8 * 2**20
 GENERATION: Final = "g/"
 KEY: Final = "k/"
 SCRIPT: Final = "l/"
+FUNCTIONS: Final = "f/"
+"""The common name prefix of the records of libraries and of their functions."""
+LIBRARY: Final = "f/l/"
+FUNCTION: Final = "f/f/"
 USER: Final = "a/"
 MEMBER: Final = "m/"
 SETTING: Final = "o/"

@@ -29,10 +29,16 @@ TEXT_BYTES_MAX: Final = 1_000_000
 ACL_CHECK: Final = "acl check"
 """The pseudo-command by which `redis.acl_check_cmd` asks whether the user may run the command that follows it."""
 
+LIBRARY_PREFIX: Final = "library:"
+"""The prefix of the digest under which a function library is compiled, which distinguishes it from a script."""
+
+DESCRIBE: Final = ""
+"""The function name that makes `Engine.run` reply with the metadata of all of a library's functions, as JSON."""
+
 _UNLIMITED_BYTES: Final = 2**40
 _LUA_FILES: Final = (
     *("bounds", "varargs", "guards", "replies", "redis", "patterns"),
-    *("binary", "json_settings", "json", "msgpack", "struct", "sandbox"),
+    *("binary", "json_settings", "json", "msgpack", "struct", "functions", "sandbox"),
 )
 """The Lua files in this folder, in load order. Each adds to the table `internal`, which scripts cannot see."""
 
@@ -87,6 +93,8 @@ class Engine:
                 "bits": self._safe(lambda name, *numbers: bit.FUNCTIONS[name](*numbers)),
                 "version": version,
                 "acl_check": ACL_CHECK,
+                "library_prefix": LIBRARY_PREFIX,
+                "describe": DESCRIBE,
                 "source": "<python>",
                 "memory_max": MEMORY_BYTES_MAX,
                 "text_max": TEXT_BYTES_MAX,
@@ -138,8 +146,9 @@ class Engine:
         seed: int,
         full_memory: bool,
         seconds_max: float | None = None,
+        function: str | None = None,
     ) -> ScriptResult:
-        """Run a compiled script; `seed` seeds its `math.random`.
+        """Run a compiled script, or the `function` of a compiled library; `seed` seeds its `math.random`.
 
         It is aborted after `seconds_max` of this process's CPU time or, if that is None, after `STEPS_MAX` steps.
         If it is aborted for lack of memory, the caller may run it again with `full_memory`, which raises the limit.
@@ -151,7 +160,7 @@ class Engine:
         limits = (STEPS_MAX, math.inf) if seconds_max is None else (math.inf, seconds_max)
         try:
             reply, stopped, steps = self._run(
-                digest, table(tuple(keys)), table(tuple(arguments)), protocol, seed, full_memory, *limits
+                digest, function, table(tuple(keys)), table(tuple(arguments)), protocol, seed, full_memory, *limits
             )
         except BaseException:
             self._unbind()

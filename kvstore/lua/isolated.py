@@ -43,6 +43,7 @@ class _Run(msgspec.Struct, tag=True):
     seed: int
     full_memory: bool
     seconds_max: float
+    function: str | None
 
 
 class _Command(msgspec.Struct, tag=True):
@@ -121,6 +122,7 @@ class IsolatedEngine:
         seed: int,
         full_memory: bool,
         seconds_max: float | None,
+        function: str | None = None,
     ) -> ScriptResult:
         """Run the script that was just compiled, as `Engine.run` does; `seconds_max` is elapsed time here.
 
@@ -131,7 +133,8 @@ class IsolatedEngine:
         message: _Message | None = None
         try:
             channel = self._channel()
-            channel.send(_Run(digest, tuple(keys), tuple(arguments), protocol, seed, full_memory, seconds_max))
+            job = _Run(digest, tuple(keys), tuple(arguments), protocol, seed, full_memory, seconds_max, function)
+            channel.send(job)
             while isinstance(message := channel.receive(deadline), _Command):
                 channel.send(_Text(execute_command(message.protocol, message.arguments)))
         except TimeoutError:

@@ -66,6 +66,7 @@ class RequestScripts:
         protocol: Protocol,
         seed: int,
         full_memory: bool,
+        function: str | None = None,
     ) -> ScriptResult:
         """Run a compiled script for the time that is left, as `Engine.run` does."""
         began = self._clock()
@@ -80,6 +81,7 @@ class RequestScripts:
                 seed=seed,
                 full_memory=full_memory,
                 seconds_max=left_s,
+                function=function,
             )
             self._used_s += self._clock() - began
             if result.stopped != "time":

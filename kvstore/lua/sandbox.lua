@@ -8,7 +8,6 @@ local loadstring, unpack = internal.loadstring, internal.unpack
 local floor, getinfo, named = math.floor, debug.getinfo, internal.named
 
 local READ_ONLY = "Attempt to modify a readonly table"
-local NAME = "@user_script"
 local KNOWN_MAX, KNOWN_BYTES_MAX = 1000, 4e6 -- maximum count and source bytes of cached compiled scripts
 
 -- Read-only tables ----------------------------------------------------------------------------------------------------
@@ -234,6 +233,16 @@ local texts = getmetatable("")
 texts.__index = strings
 texts.__metatable = protected({__index = globals.string})
 
+-- Outside its functions, a library's code sees only the means to register them.
+local library_api = protected(setmetatable(internal.library_api, {__index = missing}))
+local library_globals = setmetatable({redis = library_api, server = library_api}, {__index = missing})
+local about_environment = debug.getmetatable(environment)
+
+function internal.set_register(register) -- `register` receives a library's functions; nil ends the library's code
+  internal.register = register
+  about_environment.__index = register and library_globals or globals
+end
+
 for _, name in next, {"debug", "dofile", "io", "loadfile", "module", "newproxy", "os", "package", "print", "python",
                       "require"} do
   _G[name] = nil
@@ -247,7 +256,8 @@ function internal.compile(digest, text) -- returns the compiler's error message,
   if known[digest] then
     return nil
   end
-  local chunk, problem = loadstring(text, NAME)
+  local is_library = string.find(digest, internal.library_prefix, 1, true)
+  local chunk, problem = loadstring(text, is_library and "@user_function" or "@user_script")
   if not chunk then
     return problem
   elseif number_known == KNOWN_MAX or bytes_known > KNOWN_BYTES_MAX then
@@ -258,7 +268,7 @@ function internal.compile(digest, text) -- returns the compiler's error message,
   return nil
 end
 
-local running -- the digest of the running script
+local running -- the digest of the running script, or the name of the function
 
 local function explained(problem) -- the error handler: adds the position in the script to the message
   local text = type(problem) == "table" and rawget(problem, "err") or problem
@@ -271,6 +281,7 @@ local function explained(problem) -- the error handler: adds the position in the
     level = level + 1
     place = getinfo(level, "Sl")
   end
+  place = running ~= internal.describe and place
   local where = place and " script: " .. running .. ", on " .. place.source .. ":" .. place.currentline .. "." or ""
   return {err = (type(text) == "table" and "ERR error object without a message" or text) .. where}
 end
@@ -284,18 +295,30 @@ function internal.reset() -- removes all that a script has left in the shared en
   for name in next, json_settings do
     json_settings[name] = nil
   end
+  if internal.register then
+    internal.set_register(nil)
+  end
   clean()
+end
+
+local function entry_point(chunk, name, keys, arguments) -- returns what runs a script, or a library's function `name`
+  if name == nil then
+    globals.KEYS, globals.ARGV = keys, arguments
+    return chunk
+  end
+  local run = name == internal.describe and internal.describe_library or internal.call_function
+  return function() return (run(chunk, name, keys, arguments)) end
 end
 
 -- Returns the script's reply (unless aborted), the reason for an abort, and the steps used. Script code is
 -- called only inside `xpcall` and `pcall`.
-function internal.run(digest, keys, arguments, protocol, random_seed, full_memory, steps_max, seconds_max)
-  globals.KEYS, globals.ARGV = keys, arguments
-  internal.resp, running = 2, digest
+function internal.run(digest, name, keys, arguments, protocol, random_seed, full_memory, steps_max, seconds_max)
+  local start = entry_point(known[digest], name, keys, arguments)
+  internal.resp, running = 2, name or digest
   seed(random_seed)
   internal.bound()
   internal.begin(full_memory, steps_max, seconds_max)
-  local fine, given = xpcall(known[digest], explained)
+  local fine, given = xpcall(start, explained)
   if not fine then
     internal.unbound()
     pcall(internal.caught, fine, given)

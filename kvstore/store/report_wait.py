@@ -3,8 +3,9 @@
 from collections.abc import Iterable
 from typing import Final
 
+from kvstore.commands.scripting.libraries import decode_function, function_record
 from kvstore.keyspace.keyspace import Keyspace
-from kvstore.keyspace.records import SCRIPT
+from kvstore.keyspace.records import LIBRARY, SCRIPT
 from kvstore.resp.text import ascii_lower
 from messages.call import Call
 from messages.ids import Instant
@@ -48,7 +49,7 @@ class ReportWait:
 
 
 def _counts(call: Call, keyspace: Keyspace) -> bool:
-    """Return True if a call may run `PUBLISH` or `PUBSUB`; for a script, if its source contains either word."""
+    """Return True if a call may run `PUBLISH` or `PUBSUB`; for Lua code, if its source contains either word."""
     if call.transaction is not None:
         return any(_counts(each, keyspace) for each in call.transaction.calls if isinstance(each, Call))
     name = ascii_lower(call.arguments[0])
@@ -56,4 +57,8 @@ def _counts(call: Call, keyspace: Keyspace) -> bool:
         script = call.arguments[1].lower()
         source = (keyspace.content(SCRIPT + script) or "").lower() if "sha" in name else script
         return any(command in source for command in _COUNTING)
+    if name.startswith("fcall") and len(call.arguments) > 1:
+        function = keyspace.content(function_record(call.arguments[1]))
+        source = (function and keyspace.content(LIBRARY + decode_function(function).library)) or ""
+        return any(command in source.lower() for command in _COUNTING)
     return name in _COUNTING

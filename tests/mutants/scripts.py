@@ -109,8 +109,8 @@ SCRIPTS: Final = (
     Mutant(
         name="keys-of-the-first-script",
         file="kvstore/lua/sandbox.lua",
-        right="  globals.KEYS, globals.ARGV = keys, arguments\n",
-        wrong="  internal.first = internal.first or keys\n  globals.KEYS, globals.ARGV = internal.first, arguments\n",
+        right="    globals.KEYS, globals.ARGV = keys, arguments\n",
+        wrong="    internal.first = internal.first or keys\n    globals.KEYS, globals.ARGV = internal.first, arguments\n",
         bug="KEYS are those of the first script that was run.",
         shows="A client changes a key if another one is as it was.",
     ),

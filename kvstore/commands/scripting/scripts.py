@@ -3,6 +3,7 @@
 A script's first line may declare flags: `#!lua flags=no-writes`.
 """
 
+from collections.abc import Collection
 from typing import Final
 
 from kvstore.commands.scripting import script_cache
@@ -106,7 +107,11 @@ def _without_shebang(text: str) -> str:
 
 def _parse_numkeys(arguments: tuple[str, ...]) -> int:
     """Parse and validate the `numkeys` argument of EVAL or EVALSHA."""
-    count = parse_integer(arguments[2])
+    return check_numkeys(parse_integer(arguments[2]), arguments)
+
+
+def check_numkeys(count: int, arguments: tuple[str, ...]) -> int:
+    """Return `count`, or raise `CommandError` if a call of a script or function cannot have that many keys."""
     if count > len(arguments) - 3:
         raise CommandError("ERR Number of keys can't be greater than number of args")
     if count < 0:
@@ -116,30 +121,62 @@ def _parse_numkeys(arguments: tuple[str, ...]) -> int:
 
 def _compile(context: ExecutionContext, digest: str, text: str) -> None:
     _shebang_flags(text)
-    if len(text) > TEXT_BYTES_MAX:
-        raise CommandError(f"ERR script is too large (maximum {TEXT_BYTES_MAX} bytes)")
-    try:
-        problem = context.request_scripts(REDIS_VERSION).compile(digest, _without_shebang(text))
-    except InterpreterLostError:
-        raise CommandError(CRASHED) from None
+    problem = compile_code(context, digest, text)
     if problem is not None:
         raise CommandError(f"ERR Error compiling script (new function): {problem}")
 
 
-def _run(context: ExecutionContext, digest: str, text: str, arguments: tuple[str, ...], count: int) -> str:
-    """Run a compiled script and return its reply. If the reply is an error, roll back all of the script's writes."""
-    flags, only_reads = _shebang_flags(text), ascii_lower(arguments[0]).endswith("_ro")
-    if flags is not None and only_reads and "no-writes" not in flags:
+def compile_code(context: ExecutionContext, digest: str, text: str) -> str | None:
+    """Compile a script or library for `run_code`. Return the compiler's error message, or None on success."""
+    if len(text) > TEXT_BYTES_MAX:
+        raise CommandError(f"ERR script is too large (maximum {TEXT_BYTES_MAX} bytes)")
+    try:
+        return context.request_scripts(REDIS_VERSION).compile(digest, _without_shebang(text))
+    except InterpreterLostError:
+        raise CommandError(CRASHED) from None
+
+
+def is_read_only(command: str, flags: Collection[str] | None) -> bool:
+    """Return True if code with these flags may not write. Raise `CommandError` if a `_RO` command cannot run it."""
+    if flags is not None and "no-writes" in flags:
+        return True
+    only_reads = ascii_lower(command).endswith("_ro")
+    if only_reads and flags is not None:
         raise CommandError("ERR Can not execute a script with write flag using *_ro command.")
-    only_reads = only_reads or (flags is not None and "no-writes" in flags)
-    keys, rest = arguments[3 : 3 + count], arguments[3 + count :]
+    return only_reads
+
+
+def _run(context: ExecutionContext, digest: str, text: str, arguments: tuple[str, ...], count: int) -> str:
+    only_reads = is_read_only(arguments[0], _shebang_flags(text))
+    return run_code(context, digest, arguments[3 : 3 + count], arguments[3 + count :], only_reads=only_reads)
+
+
+def run_code(
+    context: ExecutionContext,
+    digest: str,
+    keys: tuple[str, ...],
+    rest: tuple[str, ...],
+    *,
+    only_reads: bool,
+    function: str | None = None,
+) -> str:
+    """Run a compiled script, or a library's `function`, and return its reply. If that is an error, roll back all of
+    its writes.
+    """
     db, protocol, before = context.db, context.protocol, context.savepoint()
     scripts = context.request_scripts(REDIS_VERSION)
 
     def attempt(*, full_memory: bool) -> ScriptResult:
         calls = context.calls(db, only_reads=only_reads)
         result = scripts.run(
-            digest, keys, rest, execute_command=calls, protocol=protocol, seed=context.now_ms, full_memory=full_memory
+            digest,
+            keys,
+            rest,
+            execute_command=calls,
+            protocol=protocol,
+            seed=context.now_ms,
+            full_memory=full_memory,
+            function=function,
         )
         WORK.units += result.steps // _STEPS_PER_UNIT
         return result
@@ -161,35 +198,35 @@ def _run(context: ExecutionContext, digest: str, text: str, arguments: tuple[str
     return reply
 
 
-_EVAL_FLAGS: Final = "noscript stale skip_monitor no_mandatory_keys movablekeys"
-_EVAL_KEYS: Final = (KeySpec("RW access update", first=2, are_counted=True),)
-_EVAL_RO_KEYS: Final = (KeySpec("RO access", first=2, are_counted=True),)
+EVAL_FLAGS: Final = "noscript stale skip_monitor no_mandatory_keys movablekeys"
+EVAL_KEYS: Final = (KeySpec("RW access update", first=2, are_counted=True),)
+EVAL_RO_KEYS: Final = (KeySpec("RO access", first=2, are_counted=True),)
 _SCRIPT: Final = (
     Command("script|exists", -3, "noscript", "2.6.0", "Check if scripts are cached", script_exists),
     Command("script|flush", -2, "noscript", "2.6.0", "Empty the script cache", script_flush, may_write=True),
     Command("script|load", 3, "noscript stale", "2.6.0", "Add a script to the cache", script_load, may_write=True),
 )
 SCRIPTS: Final = (
-    Command("eval", -3, _EVAL_FLAGS, "2.6.0", "Run a Lua script", eval_, _EVAL_KEYS, may_write=True),
-    Command("evalsha", -3, _EVAL_FLAGS, "2.6.0", "Run a cached Lua script", evalsha, _EVAL_KEYS, may_write=True),
+    Command("eval", -3, EVAL_FLAGS, "2.6.0", "Run a Lua script", eval_, EVAL_KEYS, may_write=True),
+    Command("evalsha", -3, EVAL_FLAGS, "2.6.0", "Run a cached Lua script", evalsha, EVAL_KEYS, may_write=True),
     Command(
         "eval_ro",
         -3,
-        f"readonly {_EVAL_FLAGS}",
+        f"readonly {EVAL_FLAGS}",
         "7.0.0",
         "Run a read-only Lua script",
         eval_,
-        _EVAL_RO_KEYS,
+        EVAL_RO_KEYS,
         may_write=True,
     ),
     Command(
         "evalsha_ro",
         -3,
-        f"readonly {_EVAL_FLAGS}",
+        f"readonly {EVAL_FLAGS}",
         "7.0.0",
         "Run a cached read-only Lua script",
         evalsha,
-        _EVAL_RO_KEYS,
+        EVAL_RO_KEYS,
         may_write=True,
     ),
     Command("script", -2, "", "2.6.0", "Manage the script cache", subcommands=_SCRIPT),

@@ -53,7 +53,14 @@ _FIELDS = st.one_of(
     st.tuples(words("s c c0 c3"), BYTES | words("12 nil true")),
 )
 _FORMATS = st.lists(_LAYOUT | _FIELDS.map(lambda field: field[0]) | words("!3 !0 i33 c9999999999 q ? Bc0"), max_size=4)
-_FORMAT_TEXTS = _FORMATS.map(lambda options: quoted(" ".join(options)))
+
+
+def _is_defined(layout: str) -> bool:
+    """Return False if `c0` may take its length from a float: C does not define all such conversions."""
+    return "c0" not in layout or not {"f", "d"} & set(layout)
+
+
+_FORMAT_TEXTS = _FORMATS.map(lambda options: quoted(" ".join(options))).filter(_is_defined)
 
 
 @st.composite
@@ -62,7 +69,7 @@ def _structures(draw: st.DrawFn) -> str:
     fields = draw(st.lists(_FIELDS, min_size=1, max_size=4))
     layout = quoted("".join(draw(_LAYOUT | st.just("")) + option for option, _ in fields))
     packed = f"struct.pack({layout}, {', '.join(value for _, value in fields)})"
-    return packed if draw(st.booleans()) else f"struct.unpack({layout}, {packed})"
+    return packed if draw(st.booleans()) or not _is_defined(layout) else f"struct.unpack({layout}, {packed})"
 
 
 STRUCT = st.one_of(

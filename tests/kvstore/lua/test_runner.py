@@ -55,6 +55,8 @@ def test_the_scripts_of_a_transaction_share_the_time_limit_and_the_next_request_
         (request("evalsha_ro", "0" * 40, "0"), True),
         (request("SCRIPT", "LOAD", "return 1"), True),
         (request("MULTI") + request("GET", "a") + request("EVAL", "return 1", "0") + request("EXEC"), True),
+        (request("FCALL", "f", "0"), True),
+        (request("FUNCTION", "LOAD", "code"), True),
         (request("INCR", "a"), False),
     ],
 )

@@ -1,0 +1,135 @@
+"""Functions are replicated as records, keep no state, and have the limits, rollback and permissions of scripts."""
+
+import pytest
+
+from kvstore.commands.scripting import libraries
+from kvstore.execution.errors import OUT_OF_MEMORY
+from kvstore.executor import BatchExecutor
+from kvstore.keyspace.keyspace import Keyspace
+from kvstore.lua.runner import ScriptRunner
+from kvstore.store.report_wait import _counts
+from messages.call import Call
+from messages.leadership import Usable
+from messages.versions import STREAMS
+
+
+def library(body: str, before: str = "", name: str = "lib", function: str = "f") -> str:
+    return f"#!lua name={name}\n{before} redis.register_function('{function}', function(keys, args) {body} end)"
+
+
+class Store:
+    """A keyspace that executes each command as a log entry of its own."""
+
+    def __init__(self) -> None:
+        self.keyspace = Keyspace()
+        self.options = {"usable": Usable(version=STREAMS)}
+
+    def __call__(self, *words: str, **fields) -> str:
+        self.batch = BatchExecutor(self.keyspace, index=1, now_ms=1, **self.options)
+        reply = self.batch.execute(Call(db=0, protocol=2, arguments=words, **fields))
+        assert self.batch.failures == []
+        self.keyspace.apply(self.batch.changes)
+        return reply
+
+    def load(self, body: str, before: str = "", **names: str) -> str:
+        return self("FUNCTION", "LOAD", library(body, before, **names))
+
+
+@pytest.fixture
+def store() -> Store:
+    return Store()
+
+
+def test_a_replica_that_has_only_the_records_can_call_the_function(store) -> None:
+    store.load("return args[1]")
+    assert store.batch.needs == STREAMS
+    store("FLUSHALL")
+    store("SCRIPT", "FLUSH")
+    replica = Store()
+    replica.keyspace.apply(sorted(store.keyspace.records()))
+    assert replica("FCALL", "F", "0", "x") == "$1\r\nx\r\n"
+    assert replica("FUNCTION", "DELETE", "lib") == "+OK\r\n"
+    assert (list(replica.keyspace.records()), replica.keyspace.bytes) == ([], 0)
+
+
+def test_loading_waits_until_all_nodes_can_store_functions(store) -> None:
+    store.options = {"usable": Usable(version=STREAMS - 1)}
+    assert "too new" in store.load("")
+    assert "too new" in store("FUNCTION", "RESTORE", "payload")
+
+
+def test_the_variables_of_a_library_keep_no_state(store) -> None:
+    store.load("count = count + 1 return count", "local count = 0")
+    assert [store("FCALL", "f", "0") for _ in range(2)] == [":1\r\n", ":1\r\n"]
+
+
+@pytest.mark.parametrize(
+    ("end", "error"),
+    [
+        ("error('x')", "ERR user_function:2: x script: f, on @user_function:2."),
+        ("while true do end", "step limit"),
+        ("return ('x'):rep(1e8)", "memory limit"),
+    ],
+)
+def test_a_failed_function_changes_nothing(store, end: str, error: str) -> None:
+    store.load(f"redis.call('set', 'a', 1) {end}")
+    assert error in store("FCALL", "f", "0")
+    assert not store.batch.changes
+
+
+@pytest.mark.parametrize("before", ["while true do end", "local text = ('x'):rep(1e8)", "redis.call('set', 'a', 1)"])
+def test_a_failed_load_changes_nothing_and_leaves_the_globals_of_scripts(store, before: str) -> None:
+    assert store.load("", before).startswith("-ERR Error registering functions")
+    assert not store.batch.changes
+    assert store("EVAL", "return type(redis.call)", "0") == "$8\r\nfunction\r\n"
+
+
+def test_a_function_cannot_leave_data_in_the_table_that_libraries_share(store) -> None:
+    store.load("table.insert(shared, 1) return #shared", "local shared = redis")
+    assert [store("FCALL", "f", "0") for _ in range(2)] == [":1\r\n", ":1\r\n"]
+
+
+def test_a_function_has_the_permissions_of_its_caller(store) -> None:
+    store.load("return redis.call('get', args[1])")
+    store.load("return redis.acl_check_cmd(unpack(args)) and 1 or 0", name="other", function="may")
+    store("ACL", "SETUSER", "ann", "on", "~a", "+@all", "-@write")
+    assert store("FCALL", "f", "0", "a", user="ann") == "$-1\r\n"
+    for words in (("FCALL", "f", "0", "b"), ("FCALL", "f", "1", "b", "a"), ("FUNCTION", "FLUSH")):
+        assert store(*words, user="ann").startswith("-NOPERM")
+    asked = (("get", "a"), ("get", "b"), ("del", "a"))
+    assert [store("FCALL", "may", "0", *words, user="ann") for words in asked] == [":1\r\n", ":0\r\n", ":0\r\n"]
+
+
+def test_libraries_count_towards_the_memory_limit(store) -> None:
+    store.options["memory_max"] = 1000
+    store.load("return 1", f"--[[{'x' * 1000}]]")
+    assert store.load("", name="other", function="g") == f"-{OUT_OF_MEMORY}\r\n"
+    assert store("FCALL", "f", "0") == ":1\r\n"
+    assert store("FUNCTION", "FLUSH") == "+OK\r\n"
+    assert store.load("", name="other", function="g") == "$5\r\nother\r\n"
+
+
+def test_the_libraries_are_limited_in_total(store) -> None:
+    many = "for i = 2, {} do redis.register_function('f' .. i, function() end) end"
+    assert "too large" in store.load("", many.format(libraries.FUNCTIONS_MAX + 1))
+    assert "too long" in store.load("", function="f" * (libraries.NAME_BYTES_MAX + 1))
+    large = [store.load("", f"--[[{'x' * 900_000}]]", name=name, function=name) for name in "abcde"]
+    assert ["too large" in reply for reply in large] == [False, False, False, False, True]
+
+
+def test_a_new_leader_holds_a_function_that_may_publish(store) -> None:
+    store.load("return redis.call('PUBLISH', 'a', 1)")
+    store.load("", name="other", function="g")
+    calls = [Call(db=0, protocol=2, arguments=("FCALL", name, "0")) for name in "fgh"]
+    assert [_counts(call, store.keyspace) for call in calls] == [True, False, False]
+
+
+@pytest.mark.processes
+def test_a_resent_load_and_call_run_in_the_child_process(store, request) -> None:
+    runner = store.options["scripts"] = ScriptRunner(30_000)
+    request.addfinalizer(runner.release)
+    code = library("return redis.acl_check_cmd('incr', 'a') and redis.call('incr', keys[1])")
+    for words, reply in ((("FUNCTION", "LOAD", code), "$3\r\nlib\r\n"), (("FCALL", "f", "1", "a"), ":1\r\n")):
+        runner.release()
+        assert store(*words, is_retry=True) == reply
+        assert runner._isolated._child is not None
