@@ -64,6 +64,7 @@ class Dataset:
     def _fill(self) -> None:
         self._state = AppliedState()
         self._run(("SCRIPT", "LOAD", SCRIPT))
+        self._run(words_of("FUNCTION LOAD {library}", 0))
         self._run(("MSET", *(word for number in range(self._keys) for word in (key(number), "v"))))
         for name in (*_FILLED_BY, "lex", "stream"):
             self._fill_key(name)

@@ -8,7 +8,12 @@ import hashlib
 from collections.abc import Callable, Iterable
 from typing import Final, NamedTuple
 
+from kvstore.rdb.primitives import FUNCTION, encode_string, seal_payload
+
 SCRIPT: Final = "return redis.call('sintercard', 1, KEYS[1])"
+LIBRARY: Final = """#!lua name=library
+local function count(keys) return redis.call('sintercard', 1, keys[1]) end
+redis.register_function{function_name = 'count', callback = count, flags = {'no-writes'}}"""
 STRING_BYTES_PER_MEMBER: Final = 16
 """The length of the large string relative to the size of the collections: 8 MB for 500,000 members."""
 
@@ -47,6 +52,8 @@ def words_of(line: str, size: int) -> tuple[str, ...]:
         "{ids}": lambda: (f"0-{number}" for number in range(1, size // 10 + 2, 3)),
         "{text}": lambda: ["x" * (size * STRING_BYTES_PER_MEMBER)],
         "{script}": lambda: [SCRIPT],
+        "{library}": lambda: [LIBRARY],
+        "{libraries}": lambda: [seal_payload(bytes([FUNCTION]) + encode_string(LIBRARY))],
         "{sha}": lambda: [hashlib.sha1(SCRIPT.encode(), usedforsecurity=False).hexdigest()],
         "{members}": lambda: map(member, range(size)),
         "{half-members}": lambda: map(member, range(0, size - 2, 2)),
@@ -96,6 +103,8 @@ _CONSTANT: Final = """
     PUBSUB CHANNELS; PUBSUB NUMPAT; PUBSUB NUMSUB channel
     ACL SETUSER ann on; ACL GETUSER default; ACL LIST; ACL USERS; ACL DELUSER ann
     CONFIG SET notify-keyspace-events g; SCRIPT EXISTS {sha}; SCRIPT FLUSH; SCRIPT LOAD {script}
+    FUNCTION LOAD REPLACE {library}; FUNCTION LIST; FUNCTION STATS; FUNCTION DUMP; FUNCTION RESTORE {libraries} FLUSH
+    FUNCTION DELETE library; FUNCTION FLUSH
 """
 _LINEAR: Final = """
     GET string; GETDEL string; GETEX string EX 900; GETSET string {text}; MGET string; SET string {text}
@@ -113,6 +122,7 @@ _LINEAR: Final = """
     XRANGE stream - +; XACK stream g {ids}; XTRIM stream MINID {id}; XGROUP DESTROY stream g
     COPY hash new; COPY string new; DEL hash
     EVAL {script} 1 set; EVAL_RO {script} 1 set; EVALSHA {sha} 1 set; EVALSHA_RO {sha} 1 set
+    FCALL count 1 set; FCALL_RO count 1 set
 """
 _EDITING: Final = """
     APPEND string v; SETRANGE string 5 v; EXPIRE string 900; PEXPIRE string 900000; EXPIREAT string 4102444800
