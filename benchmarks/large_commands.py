@@ -48,7 +48,8 @@ _READ: Final = """
     ZUNION 2 zset set; XRANGE stream - +; XREVRANGE stream + -; XREAD STREAMS stream 0; XINFO STREAM stream FULL COUNT 0
     XPENDING stream g - + {size}; XCLAIM stream g d 0 {ids}; XAUTOCLAIM stream g c 0 0 COUNT {size}
     EVAL {script} 1 set; EVAL_RO {script} 1 set; EVALSHA {sha} 1 set; EVALSHA_RO {sha} 1 set; PUBLISH channel {text}
-    FUNCTION LOAD REPLACE {library}, FCALL count 1 set; FCALL_RO count 1 set
+    FUNCTION LOAD REPLACE {library}, FCALL count 1 set; FCALL_RO count 1 set; FUNCTION LIST; FUNCTION STATS
+    FUNCTION DUMP; FUNCTION RESTORE {libraries} FLUSH, FUNCTION DELETE library; FUNCTION FLUSH
 """
 _LOCAL: Final = """
     ECHO {text}; PING {text}; INFO; CHANGES $; CONFIG GET *; RAFT MEMBERS; ACL CAT; ACL WHOAMI; AUTH default any

@@ -4,9 +4,10 @@ from benchmarks.large_commands import names_in, plan
 from benchmarks.scaling import Dataset, verdict
 from benchmarks.support.command_cases import CASES, Case
 from benchmarks.support.nodes import ROOT
-from kvstore.commands.table import COMMANDS
+from kvstore.commands.table import COMMANDS, find
 
 ALL = [each for command in COMMANDS.values() for each in command.subcommands or (command,)]
+ALL.remove(find(("FUNCTION", "KILL")))  # its only reply is an error
 CHANGE_THE_CLUSTER = {f"raft|{name}" for name in ("invite", "promote", "remove", "transfer", "upgrade")}
 
 

@@ -12,7 +12,7 @@ OURS = {"changes", "raft", "sentinel", "cluster", "role"}
 """Commands that a Redis server does not have, and those for failover, which are in `@connection` here."""
 WITH_SCORE_SINCE_7_2 = {"zrank", "zrevrank"}
 IN_SCRIPTS_SINCE_7_2 = {"blmove", "blpop", "brpop", "brpoplpush", "bzpopmax", "bzpopmin"}
-WITH_NOTES = {"eval", "eval_ro", "getex", "set", "xadd"}
+WITH_NOTES = {"eval", "eval_ro", "fcall", "fcall_ro", "getex", "set", "xadd"}
 """Commands whose keys Redis explains in a sentence."""
 
 
