@@ -12,7 +12,7 @@ from kvstore.commands.changes import (
     CURSOR_BLOCK_MS_MAX,
     RENAMED_MEMBERS_MAX,
 )
-from kvstore.commands.scripting.libraries import FUNCTIONS_MAX, LIBRARIES_BYTES_MAX, NAME_BYTES_MAX
+from kvstore.commands.scripting.libraries import FUNCTION_NAME_BYTES_MAX, FUNCTIONS_MAX, LIBRARIES_BYTES_MAX
 from kvstore.commands.scripting.script_cache import SCRIPTS_BYTES_MAX, SCRIPTS_MAX
 from kvstore.commands.streams.stream import NAME_BYTES_MAX
 from kvstore.commands.table import GROUPS
@@ -157,7 +157,7 @@ def text() -> str:
         "Bytes of cached scripts": SCRIPTS_BYTES_MAX,
         "Functions": FUNCTIONS_MAX,
         "Bytes of function libraries": LIBRARIES_BYTES_MAX,
-        "Bytes per function name, or first line of a library": NAME_BYTES_MAX,
+        "Bytes per function name, or first line of a library": FUNCTION_NAME_BYTES_MAX,
         "`CHANGES`: log entries kept": CHANGED_ENTRIES_MAX,
         "`CHANGES`: bytes kept": CHANGED_CHARACTERS_MAX,
         "`CHANGES`: members of renamed collections per entry (or about 1 MB)": RENAMED_MEMBERS_MAX,

@@ -13,7 +13,8 @@ internal.contents_of = contents_of
 -- Errors --------------------------------------------------------------------------------------------------------------
 
 local function line(text) -- truncates at the first NUL, trims line breaks, and replaces inner ones by spaces
-  return (gsub(gsub(gsub(gsub(text, "%z.*", ""), "^[\r\n]+", ""), "[\r\n]+$", ""), "[\r\n]", " "))
+  local trimmed = match(match(text, "^[\r\n]*(%Z*)"), "^.*[^\r\n]") or "" -- anchored, so the time is linear
+  return (gsub(trimmed, "[\r\n]", " "))
 end
 internal.line = line
 

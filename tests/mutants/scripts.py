@@ -110,7 +110,7 @@ SCRIPTS: Final = (
         name="keys-of-the-first-script",
         file="kvstore/lua/sandbox.lua",
         right="    globals.KEYS, globals.ARGV = keys, arguments\n",
-        wrong="    internal.first = internal.first or keys\n    globals.KEYS, globals.ARGV = internal.first, arguments\n",
+        wrong="    internal.old = internal.old or keys\n    globals.KEYS, globals.ARGV = internal.old, arguments\n",
         bug="KEYS are those of the first script that was run.",
         shows="A client changes a key if another one is as it was.",
     ),

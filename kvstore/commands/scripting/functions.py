@@ -32,7 +32,7 @@ from messages.versions import FIRST, STREAMS
 
 _CODE_BYTES_PER_UNIT: Final = 20
 """Number of bytes of Lua code whose compilation counts as one unit of work."""
-_PATTERN_BYTES_MAX: Final = 2 * libraries.NAME_BYTES_MAX
+_PATTERN_BYTES_MAX: Final = 2 * libraries.FUNCTION_NAME_BYTES_MAX
 
 
 def fcall(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:

@@ -16,7 +16,7 @@ from messages.snapshot import Change
 FUNCTIONS_MAX: Final = 5000
 LIBRARIES_BYTES_MAX: Final = 4_000_000
 """Maximum total size in bytes of the records of all libraries and functions."""
-NAME_BYTES_MAX: Final = 1000
+FUNCTION_NAME_BYTES_MAX: Final = 1000
 """Maximum length in bytes of a function's name, and of the first line of a library, which holds its name."""
 
 _NAME: Final = re.compile(r"[A-Za-z0-9_]+")
@@ -76,7 +76,7 @@ def parse_name(code: str) -> str:
     """Return a library's name from the first line of its code, such as `#!lua name=locks`."""
     if not code.startswith("#!"):
         raise CommandError("ERR Missing library metadata")
-    end = code.find("\n", 0, NAME_BYTES_MAX + 1)
+    end = code.find("\n", 0, FUNCTION_NAME_BYTES_MAX + 1)
     words = None if end < 0 else split_inline(code[:end])
     if not words:
         raise CommandError("ERR Invalid library metadata")
@@ -113,8 +113,8 @@ def add(records: dict[str, str], library: Library) -> None:
     """Add a new library to `records`. Raise `CommandError` if the name of one of its functions is taken."""
     records[LIBRARY + library.name] = library.code
     for function in library.functions:
-        if len(function.name) > NAME_BYTES_MAX:
-            raise CommandError(f"ERR function name is too long (maximum {NAME_BYTES_MAX} bytes)")
+        if len(function.name) > FUNCTION_NAME_BYTES_MAX:
+            raise CommandError(f"ERR function name is too long (maximum {FUNCTION_NAME_BYTES_MAX} bytes)")
         if function_record(function.name) in records:
             raise CommandError(f"ERR Function {function.name} already exists")
         records[function_record(function.name)] = msgspec.json.encode(function).decode()

@@ -112,7 +112,7 @@ def test_libraries_count_towards_the_memory_limit(store) -> None:
 def test_the_libraries_are_limited_in_total(store) -> None:
     many = "for i = 2, {} do redis.register_function('f' .. i, function() end) end"
     assert "too large" in store.load("", many.format(libraries.FUNCTIONS_MAX + 1))
-    assert "too long" in store.load("", function="f" * (libraries.NAME_BYTES_MAX + 1))
+    assert "too long" in store.load("", function="f" * (libraries.FUNCTION_NAME_BYTES_MAX + 1))
     large = [store.load("", f"--[[{'x' * 900_000}]]", name=name, function=name) for name in "abcde"]
     assert ["too large" in reply for reply in large] == [False, False, False, False, True]
 

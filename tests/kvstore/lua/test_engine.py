@@ -238,6 +238,12 @@ def test_deep_nesting_in_a_library_is_an_error(script: str) -> None:
     assert "stack overflow" in run(script, full_memory=True).reply
 
 
+def test_an_error_with_many_line_breaks_is_trimmed_in_linear_time() -> None:
+    """In quadratic time, this would take many minutes in one uninterruptible call."""
+    reply = run("return {err = '\\na' .. ('\\n'):rep(1e6) .. 'b\\r\\n\\0c'}", full_memory=True).reply
+    assert reply == f"-a{' ' * 10**6}b\r\n"
+
+
 def test_server_is_an_alias_of_redis() -> None:
     assert run("return server == redis").reply == ":1\r\n"
 
