@@ -2,11 +2,14 @@
 
 import queue
 from collections.abc import Callable
-from typing import ClassVar, Never
+from typing import TYPE_CHECKING, ClassVar, Never, Self
 
 import pykka
 from pykka._actor import ActorInbox
 from pykka.messages import _ActorStop
+
+if TYPE_CHECKING:
+    from actors.typed_ref import TypedRef
 
 
 class Actor(pykka.ThreadingActor):
@@ -22,6 +25,16 @@ class Actor(pykka.ThreadingActor):
 
     has_failed = False
     """True if an exception has ended this actor's thread, or is about to."""
+
+    if TYPE_CHECKING:
+
+        @classmethod
+        def start(cls, *args: object, **kwargs: object) -> TypedRef[Self]:
+            """Create the actor and start its thread."""
+
+        @property
+        def actor_ref(self) -> TypedRef[Self]:
+            """The actor's reference, which accepts only the messages of `on_receive`."""
 
     @staticmethod
     def _create_actor_inbox() -> ActorInbox:

@@ -22,6 +22,7 @@ SERVER: Final = {
     "commands": Benchmark("1 min", "CPU time per command, and memory per key"),
     "connections": Benchmark("1 min", "memory per idle connection, and network CPU time per request"),
     "expiry": Benchmark("4 min", "latency while 1,000,000 keys expire in the same second"),
+    "fixture": Benchmark("1 min", "start-up time of the test fixture LocalCluster, relative to one node"),
     "hard-clients": Benchmark("2 min", "memory and latency with numerous, slow or misbehaving clients"),
     "large-commands": Benchmark("12 min", "elections and errors while every command runs on the largest data"),
     "large-store": Benchmark("5 min", "restart, catch-up and join times with 1 GB of data (needs 6 GB of disk)"),

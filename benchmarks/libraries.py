@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Final
 
 from benchmarks.support.command_line import benchmark_parser
-from benchmarks.support.etcd import free_ports
+from typed_raft.testing.ports import free_ports
 
 ROOT: Final = Path(__file__).resolve().parent.parent
 SERVES_S: Final = 30.0

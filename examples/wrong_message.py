@@ -1,9 +1,7 @@
 """A deliberate type error: `mypy examples/wrong_message.py` rejects a message that the receiver does not handle."""
 
-from messages.address import Address
-from messages.election_timer import ElectionTimerMessage
-from messages.ids import LogIndex
-from messages.log_store import Truncate
+from typed_raft.actors import Address
+from typed_raft.messages import ElectionTimerMessage, LogIndex, Truncate
 
 
 def send(timer: Address[ElectionTimerMessage]) -> None:

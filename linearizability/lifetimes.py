@@ -80,7 +80,7 @@ class Lifetimes:
         if request.asked[0] == DRAWN:
             return self._drawn(request)
         commands = tuple(_commands(request))
-        keys = tuple(dict.fromkeys(key for command in commands for key in _keys(command)))
+        keys = tuple(dict.fromkeys(key for command in commands for key in command_keys(command)))
         if self._expiring.isdisjoint(keys):
             return self._commands.action(request)
         answered = UNKNOWN if request.returned_at is None else plain_answer(request.answered)
@@ -126,9 +126,9 @@ class Lifetimes:
             if isinstance(old, Life) and is_done:
                 held[command[1]] = Life(old.text, None if command[0] == b"PERSIST" else name)
             return answer is UNKNOWN or answer == is_done
-        if command[0] in TYPED_COMMANDS or not self._typed.isdisjoint(_keys(command)):
+        if command[0] in TYPED_COMMANDS or not self._typed.isdisjoint(command_keys(command)):
             return explains(command, answer, held)
-        before = {key: held[key] for key in _keys(command)}
+        before = {key: held[key] for key in command_keys(command)}
         texts: dict[bytes, object] = {
             key: life.text if isinstance(life, Life) else life for key, life in before.items()
         }
@@ -202,7 +202,8 @@ def _commands(request: Request) -> Iterator[tuple[bytes, ...]]:
         yield name.upper(), *arguments[:2], *options
 
 
-def _keys(command: Sequence[bytes]) -> Sequence[bytes]:
+def command_keys(command: Sequence[bytes]) -> Sequence[bytes]:
+    """Return the key arguments of any command of the model."""
     if command[0] in TYPED_COMMANDS:
         return keys_of(command)
     if command[0] in {b"MGET", b"DEL", b"EXISTS"}:

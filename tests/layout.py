@@ -27,7 +27,7 @@ MAY_IMPORT: Mapping[str, Set[str]] = {
     "server": {*_CORE, "kvstore"},
     "audit": {*_CORE, "kvstore", "linearizability"},
     "simulator": {*_CORE, "kvstore", "linearizability", "audit"},
-    "typed_raft": {*_CORE, "kvstore", "server", "audit"},
+    "typed_raft": {*_CORE, "kvstore", "server", "linearizability", "audit"},
     "benchmarks": {*_CORE, "node", "kvstore", "server", "linearizability", "audit", "simulator", "typed_raft"},
     "tests": {*_CORE, "node", "kvstore", "server", "linearizability", "audit", "simulator", "typed_raft", "benchmarks"},
 }

@@ -5,7 +5,6 @@ Requires Debian's etcd-server, etcd-client and nghttp2-client.
 
 import re
 import shutil
-import socket
 import subprocess
 import time
 from pathlib import Path
@@ -13,6 +12,7 @@ from types import TracebackType
 from typing import Final
 
 from benchmarks.support.throughput import Load, Throughput
+from typed_raft.testing.ports import free_ports
 
 PROGRAMS: Final = ("etcd", "etcdctl", "h2load")
 SERVES_S: Final = 30.0
@@ -35,8 +35,9 @@ class Etcd:
     def __init__(self, directory: Path) -> None:
         self._directory: Final = directory
         self._members: Final[list[subprocess.Popen[bytes]]] = []
-        self._clients: Final = [f"http://127.0.0.1:{port}" for port in free_ports(3)]
-        self._peers: Final = [f"http://127.0.0.1:{port}" for port in free_ports(3)]
+        urls = [f"http://127.0.0.1:{port}" for port in free_ports(6)]
+        self._clients: Final = urls[:3]
+        self._peers: Final = urls[3:]
         self._leader = ""
 
     def __enter__(self) -> "Etcd":
@@ -121,12 +122,3 @@ _ENVIRONMENT: Final = {"ETCDCTL_API": "3", "PATH": "/usr/bin:/bin:/usr/local/bin
 def _field(number: int, text: bytes) -> bytes:
     """Encode a length-delimited protobuf field of fewer than 128 bytes."""
     return bytes([number << 3 | 2, len(text)]) + text
-
-
-def free_ports(count: int) -> tuple[int, ...]:
-    """Return loopback ports that are currently unused."""
-    probes = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
-    ports = tuple(probe.getsockname()[1] for probe in probes)
-    for probe in probes:
-        probe.close()
-    return ports

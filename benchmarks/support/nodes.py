@@ -1,9 +1,7 @@
-"""Launchers for real node processes, each with its own data directory; used by benchmarks and tests."""
+"""Clusters of real nodes for benchmarks and tests, with endpoints, TLS and namespaces that `LocalCluster` lacks."""
 
 import os
 import signal
-import socket
-import subprocess
 import sys
 import time
 from abc import ABC, abstractmethod
@@ -12,7 +10,6 @@ from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
-from random import Random
 from types import TracebackType
 from typing import Any, Final, Self
 
@@ -22,11 +19,10 @@ from redis.retry import Retry
 
 from benchmarks.support.elections import ElectionCheck, Stalls
 from simulator.real.processes import waited_s
+from typed_raft.testing.ports import free_ports as free_ports  # noqa: PLC0414  # part of this module's interface
+from typed_raft.testing.process import NodeProcess
 
 ROOT: Final = Path(__file__).resolve().parents[2]
-PORTS: Final = range(20_000, 32_000)
-"""Ports below the ephemeral range, so that no outgoing connection takes a node's port while the node restarts."""
-
 REPLY_TIMEOUT_S: Final = 6.0
 """Client socket timeout in seconds. A node that is not paused always replies within 4 s."""
 
@@ -79,18 +75,15 @@ class Endpoint:
         return Client(**settings)
 
 
-class Node:
-    """A node process that can be started, stopped and restarted on the same data directory."""
+class Node(NodeProcess):
+    """A node process with an endpoint. It inherits this process's environment, and runs in the checkout."""
 
     def __init__(self, directory: Path, endpoint: Endpoint, cluster: str | None, more: tuple[str, ...] = ()) -> None:
         """Prepare a node. `cluster` lists the addresses of all initial members, or is None to omit `--cluster`."""
+        super().__init__(directory)
         self.endpoint = endpoint
-        self.program: tuple[str, ...] = (sys.executable, "-m", "typed_raft")
-        """The command that runs `typed-raft`; replace it to restart the node with another release."""
-        self.directory: Final = directory
-        self._log: Final = directory.with_suffix(".log")
+        self.program = (sys.executable, "-m", "typed_raft")
         self._more: Final = (*(() if cluster is None else ("--cluster", cluster)), *more)
-        self._process: subprocess.Popen[bytes] | None = None
         self.before_signal: Callable[[], None] = lambda: None
         """Callback run before each signal is sent to the process; the cluster uses it to stop its election check."""
 
@@ -100,9 +93,7 @@ class Node:
 
     def run(self, *options: str) -> None:
         """Start the node with exactly these options, without waiting for it."""
-        command = (*self.endpoint.inside, *self.program, "start", str(self.directory), *options)
-        with self._log.open("ab") as log:
-            self._process = subprocess.Popen(command, cwd=ROOT, stdout=log, stderr=log)  # noqa: S603  # trusted command
+        self.spawn((*self.endpoint.inside, *self.program, "start", str(self.directory), *options), os.environ, ROOT)
 
     @property
     def name(self) -> str:
@@ -112,12 +103,7 @@ class Node:
     @property
     def waited_s(self) -> float:
         """Total seconds that the node's threads have waited for a CPU; 0 if the system does not report it."""
-        return 0.0 if self._process is None else waited_s(self._process.pid) or 0.0
-
-    @property
-    def pid(self) -> int | None:
-        """The id of its latest process; None before the first start."""
-        return None if self._process is None else self._process.pid
+        return 0.0 if self.pid is None else waited_s(self.pid) or 0.0
 
     def move(self, port: int) -> None:
         """Change the port for the next start. The node must not be running."""
@@ -125,30 +111,9 @@ class Node:
 
     def signal(self, number: signal.Signals) -> None:
         """Send a signal to the node's process, if it has been started."""
-        if self._process is not None:
+        if self.pid is not None:
             self.before_signal()
-            self._process.send_signal(number)
-
-    def kill(self) -> None:
-        """Kill the node with SIGKILL and wait for its exit. Unlike a power failure, this loses no unsynced disk
-        writes.
-        """
-        self.signal(signal.SIGKILL)
-        self.wait()
-
-    def wait(self, within_s: float = READY_TIMEOUT_S) -> int | None:
-        """Wait for the process to exit and return its exit code, or None if it was never started."""
-        return None if self._process is None else self._process.wait(within_s)
-
-    @property
-    def has_failed(self) -> bool:
-        """True if the process has exited with an error, other than by SIGKILL."""
-        return self._process is not None and self._process.poll() not in {None, 0, -signal.SIGKILL}
-
-    @property
-    def output(self) -> str:
-        """The node's stdout and stderr from all its starts."""
-        return self._log.read_text("utf-8", "replace") if self._log.exists() else ""
+            super().signal(number)
 
     def wait_until_running(self) -> None:
         """Wait until the node replies to PING; raises TimeoutError."""
@@ -224,7 +189,7 @@ class NodeGroup(ABC):
     def _end(self) -> None:
         with ExitStack() as stack:
             for node in self.all:
-                stack.callback(node.kill)
+                stack.callback(node.close)
 
 
 class Nodes(NodeGroup):
@@ -272,19 +237,3 @@ def until(holds: Callable[[], object], otherwise: str) -> None:
         if time.monotonic() > end:
             raise TimeoutError(f"After {READY_TIMEOUT_S:.0f} s, {otherwise}.")
         time.sleep(0.02)
-
-
-def free_ports(count: int) -> tuple[int, ...]:
-    """Return distinct loopback ports that are currently unused."""
-    found: list[int] = []
-    random = Random(os.getpid() ^ time.monotonic_ns())
-    while len(found) < count:
-        port = random.choice(PORTS)
-        with socket.socket() as probe:
-            try:
-                probe.bind(("127.0.0.1", port))
-            except OSError:
-                continue
-        if port not in found:
-            found.append(port)
-    return tuple(found)

@@ -30,7 +30,7 @@ class Environment:
     def variables(self) -> dict[str, str]:
         return {"PATH": f"{self.folder / 'bin'}:/usr/bin:/bin"}
 
-    def run(self, *command: str, **variables: str) -> subprocess.CompletedProcess[str]:
+    def run(self, *command: str, timeout_s: float = GENEROUS_S, **variables: str) -> subprocess.CompletedProcess[str]:
         """Run a program of the environment, with additional environment variables."""
         return subprocess.run(
             [str(self.folder / "bin" / command[0]), *command[1:]],
@@ -39,7 +39,7 @@ class Environment:
             capture_output=True,
             text=True,
             check=False,
-            timeout=GENEROUS_S,
+            timeout=timeout_s,
         )
 
 

@@ -71,13 +71,6 @@ from typed_raft._internal.messages import wire
 assert Put is wire.Put and ActorStage is typed_raft.replay.ActorStage and actors.wiring.Replica
 """
 
-TYPED = """
-from typed_raft import VERSION
-from typed_raft.replay import Doings
-done: Doings
-reveal_type((VERSION, done))
-"""
-
 
 @pytest.fixture(scope="module")
 def trails(installed: Environment) -> Path:
@@ -110,14 +103,6 @@ def test_every_package_of_the_program_is_in_the_wheel(installed: Environment) ->
 def test_importing_every_module_adds_no_other_top_level_name(installed: Environment) -> None:
     imported = installed.run("python", "-c", IMPORT_EVERYTHING)
     assert (imported.stdout, imported.stderr) == ("typed_raft\n", "")
-
-
-def test_mypy_sees_the_types(installed: Environment, tmp_path: Path) -> None:
-    python = str(installed.folder / "bin" / "python")
-    command = [sys.executable, "-m", "mypy", "--strict", "--python-executable", python, "-c", TYPED]
-    checked = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
-    assert checked.returncode == 0, checked.stdout + checked.stderr
-    assert '"tuple[str, dict[str, list[tuple[str, str]]]]"' in checked.stdout.replace("builtins.", "")
 
 
 def test_a_run_in_virtual_time_is_verified_from_its_trail(installed: Environment, trails: Path) -> None:

@@ -4,7 +4,6 @@ import argparse
 import contextlib
 import shutil
 import signal
-import socket
 import subprocess
 import sys
 import tempfile
@@ -22,9 +21,9 @@ from typed_raft.cli.client import Access, NodeClient
 from typed_raft.cli.connecting import failover_hint
 from typed_raft.cli.members import members_of, request_change
 from typed_raft.cli.status import status_of
-from util.installation import child_environment, python_command
+from typed_raft.testing.ports import HOST, free_ports
+from typed_raft.testing.process import NodeProcess
 
-START: Final = (*python_command("typed_raft"), "start")
 NODES: Final = 3
 GROWN: Final = 6
 """Number of addresses for `--grow`: five nodes and one replacement."""
@@ -43,33 +42,25 @@ class Nodes:
     def __init__(self, directory: Path, addresses: tuple[Address, ...]) -> None:
         self.directory: Final = directory
         self.addresses: Final = addresses
-        self._processes: Final[dict[Address, subprocess.Popen[bytes]]] = {}
+        self._processes: Final[dict[Address, NodeProcess]] = {}
 
     def start(self, address: Address, *how: str) -> None:
         """Start or restart a node with the bootstrap options `how`; by default, `--cluster` with all addresses."""
         how = how or ("--cluster", ",".join(map(str, self.addresses)))
-        place = self.directory / f"node{self.addresses.index(address) + 1}"
-        with (self.directory / f"{place.name}.log").open("ab") as log:
-            self._processes[address] = subprocess.Popen(  # noqa: S603  # our own program
-                [*START, str(place), *how, "--address", str(address)],
-                env=child_environment(),
-                stdin=subprocess.DEVNULL,
-                stdout=log,
-                stderr=log,
-            )
+        process = self._processes[address] = NodeProcess(self.directory / f"node{self.addresses.index(address) + 1}")
+        process.run(*how, "--address", str(address))
 
     def one(self) -> Address:
         """Return the address of a running node."""
-        return next(address for address, process in reversed(self._processes.items()) if process.poll() is None)
+        return next(address for address, process in reversed(self._processes.items()) if process.is_running)
 
     def kill(self, address: Address) -> None:
         """Kill a node with SIGKILL, so that it cannot shut down cleanly."""
-        self._processes[address].kill()
-        self._processes.pop(address).wait()
+        self._processes.pop(address).close()
 
     def exit_code(self, address: Address) -> int | None:
         """Return the exit code of a node that has stopped by itself; None while it runs."""
-        return self._processes[address].poll()
+        return self._processes[address].exit_code
 
     def until(self, look: Callable[[], T | None], what: str) -> T:
         """Poll `look` until it returns a value, ignoring connection errors. Raises ClusterError if a node has
@@ -89,11 +80,11 @@ class Nodes:
     def stop(self) -> None:
         """Stop all nodes with SIGTERM, and kill any that is still running after 5 seconds."""
         for process in self._processes.values():
-            process.send_signal(signal.SIGTERM)
+            process.signal(signal.SIGTERM)
         for process in self._processes.values():
             with contextlib.suppress(subprocess.TimeoutExpired):
                 process.wait(5)
-            process.kill()
+            process.close()
 
 
 class CounterClient(threading.Thread):
@@ -138,7 +129,8 @@ def main(arguments: list[str]) -> int:
         if signal.getsignal(ending) is not signal.SIG_IGN:  # respect `nohup`
             signal.signal(ending, _interrupt)
     directory = Path(tempfile.mkdtemp(prefix="typed-raft-demo-"))
-    nodes = Nodes(directory, _free_addresses(GROWN if parsed.grow else NODES))
+    ports = free_ports(GROWN if parsed.grow else NODES)
+    nodes = Nodes(directory, tuple(Address(host=HOST, port=port) for port in ports))
     code = 128 + signal.SIGINT
     try:
         held = (_growth_demo if parsed.grow else _failover_demo)(nodes)
@@ -160,13 +152,6 @@ def main(arguments: list[str]) -> int:
 def _interrupt(number: int, _: object) -> None:
     """Handle a signal like Ctrl-C, so that the nodes are stopped, but exit with 128 plus the signal's number."""
     raise KeyboardInterrupt(128 + number)
-
-
-def _free_addresses(count: int) -> tuple[Address, ...]:
-    """Return `count` loopback addresses whose ports are currently free."""
-    with contextlib.ExitStack() as held:
-        sockets = [held.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)]
-        return tuple(Address(host="127.0.0.1", port=each.getsockname()[1]) for each in sockets)
 
 
 def _failover_demo(nodes: Nodes) -> bool:

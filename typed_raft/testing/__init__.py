@@ -1,4 +1,4 @@
-"""Tools for tests: a local cluster of real nodes. See `docs/python.md`.
+"""Tools for tests: a local cluster of real nodes, and mocks for an actor's peers and ports. See `docs/python.md`.
 
 Only the names in `__all__` are public; the submodules are internal. Each name is imported when it is first used.
 """
@@ -7,11 +7,27 @@ from typing import TYPE_CHECKING
 
 from util.lazy_imports import lazy_attributes
 
-__all__ = ["LocalCluster", "LocalClusterError", "LocalNode"]
+__all__ = [
+    "AuditProbe",
+    "LocalCluster",
+    "LocalClusterError",
+    "LocalNode",
+    "ManualTimer",
+    "MemoryStorage",
+    "NetworkProbe",
+    "Probe",
+]
 
 if TYPE_CHECKING:
+    from actors.storage import MemoryStorage
     from typed_raft.testing.cluster import LocalCluster, LocalClusterError, LocalNode
+    from typed_raft.testing.probes import AuditProbe, ManualTimer, NetworkProbe, Probe
 else:
     __getattr__ = lazy_attributes(
-        __name__, {"typed_raft.testing.cluster": ("LocalCluster", "LocalClusterError", "LocalNode")}
+        __name__,
+        {
+            "actors.storage": ("MemoryStorage",),
+            "typed_raft.testing.cluster": ("LocalCluster", "LocalClusterError", "LocalNode"),
+            "typed_raft.testing.probes": ("AuditProbe", "ManualTimer", "NetworkProbe", "Probe"),
+        },
     )

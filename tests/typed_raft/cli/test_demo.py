@@ -69,11 +69,10 @@ def test_the_verdict_rests_on_a_value_and_not_on_an_error_reply(value, held, tmp
 @pytest.mark.processes
 def test_a_node_that_fails_ends_the_wait_at_once(tmp_path) -> None:
     nodes = demo.Nodes(tmp_path, ADDRESSES)
-    with subprocess.Popen(["/bin/false"]) as failed:
-        failed.wait()
-        nodes._processes[ADDRESSES[0]] = failed
-        with pytest.raises(ClusterError, match="stopped with exit code 1"):
-            nodes.until(lambda: None, "nothing")
+    nodes.start(ADDRESSES[0], "--no-such-option")
+    with pytest.raises(ClusterError, match="stopped with exit code 2"):
+        nodes.until(lambda: None, "nothing")
+    nodes.stop()
 
 
 def test_a_story_that_is_broken_off_has_not_shown_anything(monkeypatch) -> None:
@@ -84,14 +83,11 @@ def test_a_story_that_is_broken_off_has_not_shown_anything(monkeypatch) -> None:
     assert demo.main(["--once"]) == 130
 
 
-@pytest.mark.processes
 def test_a_node_is_named_that_still_runs(tmp_path) -> None:
     """With --grow, the first one was removed."""
-    nodes = demo.Nodes(tmp_path, addresses := tuple(Address(host="127.0.0.1", port=port) for port in (1, 2, 3)))
-    with subprocess.Popen(["/bin/cat"], stdin=subprocess.PIPE) as runs, subprocess.Popen(["/bin/true"]) as ended:
-        ended.wait()
-        nodes._processes.update(zip(addresses, (ended, runs, ended), strict=True))
-        assert nodes.one() == addresses[1]
+    nodes = demo.Nodes(tmp_path, ADDRESSES)
+    nodes._processes.update({each: SimpleNamespace(is_running=each == ADDRESSES[1]) for each in ADDRESSES})
+    assert nodes.one() == ADDRESSES[1]
 
 
 @pytest.mark.processes

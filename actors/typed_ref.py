@@ -1,0 +1,27 @@
+"""The static type of a reference to one of the actors. Only type checkers import this module.
+
+The stubs in `typings/pykka` apply only in a checkout. This type also checks messages in a project that has installed
+the wheel, without changing the types of that project's own pykka actors.
+"""
+
+from typing import Any, Generic, Never, Protocol, TypeVar
+
+import pykka
+
+A_co = TypeVar("A_co", covariant=True)
+M = TypeVar("M")
+M_contra = TypeVar("M_contra", contravariant=True)
+
+
+class _Receives(Protocol[M_contra]):
+    def on_receive(self, message: M_contra) -> object: ...
+
+
+class TypedRef(pykka.ActorRef[A_co], Generic[A_co]):
+    """A pykka reference whose `tell` accepts only the messages of the actor's `on_receive`."""
+
+    def tell(self: "TypedRef[_Receives[M]]", message: M) -> None:
+        """Put `message` into the actor's mailbox."""
+
+    def ask(self, message: Never, **options: Any) -> Any:  # noqa: ANN401  # as in pykka
+        """Accept no message, because actors never wait for a reply."""
