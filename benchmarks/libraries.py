@@ -7,6 +7,7 @@ With `--stay` the nodes keep running until Ctrl-C, for trying other clients.
 The exit code is 0 if all clients work, otherwise 1.
 """
 
+import os
 import signal
 import subprocess
 import sys
@@ -14,12 +15,13 @@ import tempfile
 import time
 import venv
 from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
 from benchmarks.support.command_line import benchmark_parser
 from typed_raft.testing.ports import free_ports
+from typed_raft.testing.process import NodeProcess
 
 ROOT: Final = Path(__file__).resolve().parent.parent
 SERVES_S: Final = 30.0
@@ -42,10 +44,9 @@ def nodes(program: Path, directory: Path) -> Iterator[tuple[int, ...]]:
     cluster = ",".join(f"127.0.0.1:{port}" for port in ports)
     with ExitStack() as stack:
         for port in ports:
-            command = [str(program), "start", f"data{port}", "--cluster", cluster, "--address", f"127.0.0.1:{port}"]
-            log = stack.enter_context((directory / f"{port}.log").open("wb"))
-            node = stack.enter_context(subprocess.Popen(command, cwd=directory, stdout=log, stderr=log))  # noqa: S603
-            stack.callback(node.terminate)
+            node = stack.enter_context(closing(NodeProcess(directory / f"data{port}")))
+            options = ("--cluster", cluster, "--address", f"127.0.0.1:{port}")
+            node.spawn((str(program), "start", str(node.directory), *options), os.environ, directory)
         yield ports
 
 
