@@ -66,6 +66,7 @@ _WRITE: Final = """
     GETSET string {text}; SETEX string 9000 {text}; PSETEX string 9000000 {text}; RENAME string a; RENAMENX a string
     SETNX a {text}; GETDEL a; SETRANGE a 0 {text}; DEL a; APPEND a {text}; DEL a
     COPY list a; LMPOP 1 a LEFT COUNT {size}
+    SELECT 2, SADD a {movable-members}, MOVE a 3; SELECT 2, SWAPDB 2 3, FLUSHDB
 """
 _WRITE_VARIANTS: Final = """
     HMSET a {fields}; HDEL a {members}; LPUSH a {members}; BLMPOP 1 1 a LEFT COUNT {size}

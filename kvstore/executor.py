@@ -2,7 +2,7 @@
 log.
 """
 
-from collections.abc import Callable, Container, Iterator
+from collections.abc import Callable, Container, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 from weakref import ref
@@ -12,7 +12,7 @@ from kvstore.commands.admin.acl_users import DEFAULT, DIGEST_CALL, digest_reply
 from kvstore.commands.admin.permissions import Permissions, is_rule, permissions_of
 from kvstore.commands.streams import reading
 from kvstore.commands.table import find, quoted
-from kvstore.execution import errors
+from kvstore.execution import errors, field_expiry
 from kvstore.execution.blocking import RESOLVED, BlockedCommand
 from kvstore.execution.context import ExecutionContext, ScriptCallsFactory
 from kvstore.execution.errors import OUT_OF_MEMORY, CommandError, TooLargeError, parse_integer, wrong_arity
@@ -20,7 +20,7 @@ from kvstore.execution.notifications import events, messages
 from kvstore.execution.spec import Command
 from kvstore.execution.subscriber_counts import NO_SUBSCRIBERS, REPORT, SubscriberCounts
 from kvstore.keyspace.keyspace import Keyspace
-from kvstore.keyspace.records import DATABASES, KEY_BYTES_MAX
+from kvstore.keyspace.records import DATABASES, KEY_BYTES_MAX, database_of
 from kvstore.keyspace.work import BYTES_PER_UNIT, WORK
 from kvstore.lua.engine import ACL_CHECK
 from kvstore.lua.runner import SIMULATED, ScriptRunner
@@ -236,6 +236,18 @@ class BatchExecutor:
         self._state.use(db, 2)
         value = self._state.header(key)
         return value and value.type
+
+    def expire_fields(self, names: Sequence[str], fields_max: int, bytes_max: int) -> bool:
+        """Delete expired fields of the hashes with these record names; return True if a limit has ended the work."""
+        state = self._state
+        bytes_max += state.bytes
+        for name in names:
+            state.begin()
+            state.use(database_of(name), 2)
+            fields_max -= max(field_expiry.delete_oldest(state, name.split("/", 2)[2], fields_max), 1)
+            if fields_max <= 0 or state.bytes >= bytes_max:
+                return True
+        return False
 
     def execute(self, call: Call) -> str:
         """Execute one call after the earlier ones of the batch, and return its RESP reply, with one character

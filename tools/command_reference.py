@@ -12,10 +12,12 @@ from kvstore.commands.changes import (
     CURSOR_BLOCK_MS_MAX,
     RENAMED_MEMBERS_MAX,
 )
+from kvstore.commands.keys import REWRITTEN_MAX
 from kvstore.commands.scripting.libraries import FUNCTION_NAME_BYTES_MAX, FUNCTIONS_MAX, LIBRARIES_BYTES_MAX
 from kvstore.commands.scripting.script_cache import SCRIPTS_BYTES_MAX, SCRIPTS_MAX
 from kvstore.commands.streams.stream import NAME_BYTES_MAX
 from kvstore.commands.table import GROUPS
+from kvstore.execution.field_expiry import FIELDS_MAX
 from kvstore.keyspace.records import DATABASES, KEY_BYTES_MAX, VALUE_BYTES_MAX
 from kvstore.lua.engine import MEMORY_BYTES_MAX, TEXT_BYTES_MAX
 from kvstore.lua.runner import TIME_LIMIT_MS
@@ -44,6 +46,10 @@ DIFFERENCES: Final = {
         "`SCAN` and its variants examine at most 1,000 names, whatever `COUNT` says. Cursors work on any node.",
         "`HGETALL`, `HKEYS` and `HVALS` have no reliable order, even for small hashes.",
         "`COPY` refuses a collection that is larger than one request may change.",
+        f"`MOVE` and `SWAPDB` rewrite what they move, and refuse over {REWRITTEN_MAX:,} keys, members and field TTLs.",
+        "Hash field TTLs follow Redis 7.4; `HGETEX`, `HSETEX` and `HGETDEL` follow Redis 8. `HLEN` never counts "
+        f"expired fields; commands on a whole hash are briefly refused when over {FIELDS_MAX:,} have just expired. "
+        "`CHANGES` reports a field's expiry, but not its TTL.",
         "`DBSIZE` does not count a key set with a past `EXAT` or `PXAT`.",
         "`KEYS` and `RANDOMKEY` are briefly refused when over 10,000 keys have just expired.",
         "`KEYS **` also matches the empty key.",

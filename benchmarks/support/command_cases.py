@@ -8,6 +8,7 @@ import hashlib
 from collections.abc import Callable, Iterable
 from typing import Final, NamedTuple
 
+from kvstore.commands.keys import REWRITTEN_MAX
 from kvstore.rdb.primitives import FUNCTION, encode_string, seal_payload
 
 SCRIPT: Final = "return redis.call('sintercard', 1, KEYS[1])"
@@ -56,6 +57,7 @@ def words_of(line: str, size: int) -> tuple[str, ...]:
         "{libraries}": lambda: [seal_payload(bytes([FUNCTION]) + encode_string(LIBRARY))],
         "{sha}": lambda: [hashlib.sha1(SCRIPT.encode(), usedforsecurity=False).hexdigest()],
         "{members}": lambda: map(member, range(size)),
+        "{movable-members}": lambda: map(member, range(min(size, REWRITTEN_MAX - 1))),
         "{half-members}": lambda: map(member, range(0, size - 2, 2)),
         "{fields}": lambda: (word for number in most for word in (member(number), "v")),
         "{scored}": lambda: (word for number in most for word in (str(number * 7919 % size), member(number))),
@@ -78,6 +80,11 @@ _CONSTANT: Final = """
     HDEL hash {middle}; HEXISTS hash {middle}; HGET hash {middle}; HINCRBY hash new 1; HINCRBYFLOAT hash new 1
     HLEN hash; HMGET hash {middle}; HMSET hash new v; HRANDFIELD hash; HSCAN hash 0; HSET hash new v
     HSETNX hash new v; HSTRLEN hash {middle}
+    HEXPIRE hash 900 FIELDS 1 {middle}; HPEXPIRE hash 900000 FIELDS 1 {middle}; HPERSIST hash FIELDS 1 {middle}
+    HEXPIREAT hash 4102444800 FIELDS 1 {middle}; HPEXPIREAT hash 4102444800000 FIELDS 1 {middle}
+    HTTL hash FIELDS 1 {middle}; HPTTL hash FIELDS 1 {middle}; HEXPIRETIME hash FIELDS 1 {middle}
+    HPEXPIRETIME hash FIELDS 1 {middle}; HGETEX hash EX 900 FIELDS 1 {middle}; HSETEX hash EX 900 FIELDS 1 new v
+    HGETDEL hash FIELDS 1 {middle}
     BLMOVE list list LEFT RIGHT 1; BLMPOP 1 1 list LEFT; BLPOP list 1; BRPOP list 1; BRPOPLPUSH list list 1
     LINDEX list -1; LLEN list; LMOVE list list LEFT RIGHT; LMPOP 1 list LEFT; LPOP list; LPUSH list v; LPUSHX list v
     LRANGE list 0 9; LSET list 0 v; LTRIM list 1 -1; RPOP list; RPOPLPUSH list list; RPUSH list v; RPUSHX list v
@@ -110,7 +117,7 @@ _LINEAR: Final = """
     GET string; GETDEL string; GETEX string EX 900; GETSET string {text}; MGET string; SET string {text}
     MGET {keys}; MSET {pairs}; MSETNX {other-pairs}; DEL {keys}; EXISTS {keys}; WATCH {keys}
     HGETALL hash; HKEYS hash; HVALS hash; HSET new {fields}; HDEL hash {half-members}; HMGET hash {members}
-    HRANDFIELD hash {half}
+    HRANDFIELD hash {half}; HEXPIRE hash 900 FIELDS {size} {members}
     LINDEX list {half}; LINSERT list BEFORE {middle} v; LPOS list {middle}; LRANGE list 0 -1; LREM list 0 {middle}
     LPOP list {half}; LTRIM list 0 {half}; RPUSH list {members}
     SADD new {members}; SREM set {half-members}; SDIFF set none; SDIFF set {members}; SDIFFSTORE new set none
@@ -135,6 +142,8 @@ CASES: Final = (
     *_cases("FLUSHDB; FLUSHALL", size=1, keys=1),
     *_cases(_EDITING, excuse="copies the string in memory"),
     *_cases("RENAME string new; RENAMENX string new", excuse="logs the string under its new name"),
+    *_cases("MOVE hash 1", excuse="rewrites the value"),
+    Case("SWAPDB 0 1", keys=1, excuse="rewrites both databases"),
     *_cases("ZLEXCOUNT zset [{middle} +", excuse="compares every member if the scores differ"),
 )
 """The cases of all commands. One that returns a string counts as linear in its length, although Redis documents

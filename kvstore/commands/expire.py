@@ -11,11 +11,10 @@ from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, CommandError, parse_integer
 from kvstore.execution.key_specs import READ, UPDATE
 from kvstore.execution.spec import UNCHANGED, Command, Outcome
-from kvstore.keyspace.records import Value
 from kvstore.resp import replies
 from kvstore.resp.text import INTEGER_MAX, ascii_lower
 
-_UNITS: Final = {"ex": (1000, True), "px": (1, True), "exat": (1000, False), "pxat": (1, False)}
+UNITS: Final = {"ex": (1000, True), "px": (1, True), "exat": (1000, False), "pxat": (1, False)}
 """For each expiry option: milliseconds per unit, and True if the time is relative to now."""
 _UNIT_OF_COMMAND: Final = {"expire": "ex", "pexpire": "px", "expireat": "exat", "pexpireat": "pxat"}
 _CONDITIONS: Final = frozenset({"nx", "xx", "gt", "lt"})
@@ -40,7 +39,7 @@ def expire(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     conditions = _parse_conditions(rest)
     end = expiry_time(context, _UNIT_OF_COMMAND[ascii_lower(name)], parse_integer(amount), ascii_lower(name))
     value = context.value(key)
-    if value is None or not _meets_conditions(value, end, conditions):
+    if value is None or not meets_conditions(value.expires_at_ms, end, conditions):
         return ":0\r\n", UNCHANGED
     context.mark_edited(key, value)
     return ":1\r\n", (context.put_value(key, value, expires_at_ms=end),)
@@ -81,7 +80,7 @@ def parse_options(arguments: tuple[str, ...], allowed: frozenset[str]) -> Option
     at = 0
     while at < len(arguments):
         word = ascii_lower(arguments[at])
-        if word in _UNITS and at + 1 < len(arguments) and unit in {"", word}:
+        if word in UNITS and at + 1 < len(arguments) and unit in {"", word}:
             unit, amount = word, arguments[at + 1]
             at += 1
         elif word in allowed:
@@ -99,22 +98,22 @@ def parse_expiry(context: ExecutionContext, unit: str, amount: str, command: str
     number = parse_integer(amount)
     end = expiry_time(context, unit, number, command)
     if number <= 0:
-        raise _invalid_expiry(command)
+        raise invalid_expiry(command)
     return end
 
 
 def expiry_time(context: ExecutionContext, unit: str, number: int, command: str) -> int:
     """Convert an amount of any sign into an expiry time in Unix milliseconds; a time in the past deletes the key."""
-    factor, from_now = _UNITS[unit]
+    factor, from_now = UNITS[unit]
     end = number * factor + (context.now_ms if from_now else 0)
     if from_now and number > 0:
         end += context.uncertainty_ms  # so that the TTL is not cut short when the time turns out to be later
     if abs(number * factor) > INTEGER_MAX or end > INTEGER_MAX:
-        raise _invalid_expiry(command)
+        raise invalid_expiry(command)
     return end
 
 
-def _invalid_expiry(command: str) -> CommandError:
+def invalid_expiry(command: str) -> CommandError:
     """Return the error for an expiry time that is out of range."""
     return CommandError(f"ERR invalid expire time in '{command}' command")
 
@@ -131,9 +130,8 @@ def _parse_conditions(words: list[str]) -> frozenset[str]:
     return conditions
 
 
-def _meets_conditions(value: Value, end: int, conditions: frozenset[str]) -> bool:
-    """Check NX, XX, GT and LT against the key's current expiry time; no TTL counts as infinitely late."""
-    now = value.expires_at_ms
+def meets_conditions(now: int | None, end: int, conditions: frozenset[str]) -> bool:
+    """Check NX, XX, GT and LT against the current expiry time `now`; no TTL counts as infinitely late."""
     return not (
         ("nx" in conditions and now is not None)
         or ("xx" in conditions and now is None)

@@ -1,10 +1,11 @@
 """Hash commands. `HSCAN` is handled in `scan.py`, and `HRANDFIELD` in `random_members.py`."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import Final
 
 from kvstore.commands import random_members, scan
-from kvstore.execution import collections, errors, long_double
+from kvstore.execution import collections, errors, field_expiry, long_double
+from kvstore.execution.collections import CollectionHandle
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import CommandError, parse_integer, wrong_arity
 from kvstore.execution.key_specs import DELETE, INSERT, INSPECT, READ, READ_UPDATE, UPDATE
@@ -14,6 +15,7 @@ from kvstore.keyspace.work import interruptible
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
 from kvstore.resp.text import INTEGER_MAX, INTEGER_MIN, ascii_lower, integer
+from messages.snapshot import Change
 
 
 def hset(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
@@ -21,16 +23,16 @@ def hset(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     name, key, *words = arguments
     if len(words) % 2:
         raise wrong_arity(ascii_lower(name))
-    collection = collections.for_update(context, key, HASH)
     new = dict(zip(interruptible(words[::2]), words[1::2], strict=True))
+    collection = collections.for_update(context, key, HASH, new)
     added = sum(collection.members.get(field) is None for field in new)
-    return OK if ascii_lower(name) == "hmset" else replies.integer(added), collection.change(new)
+    return OK if ascii_lower(name) == "hmset" else replies.integer(added), _overwrite(collection, new)
 
 
 def hsetnx(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """HSETNX key field value."""
     _, key, field, text = arguments
-    collection = collections.for_update(context, key, HASH)
+    collection = collections.for_update(context, key, HASH, (field,))
     if collection.members.get(field) is not None:
         return ":0\r\n", UNCHANGED
     return ":1\r\n", collection.change({field: text})
@@ -39,13 +41,13 @@ def hsetnx(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 def hget(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """HGET key field."""
     _, key, field = arguments
-    return replies.bulk_or_null(collections.for_read(context, key, HASH).get(field), context.protocol), UNCHANGED
+    return replies.bulk_or_null(_get(context, key, field), context.protocol), UNCHANGED
 
 
 def hmget(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """HMGET key field [field ...]."""
     _, key, *fields = arguments
-    collection = collections.for_read(context, key, HASH)
+    collection = collections.for_read(context, key, HASH, fields)
     return errors.array(replies.bulk_or_null(collection.get(field), context.protocol) for field in fields), UNCHANGED
 
 
@@ -70,13 +72,15 @@ def hvals(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 def hdel(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """HDEL key field [field ...]."""
     _, key, *fields = arguments
-    return collections.remove_members(context, key, HASH, fields)
+    collection = collections.for_update(context, key, HASH, fields)
+    removed = {field: None for field in fields if collection.members.get(field) is not None}
+    return replies.integer(len(removed)), _overwrite(collection, removed) if removed else UNCHANGED
 
 
 def hexists(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """HEXISTS key field."""
     _, key, field = arguments
-    return replies.integer(int(collections.for_read(context, key, HASH).get(field) is not None)), UNCHANGED
+    return replies.integer(int(_get(context, key, field) is not None)), UNCHANGED
 
 
 def hlen(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
@@ -87,13 +91,13 @@ def hlen(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 def hstrlen(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """HSTRLEN key field."""
     _, key, field = arguments
-    return replies.integer(len(collections.for_read(context, key, HASH).get(field) or "")), UNCHANGED
+    return replies.integer(len(_get(context, key, field) or "")), UNCHANGED
 
 
 def hincrby(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """HINCRBY key field increment."""
     _, key, field, amount = arguments
-    increment, collection = parse_integer(amount), collections.for_update(context, key, HASH)
+    increment, collection = parse_integer(amount), collections.for_update(context, key, HASH, (field,))
     text = collection.members.get(field)
     old = 0 if text is None else integer(text)
     if old is None:
@@ -107,9 +111,21 @@ def hincrbyfloat(context: ExecutionContext, arguments: tuple[str, ...]) -> Outco
     """HINCRBYFLOAT key field increment."""
     _, key, field, increment = arguments
     long_double.check_increment(increment)
-    collection = collections.for_update(context, key, HASH)
+    collection = collections.for_update(context, key, HASH, (field,))
     text = long_double.add(collection.members.get(field), increment, "ERR hash value is not a float")
     return replies.bulk(text), collection.change({field: text})
+
+
+def _get(context: ExecutionContext, key: str, field: str) -> str | None:
+    return collections.for_update(context, key, HASH, (field,)).members.get(field)
+
+
+def _overwrite(collection: CollectionHandle, fields: Mapping[str, str | None]) -> list[Change]:
+    """Return the changes that set or remove (None) these fields, and remove their TTLs."""
+    context, changes = collection.context, collection.change(fields)
+    if context.has_field_ttls:
+        return field_expiry.with_expiries(context, changes, dict.fromkeys(interruptible(fields)))
+    return changes
 
 
 def _bulk_pairs(pairs: Iterable[tuple[str, str]]) -> Iterable[str]:

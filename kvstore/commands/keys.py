@@ -1,14 +1,14 @@
 """Commands on keys of any type (`DEL`, `RENAME`, `COPY`, ...) and on whole databases (`DBSIZE`, `FLUSHDB`, ...)."""
 
 from collections.abc import Callable, Mapping
-from typing import Final
+from typing import Final, NamedTuple
 
 from kvstore.commands import scan
-from kvstore.execution import collections, errors
+from kvstore.execution import collections, errors, field_expiry
 from kvstore.execution.context import ExecutionContext
-from kvstore.execution.errors import SYNTAX, CommandError, parse_integer
+from kvstore.execution.errors import SYNTAX, WRITE_TOO_LARGE, CommandError, TooLargeError, parse_integer
 from kvstore.execution.glob import matcher
-from kvstore.execution.key_specs import INSPECT, INSPECT_ALL
+from kvstore.execution.key_specs import INSPECT, INSPECT_ALL, READ_UPDATE
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.records import DATABASES, HASH, LIST, SET, SORTED_SET, STREAM, STRING, Value
@@ -16,6 +16,7 @@ from kvstore.keyspace.work import interruptible
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
 from kvstore.resp.text import ascii_lower, integer
+from messages.sizes import PART_BYTES_MAX
 from messages.snapshot import Change
 
 _EMBSTR_BYTES_MAX = 44
@@ -24,6 +25,20 @@ _COMPACT_MEMBERS_MAX = 512
 _COMPACT_SORTED_MEMBERS_MAX = 128
 _COMPACT_ITEM_BYTES_MAX = 64
 """Redis' limits for compact encodings: members of a hash or integer set, members of a sorted set, bytes per item."""
+REWRITTEN_MAX: Final = 100_000
+"""Maximum number of keys, members and field TTLs that MOVE or SWAPDB rewrites; record names include the database."""
+_INT_MAX: Final = 2**31 - 1
+_DB_OUT_OF_RANGE: Final = "ERR DB index is out of range"
+_SAME_OBJECT: Final = "ERR source and destination objects are the same"
+
+
+class _Contents(NamedTuple):
+    """All that a key holds, read in one database so that it can be written in another."""
+
+    value: Value
+    members: dict[str, str] | None
+    """The members of a collection; None for a string."""
+    field_expiries: dict[str, int]
 
 
 def delete(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
@@ -66,15 +81,49 @@ def copy(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     _, key, new, *rest = arguments
     db, replace = _copy_options(context, rest)
     if key == new and db == context.db:
-        raise CommandError("ERR source and destination objects are the same")
+        raise CommandError(_SAME_OBJECT)
     value = context.value(key)
-    collection = context.collection(value.data) if value is not None and value.type != STRING else None
-    context.use(db, context.protocol)
-    if value is None or (context.has(new) and not replace):
+    if value is None or (not replace and _exists_in(context, db, new)):
         return ":0\r\n", UNCHANGED
-    if collection is None:
-        return ":1\r\n", (context.put_value(new, value, expires_at_ms=value.expires_at_ms),)
-    return ":1\r\n", collections.replace(context, new, value.type, dict(collection.items()), value.expires_at_ms)
+    contents = _read(context, value)
+    context.use(db, context.protocol)
+    return ":1\r\n", _write(context, new, contents)
+
+
+def move(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+    """MOVE key db. A collection is rewritten, so the time is proportional to its size."""
+    _, key, number = arguments
+    db = parse_integer(number)
+    if not -_INT_MAX - 1 <= db <= _INT_MAX:
+        raise CommandError(f"ERR value is out of range, value must between {-_INT_MAX - 1} and {_INT_MAX}")
+    if not 0 <= db < DATABASES:
+        raise CommandError(_DB_OUT_OF_RANGE)
+    if db == context.db:
+        raise CommandError(_SAME_OBJECT)
+    value = context.value(key)
+    if value is None or _exists_in(context, db, key):
+        return ":0\r\n", UNCHANGED
+    _check_rewritten("MOVE", _record_count(context, value))
+    contents, removal = _read(context, value), context.remove(key)
+    context.use(db, context.protocol)
+    return ":1\r\n", [removal, *_write(context, key, contents)]
+
+
+def swapdb(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+    """SWAPDB index1 index2: flush both databases, and write the keys of each into the other, in the same log entry."""
+    dbs = _parse_swapped(arguments[1], "first"), _parse_swapped(arguments[2], "second")
+    if not all(0 <= db < DATABASES for db in dbs):
+        raise CommandError(_DB_OUT_OF_RANGE)
+    if dbs[0] == dbs[1]:
+        return OK, UNCHANGED
+    _check_rewritten("SWAPDB", sum(map(context.record_count, dbs)))
+    first, second = (_read_database(context, db) for db in dbs)
+    context.change([change for db in dbs for change in context.flush_db(db)])
+    changes: list[Change] = []
+    for db, found in zip(dbs, (second, first), strict=True):
+        context.use(db, context.protocol)
+        changes += (change for key, contents in found.items() for change in _write(context, key, contents))
+    return OK, changes
 
 
 def randomkey(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:  # noqa: ARG001 - handler signature
@@ -92,6 +141,8 @@ def object_encoding(context: ExecutionContext, arguments: tuple[str, ...]) -> Ou
         text, offset = context.string_in_place(key)
         return replies.bulk(_string_encoding(text[offset : offset + _EMBSTR_BYTES_MAX + 1])), UNCHANGED
     small, is_small, large = _ENCODINGS[value.type]
+    if value.type == HASH and _has_field_ttls(context, key):
+        small = "listpackex"
     return replies.bulk(small if is_small(collections.for_read(context, key, value.type)) else large), UNCHANGED
 
 
@@ -131,6 +182,65 @@ def _rename_changes(context: ExecutionContext, value: Value, key: str, new: str)
     return context.remove(key), context.put_value(new, value, expires_at_ms=value.expires_at_ms)
 
 
+def _has_field_ttls(context: ExecutionContext, key: str) -> bool:
+    expiries = context.field_expiries(_existing_value(context, key).data)
+    return expiries is not None and expiries.count > 0
+
+
+def _exists_in(context: ExecutionContext, db: int, key: str) -> bool:
+    selected = context.db
+    context.use(db, context.protocol)
+    found = context.has(key)
+    context.use(selected, context.protocol)
+    return found
+
+
+def _read(context: ExecutionContext, value: Value) -> _Contents:
+    members = None if value.type == STRING else dict(context.collection(value.data).items())
+    return _Contents(value, members, field_expiry.expiries_of(context, value))
+
+
+def _write(context: ExecutionContext, key: str, contents: _Contents) -> list[Change]:
+    """Return the changes that store `contents` under a key of the selected database."""
+    value, collection, expiries = contents
+    if collection is None:
+        return [context.put_value(key, value, expires_at_ms=value.expires_at_ms)]
+    changes = collections.replace(context, key, value.type, collection, value.expires_at_ms)
+    return field_expiry.with_expiries(context, changes, expiries) if expiries else changes
+
+
+def _read_database(context: ExecutionContext, db: int) -> dict[str, _Contents]:
+    """Read all keys of a database, unless its strings alone exceed the size of a write."""
+    context.use(db, context.protocol)
+    found, size = {}, 0
+    for key, _ in list(context.all_keys()):
+        value = _existing_value(context, key)
+        size += len(value.data)
+        if size > PART_BYTES_MAX:
+            raise TooLargeError(WRITE_TOO_LARGE)
+        found[key] = _read(context, value)
+    return found
+
+
+def _record_count(context: ExecutionContext, value: Value) -> int:
+    if value.type == STRING:
+        return 1
+    expiries = context.field_expiries(value.data)
+    return 1 + context.collection(value.data).count + (0 if expiries is None else expiries.count)
+
+
+def _check_rewritten(name: str, count: int) -> None:
+    if count > REWRITTEN_MAX:
+        raise CommandError(f"ERR {name} would rewrite {count} keys, members and field TTLs (maximum {REWRITTEN_MAX})")
+
+
+def _parse_swapped(text: str, which: str) -> int:
+    db = integer(text)
+    if db is None or not -_INT_MAX - 1 <= db <= _INT_MAX:
+        raise CommandError(f"ERR invalid {which} DB index")
+    return db
+
+
 def _copy_options(context: ExecutionContext, options: list[str]) -> tuple[int, bool]:
     db, replace = context.db, False
     words = iter(options)
@@ -141,7 +251,7 @@ def _copy_options(context: ExecutionContext, options: list[str]) -> tuple[int, b
             case "db" if (number := next(words, None)) is not None:
                 db = parse_integer(number)
                 if not 0 <= db < DATABASES:
-                    raise CommandError("ERR DB index is out of range")
+                    raise CommandError(_DB_OUT_OF_RANGE)
             case _:
                 raise CommandError(SYNTAX)
     return db, replace
@@ -199,6 +309,7 @@ KEYS: Final = (
     Command("del", -2, "write", "1.0.0", "Delete keys", delete, _DELETE_ALL),
     Command("exists", -2, "readonly fast", "1.0.0", "Count the given keys that exist", exists, INSPECT_ALL),
     Command("keys", 2, "readonly", "1.0.0", "List all keys that match a pattern", keys, categories="dangerous"),
+    Command("move", 3, "write fast", "1.0.0", "Move a key to another database", move, READ_UPDATE),
     Command("object", -2, "", "2.2.3", "Inspect a value", subcommands=_OBJECT),
     Command("randomkey", 1, "readonly", "1.0.0", "Get a random key", randomkey),
     Command("rename", 3, "write", "1.0.0", "Rename a key", rename, _RENAME),
@@ -214,5 +325,6 @@ DATABASE_COMMANDS: Final = (
         "flushall", -1, "write", "1.0.0", "Delete all keys of all databases", flushall, categories=_FLUSH_CATEGORIES
     ),
     Command("flushdb", -1, "write", "1.0.0", "Delete all keys of a database", flushdb, categories=_FLUSH_CATEGORIES),
+    Command("swapdb", 3, "write fast", "4.0.0", "Swap two databases", swapdb, categories=_FLUSH_CATEGORIES),
     Command("time", 1, "loading stale fast", "2.6.0", "Get the leader's time", time),
 )

@@ -6,6 +6,7 @@ from kvstore.commands.admin.acl_users import ACL
 from kvstore.commands.admin.server import CONNECTION, PUBSUB, SERVER
 from kvstore.commands.blocking import BLOCKING_LISTS, BLOCKING_SORTED_SETS
 from kvstore.commands.expire import EXPIRY
+from kvstore.commands.hash_expiry import HASH_EXPIRY
 from kvstore.commands.hashes import HASHES
 from kvstore.commands.keys import DATABASE_COMMANDS, KEYS
 from kvstore.commands.lists import LISTS
@@ -27,7 +28,7 @@ from messages.call import Call
 
 GROUPS: Final = {
     "string": STRINGS,
-    "hash": HASHES,
+    "hash": tuple(sorted((*HASHES, *HASH_EXPIRY), key=lambda command: command.name)),
     "list": (*BLOCKING_LISTS, *LISTS),
     "set": SETS,
     "sorted-set": (*BLOCKING_SORTED_SETS, *SORTED_SETS),

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from typing import Final
 
-from kvstore.execution import errors
+from kvstore.execution import errors, field_expiry
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.key_specs import INSPECT_ALL
 from kvstore.execution.spec import UNCHANGED, Command, Outcome
@@ -22,6 +22,8 @@ def watch(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 
 
 def _version(context: ExecutionContext, key: str) -> str:
+    if context.has_field_ttls:  # the expiry of a field is a change of its key
+        field_expiry.delete_oldest(context, key, field_expiry.FIELDS_MAX)
     value = context.header(key)
     return _NO_VERSION if value is None else value.number
 

@@ -4,11 +4,12 @@ from collections.abc import Collection as Collection_
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Final, NamedTuple
 
+from kvstore.execution import field_expiry
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, WRONG_TYPE, CommandError
 from kvstore.execution.spec import UNCHANGED, Outcome
 from kvstore.keyspace.collection_view import CollectionView
-from kvstore.keyspace.records import Value
+from kvstore.keyspace.records import HASH, Value
 from kvstore.keyspace.work import interruptible
 from kvstore.resp import replies
 from kvstore.resp.text import ascii_lower, integer
@@ -62,19 +63,26 @@ def _removes_all(members: CollectionView, changes: Mapping[str, str | None]) -> 
     return all(content is None for content in changes.values()) and all(name in changes for name in members)
 
 
-def for_update(context: ExecutionContext, key: str, type_: str) -> CollectionHandle:
-    """Look up a collection in order to modify it. A missing key counts as empty; another type raises `WRONGTYPE`."""
+def for_update(
+    context: ExecutionContext, key: str, type_: str, fields: Iterable[str] | None = None
+) -> CollectionHandle:
+    """Look up a collection in order to modify it. A missing key counts as empty; another type raises `WRONGTYPE`.
+
+    The expired fields of a hash are deleted first. A command that accesses only some `fields` should name them.
+    """
     value = context.value(key)
     if value is None:
         return CollectionHandle(context, key, type_, None, _EMPTY)
     if value.type != type_:
         raise CommandError(WRONG_TYPE)
+    if context.has_field_ttls and type_ == HASH:
+        field_expiry.delete_expired(context, key, value, fields)
     return CollectionHandle(context, key, type_, value, context.collection(value.data))
 
 
-def for_read(context: ExecutionContext, key: str, type_: str) -> CollectionView:
+def for_read(context: ExecutionContext, key: str, type_: str, fields: Iterable[str] | None = None) -> CollectionView:
     """Look up a collection in order to read it. A missing key counts as empty; another type raises `WRONGTYPE`."""
-    return for_update(context, key, type_).members
+    return for_update(context, key, type_, fields).members
 
 
 def replace(
@@ -93,7 +101,7 @@ def replace(
 
 
 def remove_members(context: ExecutionContext, key: str, type_: str, names: Iterable[str]) -> Outcome:
-    """Remove members for HDEL, SREM and ZREM, and reply with the number that existed."""
+    """Remove members for SREM and ZREM, and reply with the number that existed."""
     collection = for_update(context, key, type_)
     removed = {name: None for name in names if collection.members.get(name) is not None}
     return replies.integer(len(removed)), collection.change(removed) if removed else UNCHANGED

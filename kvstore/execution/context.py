@@ -9,15 +9,17 @@ from msgspec import UNSET, UnsetType
 
 from kvstore.execution.blocking import BlockedCommand
 from kvstore.execution.errors import WRITE_TOO_LARGE, WRONG_TYPE, CommandError, TooLargeError
-from kvstore.execution.notifications import EVENTS, expired
+from kvstore.execution.notifications import EVENTS, ChangedKey, expired, messages
 from kvstore.execution.subscriber_counts import NO_SUBSCRIBERS
 from kvstore.keyspace import records
 from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.edits import EDITED_BYTES_MIN, Range, edit_between
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.records import (
+    FIELD_EXPIRIES,
     FUNCTIONS,
     GENERATION,
+    HASH,
     KEY,
     KEY_BYTES_MAX,
     MEMBER,
@@ -31,7 +33,7 @@ from kvstore.keyspace.records import (
     generation_name,
 )
 from kvstore.keyspace.scan_cursor import SCAN_POSITIONS, scan_position
-from kvstore.keyspace.sorted_index import sort_key_of
+from kvstore.keyspace.sorted_index import count_up_to, sort_key_of
 from kvstore.keyspace.work import BYTES_PER_UNIT, WORK, interruptible
 from kvstore.lua.engine import CommandCallback
 from kvstore.lua.runner import RequestScripts, ScriptRunner
@@ -108,6 +110,8 @@ class ExecutionContext:
         """The number of collection IDs allocated in this batch."""
         self._collections: dict[str, CollectionView] = {}
         """The views of the collections that this batch has accessed, by collection ID."""
+        self.has_field_ttls = keyspace.has_field_ttls
+        """False if no hash field has a TTL, so that commands need not look for one."""
         self._seed: Final = seed
         self._random: Random | None = None
         self._expired_count = 0
@@ -162,6 +166,11 @@ class ExecutionContext:
             if old and new and (edit := edit_between(old, new, written)):
                 found[name] = edit
         return found
+
+    def notify(self, key: str, event: tuple[str, str]) -> None:
+        """Publish a keyspace event, given as class flag and name, that cannot be derived from a command's changes."""
+        if self.events:
+            self.publish(messages([(*event, ChangedKey(self.db, key, True))], self.events))
 
     def publish(self, messages: Iterable[tuple[str, str]]) -> None:
         """Add (channel, message) pairs to the log entry, for delivery to subscribers on all nodes."""
@@ -256,6 +265,11 @@ class ExecutionContext:
         )
         return found
 
+    def field_expiries(self, collection_id: str) -> CollectionView | None:
+        """Return the expiry times of a hash's fields, sorted by time; None or empty if no field has a TTL."""
+        name = FIELD_EXPIRIES + collection_id
+        return self.collection(name) if name in self._collections or self._committed.collections.of(name) else None
+
     def type_of(self, key: str) -> str | None:
         """Return a key's type as `TYPE` names it, or None if the key does not exist."""
         content = self._live(self._prefix + key)
@@ -279,7 +293,20 @@ class ExecutionContext:
                 self.publish(expired((name,), self.events))
             self._expired_count += 1
             return None
+        if self.has_field_ttls and content[0] == HASH and self._expire_hash(name, records.collection_id_of(content)):
+            return None
         return content
+
+    def _expire_hash(self, name: str, collection_id: str) -> bool:
+        """Delete a hash and return True if all of its fields have expired. `field_expiry` deletes single fields."""
+        expiries = self.field_expiries(collection_id)
+        if expiries is None or count_up_to(expiries.order, self.now_ms) < self.collection(collection_id).count:
+            return False
+        self.change([(name, None)])
+        for event in ("h", "hexpired"), ("g", "del"):
+            self.notify(name[len(self._prefix) :], event)
+        self._expired_count += 1
+        return True
 
     def count(self) -> int:
         """Count the keys in the selected database, including expired keys that have not been deleted yet."""
@@ -287,6 +314,14 @@ class ExecutionContext:
         for name in self._changed_names():
             count += (self._changes[name] is not None) - (self._committed.get(name) is not None)
         return count
+
+    def record_count(self, db: int) -> int:
+        """Return an upper bound on the number of key and member records of a database."""
+        committed = self._keyspace.database(db)
+        count = committed.count + committed.collections.count if committed.prefix == self._prefixes[db] else 0
+        prefixes = self._prefixes[db], records.members_prefix(db, self._generations[db])
+        WORK.units += len(self._changes)
+        return count + sum(name.startswith(prefixes) and self._keyspace.content(name) is None for name in self._changes)
 
     def all_keys(self) -> Iterator[tuple[str, str]]:
         """Iterate over all (key, type) pairs. Nothing but lazy expiry may change the database during the iteration."""
@@ -420,6 +455,8 @@ class ExecutionContext:
             if name[0] == MEMBER[0]:
                 collection_id, member = records.member_of(name)
                 self.collection(collection_id).change(member, content)
+                if collection_id[0] == FIELD_EXPIRIES:
+                    self.has_field_ttls = True
             elif name == EVENTS:
                 self.events = content or ""
             elif name[0] == GENERATION[0]:

@@ -120,6 +120,10 @@ def _renamed(_: tuple[str, ...], changed: Sequence[ChangedKey]) -> Iterator[_Eve
     return zip("gg", ("rename_from", "rename_to"), changed, strict=True)
 
 
+def _moved(_: tuple[str, ...], changed: Sequence[ChangedKey]) -> Iterator[_Event]:
+    return zip("gg", ("move_from", "move_to"), changed, strict=True)
+
+
 def _zadded(arguments: tuple[str, ...], changed: Sequence[ChangedKey]) -> Iterator[_Event]:
     is_sum = ascii_lower(arguments[0]) == "zincrby" or "incr" in map(ascii_lower, arguments[2:-2])
     return (("z", "zincr" if is_sum else "zadd", each) for each in changed)
@@ -157,6 +161,7 @@ _RULES: Final[Mapping[str, _Rule]] = {
     **dict.fromkeys(("rename", "renamenx"), _renamed),
     "persist": _each("g", "persist"),
     "copy": _each("g", "copy_to"),
+    "move": _moved,
     **dict.fromkeys(("hset", "hmset", "hsetnx"), _each("h", "hset")),
     **{name: _each("h", name) for name in ("hdel", "hincrby", "hincrbyfloat")},
     **{name: _each("s", name) for name in ("sadd", "srem", "spop")},

@@ -50,11 +50,13 @@ class CommittedCollection:
     lists also keep their members' sort keys in `order`.
     """
 
-    __slots__ = ("_root", "_sort_key", "bytes", "keys", "order")
+    __slots__ = ("_root", "_sort_key", "bytes", "key_name", "keys", "order")
 
     def __init__(self, sort_key: SortKey | None = None) -> None:
         self.keys = 0
         """Reference count: the number of keys that refer to this collection."""
+        self.key_name = ""
+        """The record name of the key that refers to this collection."""
         self.bytes = COLLECTION_BYTES
         """Estimated memory use in bytes."""
         self._root: _Node = {}

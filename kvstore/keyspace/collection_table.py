@@ -5,7 +5,9 @@ from typing import Final
 
 from kvstore.keyspace import records
 from kvstore.keyspace.collection import CollectionGarbage, CommittedCollection
-from kvstore.keyspace.sorted_index import sort_key_of
+from kvstore.keyspace.expiry_index import ExpiryIndex
+from kvstore.keyspace.records import FIELD_EXPIRIES
+from kvstore.keyspace.sorted_index import SCORE_LENGTH, sort_key_of
 
 
 class CollectionTable:
@@ -24,6 +26,10 @@ class CollectionTable:
         self._members: Final[dict[str, CommittedCollection]] = {}
         self._maybe_unreferenced: Final[dict[str, None]] = {}
         """IDs of the collections whose reference count may be zero; `collect_garbage` checks them."""
+        self.expiry_index: Final = ExpiryIndex()
+        """The IDs of the hashes that have fields with a TTL, by the earliest expiry time."""
+        self._earliest: Final[dict[str, int]] = {}
+        """The time under which each hash is in `expiry_index`."""
         self._freeing: CollectionGarbage | None = None
         """The collection that is being freed, after the database was flushed."""
 
@@ -51,11 +57,15 @@ class CollectionTable:
         self.bytes -= members.bytes
         self.count += members.put(member, content)
         self.bytes += members.bytes
+        if collection_id[0] == FIELD_EXPIRIES:
+            self._maybe_unreferenced[collection_id] = None
 
-    def refer(self, collection_id: str) -> None:
+    def refer(self, collection_id: str, key_name: str) -> None:
         """Increment a collection's reference count: a key now refers to it."""
         members = self._members.get(collection_id) or self._begin(collection_id)
         members.keys += 1
+        if members.key_name != key_name:  # an equal name would be a second copy in memory
+            members.key_name = key_name
 
     def release(self, collection_id: str) -> None:
         """Decrement a collection's reference count: a key no longer refers to it."""
@@ -65,15 +75,42 @@ class CollectionTable:
     def collect_garbage(self) -> list[CollectionGarbage]:
         """Remove the collections that no key refers to, and return them for lazy freeing."""
         garbage = []
+        changed_hashes = []
         for collection_id in self._maybe_unreferenced:
-            members = self._members[collection_id]
-            if not members.keys:
-                del self._members[collection_id]
-                self.bytes -= members.bytes
-                self.count -= members.count
-                garbage.append(members.to_garbage(self._prefix_of(collection_id)))
+            if collection_id[0] == FIELD_EXPIRIES:
+                changed_hashes.append(collection_id[1:])
+            elif not self._members[collection_id].keys:
+                garbage.append(self._detach(collection_id))
+                if collection_id in self._earliest:
+                    changed_hashes.append(collection_id)
         self._maybe_unreferenced.clear()
+        for collection_id in dict.fromkeys(changed_hashes) if changed_hashes else ():
+            has_ttls = self._index_by_expiry(collection_id)
+            if not has_ttls:
+                garbage.append(self._detach(FIELD_EXPIRIES + collection_id))
         return garbage
+
+    def _detach(self, collection_id: str) -> CollectionGarbage:
+        members = self._members.pop(collection_id)
+        self.bytes -= members.bytes
+        self.count -= members.count
+        return members.to_garbage(self._prefix_of(collection_id))
+
+    def _index_by_expiry(self, collection_id: str) -> bool:
+        """Update a hash's entry in `expiry_index`. Return False if the hash is gone, or no field has a TTL."""
+        if collection_id in self._earliest:
+            self.expiry_index.remove(collection_id, self._earliest.pop(collection_id))
+        expiries = self._members[FIELD_EXPIRIES + collection_id]
+        if collection_id not in self._members or not expiries.count:
+            return False
+        first = expiries.order.between(0, 1)[0][SCORE_LENGTH:]
+        self._earliest[collection_id] = int(expiries.get(first) or 0)
+        self.expiry_index.add(collection_id, self._earliest[collection_id])
+        return True
+
+    def with_expired_fields(self, now_ms: int, limit: int) -> list[str]:
+        """Return the key record names of up to `limit` hashes that have expired fields."""
+        return [self._members[each].key_name for each in self.expiry_index.expired(now_ms, limit)]
 
     def _prefix_of(self, collection_id: str) -> str:
         return f"{self.prefix}{collection_id}/"

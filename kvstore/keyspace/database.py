@@ -69,7 +69,7 @@ class Database:
             if (deadline := records.expiry_of(content)) is not None:
                 self.expiry_index.add(name, deadline)
             if content[0] != records.STRING:
-                self.collections.refer(records.collection_id_of(content))
+                self.collections.refer(records.collection_id_of(content), name)
 
     def _new_shard(self, place: int) -> dict[str, str]:
         if self._shards is _NO_SHARDS:

@@ -38,6 +38,8 @@ class Keyspace:
             self._enter(database)
         self.bytes = 0
         """Estimated memory use of all keys, collections and function libraries, in bytes."""
+        self.has_field_ttls = False
+        """True if any hash field has a TTL."""
         self.garbage: Final = GarbageQueue()
         self.scripts: Final[dict[str, str]] = {}
         """The records of the script cache, by record name; there are few."""
@@ -83,12 +85,13 @@ class Keyspace:
         self._collect_garbage()
 
     def _collect_garbage(self) -> None:
-        """Detach the collections that no key refers to, and update `bytes`."""
-        self.bytes = self._functions_bytes
+        """Detach the collections that no key refers to, and update `bytes` and `has_field_ttls`."""
+        self.bytes, self.has_field_ttls = self._functions_bytes, False
         for database in self._databases:
             if database.collections.bytes:
                 for garbage in database.collections.collect_garbage():
                     self.garbage.add(garbage, garbage.count, garbage.bytes)
+                self.has_field_ttls |= database.collections.expiry_index.count > 0
             self.bytes += database.bytes + database.collections.bytes
 
     def _put_plain(self, table: dict[str, str], name: str, content: str | None) -> None:
@@ -149,6 +152,13 @@ class Keyspace:
         found: list[str] = []
         for database in self._databases:
             found += database.expiry_index.expired(now_ms, limit - len(found))
+        return found
+
+    def with_expired_fields(self, now_ms: int, limit: int) -> list[str]:
+        """Return up to `limit` record names of hashes that have expired fields, with the same delay as `expired`."""
+        found: list[str] = []
+        for database in self._databases if self.has_field_ttls else ():
+            found += database.collections.with_expired_fields(now_ms, limit - len(found))
         return found
 
     def take_garbage(self, limit: int, bytes_max: int = sys.maxsize) -> list[str]:

@@ -6,6 +6,7 @@
 | `k/3.0/greeting` | the key `greeting` in database 3, generation 0: `s1234:1767225600000:hello` |
 | `k/3.0/user` | the key `user`, a hash: `h1236::1235.0`; its fields are in the collection with the ID `1235.0` |
 | `m/3.0/1235.0/name` | the field `name` of that collection: `Ann` |
+| `m/3.0/f1235.0/name` | the expiry time of that field, if it has a TTL: `1767225600000` |
 | `m/3.0/z1240.0/Ann` | the member `Ann` of a sorted set, whose ID starts with `z`: its score, `1.5` |
 | `m/3.0/l1241.0/8000000000000000` | an element of a list, whose ID starts with `l`; the names sort in list order |
 | `m/3.0/x1242.0/h` | a record of a stream, whose ID starts with `x`: see `stream_records.py` |
@@ -55,6 +56,13 @@ SET: Final = "u"
 SORTED_SET: Final = "z"
 LIST: Final = "l"
 STREAM: Final = "x"
+FIELD_EXPIRIES: Final = "f"
+"""The prefix that turns a hash's collection ID into that of its fields' expiry times, from data version 12 on.
+
+That collection is sorted by time, and is garbage once the hash's own collection is.
+"""
+FIELD_EXPIRY_MAX: Final = 2**46 - 1
+"""The latest expiry time of a hash field in Unix milliseconds, as in Redis."""
 EDIT: Final = "e"
 """The first character of an edit, which a log entry may hold instead of a string's record: see `edits.py`."""
 TYPES: Final = {STRING: "string", HASH: "hash", SET: "set", SORTED_SET: "zset", LIST: "list", STREAM: "stream"}

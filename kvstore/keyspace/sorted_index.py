@@ -9,7 +9,7 @@ from itertools import islice
 from struct import Struct
 from typing import Final, TypeAlias
 
-from kvstore.keyspace.records import LIST, SORTED_SET, STREAM
+from kvstore.keyspace.records import FIELD_EXPIRIES, LIST, SORTED_SET, STREAM
 from kvstore.keyspace.work import WORK
 
 SortKey: TypeAlias = Callable[[str, str], str]
@@ -207,6 +207,11 @@ def encode_score(score: float) -> str:
     return _BITS.pack(bits ^ (_ALL if bits & _SIGN else _SIGN)).decode("latin-1")
 
 
+def count_up_to(order: SortedIndex, score: float) -> int:
+    """Count the members whose score is at most `score`, in an index that is sorted by score."""
+    return order.count_before(encode_score(score) + MAX_SUFFIX)
+
+
 def _by_score(name: str, content: str) -> str:
     return encode_score(float(content)) + name
 
@@ -215,7 +220,12 @@ def _by_name(name: str, content: str) -> str:  # noqa: ARG001 - the signature of
     return name
 
 
-_SORT_KEYS: Final[dict[str, SortKey]] = {SORTED_SET: _by_score, LIST: _by_name, STREAM: _by_name}
+_SORT_KEYS: Final[dict[str, SortKey]] = {
+    SORTED_SET: _by_score,
+    FIELD_EXPIRIES: _by_score,
+    LIST: _by_name,
+    STREAM: _by_name,
+}
 
 
 def sort_key_of(collection_id: str) -> SortKey | None:

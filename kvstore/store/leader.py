@@ -411,6 +411,8 @@ class LeaderState:
         self._audit_failures(batch)
         after = self._records.last_applied
         answers = logged_replies(done)
+        if batch.bytes < BATCH_BYTES:
+            self._expiry.delete_fields(self._now[1], batch)
         self._in_flight = (LogIndex(after + 1), done)
         overdue = self._expiry.deletions(self._now[1], batch) if batch.bytes < BATCH_BYTES else ()
         changes, needs = batch.for_log()
@@ -452,6 +454,8 @@ class LeaderState:
             self._consensus.tell(Propose(term=self.term, after=after, batch=made, at=self._now[0]))
 
     def _expire_some(self) -> None:
+        if self._in_flight is None and self._expiry.has_expired_fields(self._now[1]):
+            self._propose(self._batch(), [])
         if self._in_flight is None and (overdue := self._expiry.deletions(self._now[1])):
             after = self._records.last_applied
             self._in_flight = (LogIndex(after + 1), [])

@@ -6,6 +6,7 @@ garbage and are not checked.
 
 The key record of a collection (its content starts with `h`, `u`, `z` or `l`) ends with a collection id, under which its
 elements are stored (`m/DATABASE.GENERATION/ID/MEMBER`). Elements whose id no key refers to are not checked either.
+The expiry times of a hash's fields are stored under its id with the prefix `f`.
 
 An entry may change a large string by an edit (`eVERSION:EXPIRY:BASE:OFFSET+LENGTH,...:TEXTS`), so the latest content of
 each large string is kept.
@@ -117,7 +118,7 @@ class RecordModel:
         if not name.startswith((KEY, MEMBER)):
             return False
         _, place, rest = name.split("/", 2)
-        if name.startswith(MEMBER) and not self._owners.has_key(rest.partition("/")[0], index):
+        if name.startswith(MEMBER) and not self._owners.has_key(rest.partition("/")[0].removeprefix("f"), index):
             return True
         db, _, generation = place.partition(".")
         since, generations = self._generations.get(GENERATION + db, ((), ()))

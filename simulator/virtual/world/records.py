@@ -78,7 +78,7 @@ class Records:
         keys = (content for name, content in self._records.items() if name.startswith(_KEY))
         owners = {content.rpartition(":")[2] for content in keys if content.startswith(_OWNING)}
         for name in members:
-            if name.split("/")[2] not in owners:
+            if name.split("/")[2].removeprefix("f") not in owners:
                 del self._records[name]
 
     def _empty(self, db: str, generation: str) -> None:

@@ -62,7 +62,10 @@ def _in_any_order(name: str, parts: tuple[Reply, ...]) -> list[object]:
 
 
 def _differ_by_time_alone(words: tuple[str, ...], mine: Reply, theirs: Reply) -> bool:
-    allowed = OF_TIME.get(words[0].upper())
+    name = words[0].upper()
+    if name[:1] == "H" and name[1:] in OF_TIME and mine[0] == theirs[0] == "*" and len(mine[1]) == len(theirs[1]):
+        return all(are_equal((name[1:],), *pair) for pair in zip(mine[1], theirs[1], strict=True))
+    allowed = OF_TIME.get(name)
     if allowed is None or mine[0] != ":" or theirs[0] != ":" or min(int(mine[1]), int(theirs[1])) <= 0:
         return False
     return bool(abs(int(mine[1]) - int(theirs[1])) <= allowed)

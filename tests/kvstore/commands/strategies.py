@@ -2,6 +2,7 @@
 
 from hypothesis import strategies as st
 
+from kvstore.commands.hash_expiry import HASH_EXPIRY
 from kvstore.commands.table import COMMANDS
 
 KEYS = st.sampled_from(["a", "b", "c", "\xff\0", "k 1"])
@@ -18,6 +19,7 @@ FLOATS = st.sampled_from(
 FAR = st.sampled_from(["4102444800", "4102444805", "4102444800000", "1", "0", "-5", "x", "9223372036854775807"])
 """Deadlines in seconds or milliseconds since 1970, in the year 2100 or beyond, or long over."""
 NOT_SO_FAR = st.sampled_from(["100000", "0", "-1", "x", "9223372036854775807", "9223372036854775"])
+DATABASES = st.sampled_from(["0", "1", "0", "1", "16", "-1", "x", "2147483648"])
 PATTERNS = st.sampled_from(["*", "a*", "?", "[ab]", "[^a]", "[b-a]*", "\\*", "k*1", "*\0*", "[", "[a", "\xff*", ""])
 
 
@@ -71,6 +73,8 @@ ENDS = st.one_of(
     call("RENAME", KEYS, KEYS),
     call("RENAMENX", KEYS, KEYS),
     optional(call("COPY", KEYS, KEYS), word("replace"), st.tuples(st.just("DB"), st.sampled_from(["0", "1", "16"]))),
+    call("MOVE", KEYS, DATABASES),
+    call("SWAPDB", DATABASES, DATABASES),
     call("TOUCH", KEYS),
     call("EXISTS", KEYS),
     call("GET", KEYS),
@@ -127,6 +131,7 @@ TOGETHER = st.one_of(
 HANDED = st.sampled_from(["", "0", "1", "a", "-1", "nx", "ex", "count", "match", "\xff", "'", "a b"])
 NOT_ANYHOW = {"changes", "spop", "quit", "time", "randomkey", "command", "readonly", "readwrite", "raft"}
 NOT_ANYHOW |= {"sentinel", "cluster", "role", "asking"}  # a standalone Redis lacks or disables these
+NOT_ANYHOW |= {command.name for command in HASH_EXPIRY}  # these need a newer Redis, and have their own test
 ANSWERED_PIECEMEAL = {"subscribe", "psubscribe", "unsubscribe", "punsubscribe"}
 """What has an answer for each argument."""
 WAITING = {name for name, command in COMMANDS.items() if "blocking" in command.flags} | ANSWERED_PIECEMEAL

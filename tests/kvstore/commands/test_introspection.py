@@ -30,6 +30,8 @@ def in_any_order(reply: Reply) -> object:
 @pytest.mark.parametrize("name", sorted(COMMANDS.keys() - OURS))
 def test_a_command_is_described_as_in_redis(real: Real, name: str) -> None:
     """But for its tips, which are for proxies, and its subcommands, of which there are fewer."""
+    if described(real, "INFO", name)[1][0][1] is None:
+        pytest.skip(f"needs Redis {COMMANDS[name].since} or newer in REDIS_SERVER")
     mine, theirs = (described(server, "INFO", name)[1][0][1] for server in (Ours(), real))
     if name in WITH_SCORE_SINCE_7_2:
         theirs = (theirs[0], (":", b"-3"), *theirs[2:])

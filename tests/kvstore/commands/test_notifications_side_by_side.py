@@ -7,9 +7,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kvstore.keyspace.records import MESSAGE
-from tests.kvstore.commands.reference import Ours, Real, replies, request
+from tests.kvstore.commands.reference import Ours, Real, needs_redis, replies, request
 from tests.kvstore.commands.strategies import DATA, KEYS, TEXTS, call
 from tests.kvstore.commands.strategies_collections import HASHES, SETS
+from tests.kvstore.commands.strategies_hash_expiry import FIELD_TTLS, FILLING
 from tests.kvstore.commands.strategies_lists import LISTS
 from tests.kvstore.commands.strategies_sorted_sets import SORTED_SETS
 from tests.sizes import sized
@@ -28,6 +29,7 @@ ENDS = st.one_of(
     *(call(name, KEYS) for name in ("PERSIST", "GETDEL")),
     *(call(name, KEYS, TEXTS) for name in ("SETNX", "GETSET", "APPEND", "INCRBYFLOAT")),
     *(call(name, KEYS, KEYS) for name in ("RENAME", "RENAMENX", "COPY")),
+    call("MOVE", KEYS, st.just("1")),
     call("SETRANGE", KEYS, st.sampled_from(["0", "3"]), TEXTS),
 )
 """None whose time is over when they are set: these have a line in the table of differences."""
@@ -53,6 +55,17 @@ class Listening(Ours):
 @settings(max_examples=sized(250), deadline=None, suppress_health_check=WITH_FIXTURES)
 @given(calls=CALLS, flags=st.sampled_from(["KEA", "Kg", "Elh", "KE$sz"]))
 def test_events_are_told_as_by_redis(real: Real, calls: list[tuple[str, ...]], flags: str) -> None:
+    compare_events(real, calls, flags)
+
+
+@needs_redis(7, 4)
+@settings(max_examples=sized(100), deadline=None, suppress_health_check=WITH_FIXTURES)
+@given(calls=st.lists(st.one_of(FILLING, FIELD_TTLS, FIELD_TTLS), min_size=1, max_size=25))
+def test_field_ttls_send_the_events_of_redis(real: Real, calls: list[tuple[str, ...]]) -> None:
+    compare_events(real, calls, "KEA")
+
+
+def compare_events(real: Real, calls: list[tuple[str, ...]], flags: str) -> None:
     real.reset()
     asked = [("CONFIG", "SET", "notify-keyspace-events", flags), *calls]
     data = b"".join(request(*words) for words in asked if words[0].upper() not in OF_CHANCE)
