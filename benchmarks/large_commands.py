@@ -47,6 +47,8 @@ _READ: Final = """
     ZRANDMEMBER zset {size}; ZSCAN zset 0 COUNT {size}; ZDIFF 2 zset none; ZINTER 2 zset set; ZINTERCARD 2 zset set
     ZUNION 2 zset set; XRANGE stream - +; XREVRANGE stream + -; XREAD STREAMS stream 0; XINFO STREAM stream FULL COUNT 0
     XPENDING stream g - + {size}; XCLAIM stream g d 0 {ids}; XAUTOCLAIM stream g c 0 0 COUNT {size}
+    BITCOUNT string; GEOPOS zset {members}; GEOSEARCH zset FROMLONLAT -180 -85 BYBOX 99 99 km DESC
+    SORT_RO list ALPHA; SORT_RO set BY w* GET v*; PFCOUNT {members}
     EVAL {script} 1 set; EVAL_RO {script} 1 set; EVALSHA {sha} 1 set; EVALSHA_RO {sha} 1 set; PUBLISH channel {text}
     FUNCTION LOAD REPLACE {library}, FCALL count 1 set; FCALL_RO count 1 set; FUNCTION LIST; FUNCTION STATS
     FUNCTION DUMP; FUNCTION RESTORE {libraries} FLUSH, FUNCTION DELETE library; FUNCTION FLUSH
@@ -65,6 +67,7 @@ _LOCAL: Final = """
 _WRITE: Final = """
     GETSET string {text}; SETEX string 9000 {text}; PSETEX string 9000000 {text}; RENAME string a; RENAMENX a string
     SETNX a {text}; GETDEL a; SETRANGE a 0 {text}; DEL a; APPEND a {text}; DEL a
+    PFADD a {members}; PFADD a {text}; DEL a; SETRANGE a 11000 x, SETRANGE b 11000 y, LCS a b IDX, DEL a b
     COPY list a; LMPOP 1 a LEFT COUNT {size}
     SELECT 2, SADD a {movable-members}, MOVE a 3; SELECT 2, SWAPDB 2 3, FLUSHDB
 """

@@ -314,6 +314,7 @@ class BatchExecutor:
         """
         if self._rights is not None:
             self._rights.check(command, call.arguments)
+            self._state.may_read_all_keys = self._rights.may_read_all_keys
         if self._full and "denyoom" in command.flags:
             raise CommandError(OUT_OF_MEMORY)
         if command.needs > self._usable.version:

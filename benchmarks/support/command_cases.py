@@ -107,6 +107,9 @@ _CONSTANT: Final = """
     EXISTS string; EXPIRE hash 900; EXPIRETIME string; OBJECT ENCODING string; OBJECT ENCODING hash
     PEXPIRETIME string; PTTL string; RANDOMKEY; RENAME hash new; RENAMENX hash new; SCAN 0; TOUCH string; TTL string
     TYPE string; UNLINK hash; DEL string; DBSIZE; TIME; WATCH string; PUBLISH channel v
+    GETBIT string 5; BITFIELD_RO string GET u8 5; BITPOS string 1; PFADD new v; PFCOUNT none; PFMERGE new none
+    GEOADD zset 13 52 new; GEODIST zset {middle} m0000001; GEOHASH zset {middle}; GEOPOS zset {middle}
+    GEOSEARCH zset FROMLONLAT 13 52 BYBOX 9 9 km; SORT_RO list BY nosort LIMIT 0 5
     PUBSUB CHANNELS; PUBSUB NUMPAT; PUBSUB NUMSUB channel
     ACL SETUSER ann on; ACL GETUSER default; ACL LIST; ACL USERS; ACL DELUSER ann
     CONFIG SET notify-keyspace-events g; SCRIPT EXISTS {sha}; SCRIPT FLUSH; SCRIPT LOAD {script}
@@ -127,13 +130,17 @@ _LINEAR: Final = """
     ZINTERSTORE new 2 zset set; ZPOPMIN zset {half}; ZRANGE zset 0 -1 WITHSCORES; ZRANGESTORE new zset 0 -1
     ZREMRANGEBYRANK zset 0 {half}; ZUNION 2 zset set; ZUNIONSTORE new 2 zset set
     XRANGE stream - +; XACK stream g {ids}; XTRIM stream MINID {id}; XGROUP DESTROY stream g
+    BITCOUNT string; BITOP XOR new string string; PFADD new {members}; LCS number number
+    GEORADIUS zset -180 -85 99 km STORE new; GEORADIUS_RO zset -180 -85 99 km WITHCOORD ASC
+    GEORADIUSBYMEMBER zset {middle} 99 km; GEORADIUSBYMEMBER_RO zset {middle} 99 km COUNT 5
+    GEOSEARCHSTORE new zset FROMMEMBER {middle} BYBOX 99 99 km; SORT list ALPHA STORE new; SORT_RO set BY w* GET v*
     COPY hash new; COPY string new; DEL hash
     EVAL {script} 1 set; EVAL_RO {script} 1 set; EVALSHA {sha} 1 set; EVALSHA_RO {sha} 1 set
     FCALL count 1 set; FCALL_RO count 1 set
 """
 _EDITING: Final = """
     APPEND string v; SETRANGE string 5 v; EXPIRE string 900; PEXPIRE string 900000; EXPIREAT string 4102444800
-    PEXPIREAT string 4102444800000; PERSIST string
+    PEXPIREAT string 4102444800000; PERSIST string; SETBIT string 5 1; BITFIELD string INCRBY u8 5 1
 """
 CASES: Final = (
     *_cases("KEYS *", keys=1),  # first, because keys that other cases create and delete leave empty slots

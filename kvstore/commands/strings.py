@@ -1,17 +1,19 @@
-"""String commands: `GET`, `SET` and its variants, counters, and substrings."""
+"""String commands: `GET`, `SET` and its variants, counters, substrings, and `LCS`."""
 
+from collections import deque
 from typing import Final
 
 from kvstore.commands import expire
 from kvstore.execution import errors, long_double
 from kvstore.execution.context import ExecutionContext
-from kvstore.execution.errors import CommandError, parse_integer, wrong_arity
+from kvstore.execution.errors import SYNTAX, CommandError, parse_integer, wrong_arity
 from kvstore.execution.key_specs import INSERT, INSPECT, POP, READ, READ_ALL, READ_UPDATE, UPDATE
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
+from kvstore.execution.subsequence import Run, common_runs
 from kvstore.keyspace.records import STRING
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
-from kvstore.resp.text import INTEGER_MAX, INTEGER_MIN
+from kvstore.resp.text import INTEGER_MAX, INTEGER_MIN, ascii_lower
 from messages.snapshot import Change
 
 _SET_OPTIONS: Final = frozenset({"nx", "xx", "get", "keepttl"})
@@ -182,6 +184,48 @@ def setrange(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     return replies.integer(len(new)), (context.put(key, new, expires_at_ms=value and value.expires_at_ms),)
 
 
+def lcs(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+    """LCS key key [LEN] [IDX] [MINMATCHLEN length] [WITHMATCHLEN]: the longest common subsequence of two strings."""
+    if any(context.type_of(key) not in {None, "string"} for key in arguments[1:3]):
+        raise CommandError("ERR The specified keys must contain string values")
+    options, length_min = _lcs_options(deque(arguments[3:]))
+    first, second = (context.string(key) or "" for key in arguments[1:3])
+    runs = common_runs(first, second)
+    length = replies.integer(sum(run.length for run in runs))
+    if "idx" in options:
+        matches = errors.array(_run_reply(run, options) for run in runs if run.length >= length_min)
+        fields = [(replies.bulk("matches"), matches), (replies.bulk("len"), length)]
+        return replies.mapping(fields, context.protocol), UNCHANGED
+    if "len" in options:
+        return length, UNCHANGED
+    return replies.bulk("".join(first[start : start + size] for start, _, size in reversed(runs))), UNCHANGED
+
+
+def _lcs_options(words: deque[str]) -> tuple[set[str], int]:
+    """Parse the options of LCS into the names of its flags, and MINMATCHLEN."""
+    flags, length_min = set[str](), 0
+    while words:
+        match option := ascii_lower(words.popleft()):
+            case "len" | "idx" | "withmatchlen":
+                flags.add(option)
+            case "minmatchlen" if words:
+                length_min = parse_integer(words.popleft())
+            case _:
+                raise CommandError(SYNTAX)
+    if {"len", "idx"} <= flags:
+        raise CommandError("ERR If you want both the length and indexes, please just use IDX.")
+    return flags, length_min
+
+
+def _run_reply(run: Run, options: set[str]) -> str:
+    """Encode a match of `LCS IDX`: its first and last offset in each string, and optionally its length."""
+    ranges = [
+        replies.array([replies.integer(start), replies.integer(start + run.length - 1)])
+        for start in (run.first_start, run.second_start)
+    ]
+    return replies.array([*ranges, replies.integer(run.length)] if "withmatchlen" in options else ranges)
+
+
 def _increment(context: ExecutionContext, key: str, increment: int) -> Outcome:
     """Add to the integer stored at a key. A missing key counts as 0, and an existing TTL is kept."""
     value = context.string_value(key)
@@ -202,6 +246,7 @@ _OVERWRITE_ALL: Final = (KeySpec("OW update", last=-1, step=2),)
 _CREATE: Final = (KeySpec("OW insert"),)
 _CREATE_ALL: Final = (KeySpec("OW insert", last=-1, step=2),)
 _SET_KEY: Final = (KeySpec("RW access update variable_flags"),)
+_READ_TWO: Final = (KeySpec("RO access", last=1),)
 STRINGS: Final = (
     Command("append", 3, "write denyoom fast", "2.0.0", "Append to a string", append, INSERT),
     Command("decr", 2, "write denyoom fast", "1.0.0", "Decrement an integer by 1", decr, READ_UPDATE),
@@ -214,6 +259,7 @@ STRINGS: Final = (
     Command("incr", 2, "write denyoom fast", "1.0.0", "Increment an integer by 1", incr, READ_UPDATE),
     Command("incrby", 3, "write denyoom fast", "1.0.0", "Increment an integer by a number", incrby, READ_UPDATE),
     Command("incrbyfloat", 3, "write denyoom fast", "2.6.0", "Increment a number by a float", incrbyfloat, READ_UPDATE),
+    Command("lcs", -3, "readonly", "7.0.0", "Find the longest common subsequence of two strings", lcs, _READ_TWO),
     Command("mget", -2, "readonly fast", "1.0.0", "Get the string values of several keys", mget, READ_ALL),
     Command("mset", -3, "write denyoom", "1.0.1", "Set several keys atomically", mset, _OVERWRITE_ALL),
     Command("msetnx", -3, "write denyoom", "1.0.1", "Set several keys if none of them exists", msetnx, _CREATE_ALL),

@@ -4,15 +4,19 @@ from typing import Final
 
 from kvstore.commands.admin.acl_users import ACL
 from kvstore.commands.admin.server import CONNECTION, PUBSUB, SERVER
+from kvstore.commands.bitmaps import BITMAPS
 from kvstore.commands.blocking import BLOCKING_LISTS, BLOCKING_SORTED_SETS
 from kvstore.commands.expire import EXPIRY
+from kvstore.commands.geo import GEO
 from kvstore.commands.hash_expiry import HASH_EXPIRY
 from kvstore.commands.hashes import HASHES
+from kvstore.commands.hyperloglog import HYPERLOGLOG
 from kvstore.commands.keys import DATABASE_COMMANDS, KEYS
 from kvstore.commands.lists import LISTS
 from kvstore.commands.scripting.functions import FUNCTIONS
 from kvstore.commands.scripting.scripts import SCRIPTS
 from kvstore.commands.sets import SETS
+from kvstore.commands.sort import SORT
 from kvstore.commands.sorted_sets import SORTED_SETS
 from kvstore.commands.streams.entries import ENTRY_COMMANDS
 from kvstore.commands.streams.groups import XGROUP
@@ -33,7 +37,10 @@ GROUPS: Final = {
     "set": SETS,
     "sorted-set": (*BLOCKING_SORTED_SETS, *SORTED_SETS),
     "stream": (*ENTRY_COMMANDS, *READ_COMMANDS, XGROUP, *PENDING_COMMANDS, XINFO),
-    "generic": tuple(sorted((*KEYS, *EXPIRY), key=lambda command: command.name)),
+    "bitmap": BITMAPS,
+    "hyperloglog": HYPERLOGLOG,
+    "geo": GEO,
+    "generic": tuple(sorted((*KEYS, *EXPIRY, *SORT), key=lambda command: command.name)),
     "server": (*DATABASE_COMMANDS, *ACL, *SERVER),
     "connection": CONNECTION,
     "transactions": TRANSACTIONS,

@@ -87,6 +87,8 @@ class ExecutionContext:
         self.script_runner: ScriptRunner
         self.is_retry = False
         """True if an earlier leader may have begun the current request."""
+        self.may_read_all_keys = True
+        """False if the ACL rules of the current request's user limit the keys that it may read."""
         self._request_scripts: RequestScripts | None = None
         self.blocked: BlockedCommand | None = None
         """Set by a blocking command that found no data: the keys it waits for, and the arguments for its retry."""
@@ -126,6 +128,7 @@ class ExecutionContext:
         self._undo_log.clear()
         self._undoable.clear()
         self.blocked = self._request_scripts = None
+        self.may_read_all_keys = True
 
     def request_scripts(self, version: str) -> RequestScripts:
         """Return the runner of the current request's scripts, which report the Redis `version`."""

@@ -48,7 +48,7 @@ def parse_non_negative(text: str) -> int:
     return number
 
 
-def bounded(parts: Iterable[str]) -> list[str]:
+def bounded(parts: Iterable[str], error: str = REPLY_TOO_LARGE) -> list[str]:
     """Collect the parts of a reply, raising `TooLargeError` as soon as they exceed the maximum reply size."""
     made: list[str] = []
     size = 0
@@ -56,7 +56,7 @@ def bounded(parts: Iterable[str]) -> list[str]:
         size += len(part)
         if size > PART_BYTES_MAX:
             WORK.units += size // BYTES_PER_UNIT
-            raise TooLargeError(REPLY_TOO_LARGE)
+            raise TooLargeError(error)
         made.append(part)
     WORK.units += len(made)
     return made

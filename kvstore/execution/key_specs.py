@@ -4,9 +4,11 @@ Each describes how a command accesses the key in its first argument. With `_ALL`
 `_COUNTED`, the first argument is the number of keys that follow.
 """
 
+from collections.abc import Callable, Mapping
 from typing import Final
 
 from kvstore.execution.spec import KeySpec
+from kvstore.resp.text import ascii_lower
 
 INSPECT: Final = (KeySpec("RO"),)
 """Reads only metadata of the key, such as its existence, type or length."""
@@ -28,3 +30,21 @@ POP: Final = (KeySpec("RW access delete"),)
 POP_COUNTED: Final = (KeySpec("RW access delete", are_counted=True),)
 MOVE: Final = (*POP, KeySpec("RW insert", first=2))
 """Removes data from the first key, and adds it to the second."""
+
+
+def key_after(wanted: str, first: int, lengths: Mapping[str, int]) -> Callable[[tuple[str, ...]], list[int]]:
+    """Return a `KeySpec.find` for the key after the option `wanted`. If the option is repeated, the last one counts.
+
+    The options start at position `first`, and `lengths` has the number of arguments of those that take any.
+    """
+
+    def find(call: tuple[str, ...]) -> list[int]:
+        found, at = [], first
+        while at + 1 < len(call):
+            option = ascii_lower(call[at])
+            if option == wanted:
+                found = [at + 1]
+            at += 1 + lengths.get(option, 0)
+        return found
+
+    return find

@@ -90,12 +90,12 @@ def _deleted(_: tuple[str, ...], changed: Sequence[ChangedKey]) -> Iterator[_Eve
     return (("g", "del", each) for each in changed)
 
 
-def _stored(kind: str) -> _Rule:
-    """Make the rule for a `*STORE` command: its own name as the event, or `del` if an empty result deleted the key."""
+def _stored(kind: str, event: str = "") -> _Rule:
+    """Make the rule for a command that stores a result: `event` or else its name, or `del` if the result is empty."""
 
     def emit(arguments: tuple[str, ...], changed: Sequence[ChangedKey]) -> Iterator[_Event]:
         for each in changed:
-            yield (kind, ascii_lower(arguments[0]), each) if each.exists else ("g", "del", each)
+            yield (kind, event or ascii_lower(arguments[0]), each) if each.exists else ("g", "del", each)
 
     return emit
 
@@ -176,5 +176,12 @@ _RULES: Final[Mapping[str, _Rule]] = {
     **dict.fromkeys(("zadd", "zincrby"), _zadded),
     **{name: _each("z", name) for name in ("zrem", "zremrangebyrank", "zremrangebyscore", "zremrangebylex")},
     **dict.fromkeys(("zinterstore", "zunionstore", "zdiffstore", "zrangestore"), _stored("z")),
+    **dict.fromkeys(("setbit", "bitfield"), _each("$", "setbit")),
+    "bitop": _stored("$", "set"),
+    **dict.fromkeys(("pfadd", "pfmerge"), _each("$", "pfadd")),
+    "geoadd": _each("z", "zadd"),
+    "geosearchstore": _stored("z"),
+    **dict.fromkeys(("georadius", "georadiusbymember"), _stored("z", "georadiusstore")),
+    "sort": _stored("l", "sortstore"),
 }
 """The rule that derives the events of each write command, by command name."""

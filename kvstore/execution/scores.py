@@ -13,7 +13,7 @@ _HEXADECIMAL: Final = re.compile(
     r"[+-]?0[xX](?P<digits>[0-9a-fA-F]+\.?[0-9a-fA-F]*|\.[0-9a-fA-F]+)(?:[pP][+-]?[0-9]+)?"
 )
 _INFINITE: Final = re.compile(r"(?P<sign>[+-]?)(?:inf|infinity)", re.IGNORECASE | re.ASCII)
-_SPACE: Final = " \t\n\v\f\r"
+SPACE: Final = " \t\n\v\f\r"
 
 NOT_A_FLOAT: Final = "ERR value is not a valid float"
 NOT_A_BOUND: Final = "ERR min or max is not a float"
@@ -54,7 +54,7 @@ def parse_score(text: str, error: str = NOT_A_FLOAT) -> float:
 def parse_bound(text: str) -> Bound:
     """Parse a bound of a score range, such as `1.5` or `(1.5`. An empty number counts as zero, as in C."""
     text = text.partition("\0")[0]
-    number = text.removeprefix("(").lstrip(_SPACE)
+    number = text.removeprefix("(").lstrip(SPACE)
     found = _parse_float(number) if number else (0.0, False)
     if found is None:
         raise CommandError(NOT_A_BOUND)

@@ -1,6 +1,6 @@
 """The types of the command table: a command's metadata, its key specifications, and the signature of its handler."""
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from typing import Final, TypeAlias
 
@@ -36,6 +36,10 @@ class KeySpec:
     """True if the argument at `first` is a `numkeys` count, which the keys follow."""
     follow_streams: bool = False
     """True if the keys are the first half of the arguments after the option `STREAMS`, as in `XREAD`."""
+    find: Callable[[tuple[str, ...]], Sequence[int]] | None = None
+    """A function from a call to the positions of its keys, for keys that have no fixed position."""
+    keyword: str = ""
+    """With `find`, the word that precedes the keys, which clients are told to look for from `first` on."""
 
 
 @dataclass(frozen=True, slots=True)

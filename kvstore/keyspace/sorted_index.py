@@ -7,10 +7,12 @@ from collections.abc import Callable, Iterator
 from heapq import merge
 from itertools import islice
 from struct import Struct
-from typing import Final, TypeAlias
+from typing import Final, TypeAlias, TypeVar
 
 from kvstore.keyspace.records import FIELD_EXPIRIES, LIST, SORTED_SET, STREAM
 from kvstore.keyspace.work import WORK
+
+_Sortable = TypeVar("_Sortable", str, tuple[str, str], tuple[float, int])
 
 SortKey: TypeAlias = Callable[[str, str], str]
 """A function from a member's name and value to its sort key: a string that sorts in the collection's order."""
@@ -196,9 +198,9 @@ class SortedIndex:
             count -= len(self._chunks.pop())
 
 
-def sorted_in_runs(texts: Iterator[str]) -> Iterator[str]:
-    """Sort any number of strings without keeping other threads from running."""
-    return merge(*iter(lambda: sorted(islice(texts, _RUN_MAX)), []))
+def sorted_in_runs(items: Iterator[_Sortable]) -> Iterator[_Sortable]:
+    """Sort any number of items without keeping other threads from running."""
+    return merge(*iter(lambda: sorted(islice(items, _RUN_MAX)), []))
 
 
 def encode_score(score: float) -> str:

@@ -1,6 +1,6 @@
 """`COMMAND`, `ACL CAT` and `HELP`: replies that describe the command table to clients."""
 
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from functools import cache
 from typing import Final
 
@@ -93,11 +93,13 @@ def getkeys(call: tuple[str, ...]) -> str:
     return replies.array([replies.bulk(call[at]) for at in places])
 
 
-def key_positions(keys: KeySpec, call: tuple[str, ...]) -> range:
+def key_positions(keys: KeySpec, call: tuple[str, ...]) -> Sequence[int]:
     """Return the positions of the key arguments that one key specification selects in a call."""
     if keys.follow_streams:
         first = dict(stream_options(call)).get("streams", len(call))
         return range(first, first + (len(call) - first) // 2)
+    if keys.find is not None:
+        return keys.find(call)
     if keys.are_counted:
         count = integer(call[keys.first]) or 0
         return range(keys.first + 1, keys.first + 1 + (count if count < len(call) - keys.first else 0))
@@ -108,6 +110,8 @@ def key_positions(keys: KeySpec, call: tuple[str, ...]) -> range:
 def categories(command: Command) -> list[str]:
     """Return a command's ACL categories. A command that only has subcommands gets none from its command group."""
     flags, group = command.flags.split(), _FROM_GROUP.get(_group(command), _group(command))
+    if command.name in {"sort", "sort_ro"}:  # the only generic commands outside `@keyspace`
+        group = ""
     derived = [category for flag in flags for category in _FROM_FLAGS.get(flag, ()) if group != "scripting"]
     if command.name == "pubsub|help":  # unlike the HELP of other groups, in Redis
         group = ""
@@ -138,9 +142,11 @@ def _info(command: Command, protocol: Protocol) -> str:
     def words(texts: Iterable[str]) -> str:
         return replies.unordered([replies.simple(text) for text in texts], protocol)
 
-    ranges = [keys for keys in command.keys if not (keys.are_counted or keys.follow_streams)]
+    ranges = [keys for keys in command.keys if not (keys.are_counted or keys.follow_streams or keys.find)]
     first = ranges[0].first if ranges else 0
-    last = ranges[-1].last or ranges[-1].first if ranges else 0
+    last = 0
+    if ranges:
+        last = ranges[-1].last + (0 if ranges[-1].last < 0 else ranges[-1].first)
     return replies.array(
         [
             replies.bulk(command.name),
@@ -176,6 +182,10 @@ def _keys(keys: KeySpec, protocol: Protocol) -> str:
         find = spec("keynum", keynumidx=0, firstkey=1, keystep=1)
     else:
         find = spec("range", lastkey=keys.last, keystep=keys.step, limit=0)
+    if keys.keyword:
+        begin = spec("keyword", keyword=keys.keyword, startfrom=keys.first)
+    elif keys.find is not None:
+        begin = find = spec("unknown")
     flags = replies.unordered([replies.simple(flag) for flag in keys.access.split()], protocol)
     return replies.mapping(
         [

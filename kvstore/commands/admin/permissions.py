@@ -55,6 +55,11 @@ class Permissions:
         """True if the user may call every command on every key."""
         return self._any_key and self._commands.issuperset(_ALL)
 
+    @property
+    def may_read_all_keys(self) -> bool:
+        """True if one pattern lets the user read every key."""
+        return "" in self._read_from
+
     def check(self, command: Command, arguments: tuple[str, ...]) -> None:
         """Raise a `NOPERM` error unless the user may run this command on its keys and channels."""
         if (
@@ -93,10 +98,12 @@ class Permissions:
 
 
 def _access(command: Command, keys: KeySpec, arguments: tuple[str, ...]) -> set[str]:
-    """Return a call's access flags for its keys; SET reads the old value only with the GET option."""
+    """Return a call's access flags for its keys. SET reads only with GET; BITFIELD writes only with SET or INCRBY."""
     does = set(keys.access.split())
     if command.name == "set" and "get" not in map(ascii_lower, arguments[3:]):
         does.discard("access")
+    if command.name == "bitfield" and {"set", "incrby"}.isdisjoint(map(ascii_lower, arguments[2:])):
+        does.discard("update")
     return does
 
 

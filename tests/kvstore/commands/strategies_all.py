@@ -5,6 +5,7 @@ from hypothesis import strategies as st
 from tests.kvstore.commands.strategies import ANYHOW, DATA, ENDS, KEYS, LOOKS, TOGETHER, call, several
 from tests.kvstore.commands.strategies_collections import COLLECTIONS as MEMBERS
 from tests.kvstore.commands.strategies_collections import ONE_TAKEN
+from tests.kvstore.commands.strategies_derived import DERIVED
 from tests.kvstore.commands.strategies_lists import LISTS
 from tests.kvstore.commands.strategies_sorted_sets import ALL_OF_ONE_SCORE, SORTED_SETS
 
@@ -19,5 +20,5 @@ BLOCKS = st.tuples(
 """Whole transactions."""
 
 SINGLE = st.one_of(DATA, ENDS, COLLECTIONS, TOGETHER, ANYHOW, LOOKS).map(lambda words: [words])
-ALL = SINGLE | ONE_TAKEN | ALL_OF_ONE_SCORE | BLOCKS
+ALL = SINGLE | ONE_TAKEN | ALL_OF_ONE_SCORE | BLOCKS | DERIVED
 """One command, or a few that belong together."""

@@ -13,6 +13,7 @@ OURS = {"changes", "raft", "sentinel", "cluster", "role"}
 WITH_SCORE_SINCE_7_2 = {"zrank", "zrevrank"}
 IN_SCRIPTS_SINCE_7_2 = {"blmove", "blpop", "brpop", "brpoplpush", "bzpopmax", "bzpopmin"}
 WITH_NOTES = {"eval", "eval_ro", "fcall", "fcall_ro", "getex", "set", "xadd"}
+WITH_NOTES |= {"bitfield", "pfcount", "sort", "sort_ro"}
 """Commands whose keys Redis explains in a sentence."""
 
 
@@ -67,6 +68,13 @@ def test_subcommands_are_described_as_in_redis(real: Real) -> None:
             "GETKEYS evalsha x 0 a",
             "GETKEYS eval x 2 a",
             "GETKEYS eval_ro x y",
+            "GETKEYS lcs a b LEN",
+            "GETKEYS bitop and a b c",
+            "GETKEYS sort a BY store GET store LIMIT 0 1",
+            "GETKEYS sort a STORE b store c",
+            "GETKEYS sort_ro a GET b",
+            "GETKEYS georadius a 0 0 1 km COUNT 1 STORE b",
+            "GETKEYS georadiusbymember a store 1 km STOREDIST b",
             "LIST x",
             "LIST FILTERBY MODULE x",
             "other",

@@ -10,6 +10,7 @@ from kvstore.keyspace.records import MESSAGE
 from tests.kvstore.commands.reference import Ours, Real, needs_redis, replies, request
 from tests.kvstore.commands.strategies import DATA, KEYS, TEXTS, call
 from tests.kvstore.commands.strategies_collections import HASHES, SETS
+from tests.kvstore.commands.strategies_derived import BITMAP_WRITES, GEO, HYPERLOGLOG_WRITES, sorts
 from tests.kvstore.commands.strategies_hash_expiry import FIELD_TTLS, FILLING
 from tests.kvstore.commands.strategies_lists import LISTS
 from tests.kvstore.commands.strategies_sorted_sets import SORTED_SETS
@@ -34,6 +35,7 @@ ENDS = st.one_of(
 )
 """None whose time is over when they are set: these have a line in the table of differences."""
 CALLS = st.lists(st.one_of(DATA, ENDS, HASHES, SETS, SORTED_SETS, LISTS), min_size=1, max_size=25)
+DERIVED_CALLS = st.lists(BITMAP_WRITES | HYPERLOGLOG_WRITES, min_size=1, max_size=8) | GEO | sorts()
 OF_CHANCE = {"SPOP", "SELECT", "FLUSHALL"}
 
 
@@ -52,8 +54,11 @@ class Listening(Ours):
         self.keyspace.apply = hear
 
 
-@settings(max_examples=sized(250), deadline=None, suppress_health_check=WITH_FIXTURES)
-@given(calls=CALLS, flags=st.sampled_from(["KEA", "Kg", "Elh", "KE$sz"]))
+@settings(max_examples=sized(400), deadline=None, suppress_health_check=WITH_FIXTURES)
+@given(
+    calls=st.booleans().flatmap(lambda is_derived: DERIVED_CALLS if is_derived else CALLS),
+    flags=st.sampled_from(["KEA", "Kg", "Elh", "KE$sz"]),
+)
 def test_events_are_told_as_by_redis(real: Real, calls: list[tuple[str, ...]], flags: str) -> None:
     compare_events(real, calls, flags)
 

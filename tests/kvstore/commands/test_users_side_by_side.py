@@ -89,6 +89,11 @@ TALKS = (
     ("ACL SETUSER u +@all ~città:* ~ą? %WR~a* %r~b* %R~c %w~c", "ACL LIST", "ACL GETUSER u"),
     ("AUTH u x", "SET città:1 1", "SET cittá:1 1", "INCR ą1", "INCR a1", "INCR b1", "GET b1", "INCR c"),
     ("ACL SETUSER u resetkeys %W~*", "AUTH u x", "SET k v", "SET k get", "SET k v GET", "SET k v xx get", "GET k"),
+    ("ACL SETUSER u resetkeys ~l* %R~r*", "AUTH u x", "RPUSH l 1", "SORT l BY w*", "SORT_RO l GET #", "SORT l BY no"),
+    ("AUTH u x", "SORT l STORE l2", "SORT l STORE r", "SORT l STORE l2 STORE r", "MULTI", "SORT l GET w*", "EXEC"),
+    ("AUTH u x", "BITFIELD r GET u8 0", "BITFIELD r SET u8 0 1", "BITOP OR l3 r", "BITOP OR r l3", "LCS r x"),
+    ("AUTH u x", "PFCOUNT r", "PFMERGE r l5", "GEORADIUS r 0 0 1 m STORE l4", "GEORADIUS r 0 0 1 m STOREDIST r"),
+    ("ACL SETUSER u %R~*", "AUTH u x", "SORT l BY w* GET #", "SORT l STORE r", "DEL l l2"),
     ("ACL SETUSER città on", "ACL DELUSER u città"),
 )
 
