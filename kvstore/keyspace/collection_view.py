@@ -33,7 +33,9 @@ class CollectionView:
         """The number of committed members that the overlay has removed."""
         self._sort_key: Final = sort_key
         self._order: SortedIndex | None = None
-        """A copy-on-write view of the committed sorted index, created by the first write to a sorted set or list."""
+        """A copy-on-write view of the committed sorted index, created when `order` is first read after a write."""
+        self._unsorted: Final[dict[str, str | None]] = {}
+        """The members whose writes are not in `_order` yet, each with the value that `_order` reflects."""
 
     @property
     def count(self) -> int:
@@ -48,12 +50,16 @@ class CollectionView:
     @property
     def order(self) -> SortedIndex:
         """The sort keys of all members; empty for hashes and sets."""
+        if self._unsorted and self._sort_key is not None:
+            for name, old in self._unsorted.items():
+                self._put_in_order(self._sort_key, name, old, self._changes[name])
+            self._unsorted.clear()
         return self._committed.order if self._order is None else self._order
 
     def change(self, name: str, content: str | None) -> None:
         """Record an uncommitted write of one member; None removes it."""
         if self._sort_key is not None:
-            self._put_in_order(self._sort_key, name, content)
+            self._unsorted.setdefault(name, self.get(name))
         exists = content is not None
         if self._committed.get(name) is not None:
             self._removed_count += (self._changes.get(name, "") is not None) - exists
@@ -63,14 +69,13 @@ class CollectionView:
             self._new.pop(name, None)
         self._changes[name] = content
 
-    def _put_in_order(self, sort_key: SortKey, name: str, content: str | None) -> None:
-        if self._order is None:
-            self._order = self._committed.order.view()
-        old = self.get(name)
+    def _put_in_order(self, sort_key: SortKey, name: str, old: str | None, content: str | None) -> None:
         before = None if old is None else sort_key(name, old)
         after = None if content is None else sort_key(name, content)
         if before == after:
             return
+        if self._order is None:
+            self._order = self._committed.order.view()
         if before is not None:
             self._order.remove(before)
         if after is not None:

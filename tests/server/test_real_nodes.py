@@ -121,7 +121,7 @@ def test_a_follower_that_the_leader_does_not_reach_serves_by_way_of_the_third(no
 def test_the_examples_for_python_work_as_they_are_printed(nodes, tmp_path, monkeypatch, capsys) -> None:
     """The lock is released, the file says who has written it, and changes are heard of."""
     page = (Path(__file__).parents[2] / "docs" / "clients.md").read_text(encoding="utf-8")
-    connecting, locking, following = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
+    connecting, locking, working, following = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
     names: dict[str, object] = {}
     monkeypatch.chdir(tmp_path)
     exec(connecting.replace("7001", str(nodes.all[0].endpoint.port)) + locking, names)  # our own page
@@ -131,6 +131,8 @@ def test_the_examples_for_python_work_as_they_are_printed(nodes, tmp_path, monke
     assert (tmp_path / "report.txt").read_text() == "1 \n1 one more,\n"
     with pytest.raises(TimeoutError, match="holder 0 was followed by 1"):
         exec('guarded("report.txt", 0, "too late")', names)  # likewise
+    exec(working, names)  # likewise
+    assert capsys.readouterr().out.endswith("{'mail': 'ann'}\n")
     exec(following, names)  # likewise
     assert capsys.readouterr().out.endswith("{'user:1': ('string', -1, 'Ann')}\n")
 

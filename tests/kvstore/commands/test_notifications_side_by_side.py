@@ -1,19 +1,21 @@
 """Keyspace events are those of Redis, in the same order."""
 
 import socket
+from random import Random
 
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kvstore.keyspace.records import MESSAGE
-from tests.kvstore.commands.reference import Ours, Real, needs_redis, replies, request
+from tests.kvstore.commands.reference import VERSION, Ours, Real, needs_redis, replies, request
 from tests.kvstore.commands.strategies import DATA, KEYS, TEXTS, call
 from tests.kvstore.commands.strategies_collections import HASHES, SETS
 from tests.kvstore.commands.strategies_derived import BITMAP_WRITES, GEO, HYPERLOGLOG_WRITES, sorts
 from tests.kvstore.commands.strategies_hash_expiry import FIELD_TTLS, FILLING
 from tests.kvstore.commands.strategies_lists import LISTS
 from tests.kvstore.commands.strategies_sorted_sets import SORTED_SETS
+from tests.kvstore.commands.test_streams_side_by_side import generated
 from tests.sizes import sized
 from tests.speed import WITH_FIXTURES
 
@@ -68,6 +70,12 @@ def test_events_are_told_as_by_redis(real: Real, calls: list[tuple[str, ...]], f
 @given(calls=st.lists(st.one_of(FILLING, FIELD_TTLS, FIELD_TTLS), min_size=1, max_size=25))
 def test_field_ttls_send_the_events_of_redis(real: Real, calls: list[tuple[str, ...]]) -> None:
     compare_events(real, calls, "KEA")
+
+
+def test_stream_events_are_those_of_redis(real: Real) -> None:
+    for number in range(sized(50)):
+        calls = [words for words in generated(Random(number), 100) if words[0] != "XSETID" or VERSION >= (7, 2)]
+        compare_events(real, calls, "KEA" if number % 2 else "Kt")
 
 
 def compare_events(real: Real, calls: list[tuple[str, ...]], flags: str) -> None:

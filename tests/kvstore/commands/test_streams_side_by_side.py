@@ -1,4 +1,4 @@
-"""Stream commands reply as those of Redis do, and publish the same notifications."""
+"""Stream commands reply as those of Redis do."""
 
 import os
 import socket

@@ -15,8 +15,10 @@ from kvstore.store.state import AppliedState
 from messages.batch import Batch as Changes
 from messages.entry import Entry
 from messages.gateway import CommitIndexNeeded, Followed
+from messages.leadership import Usable
 from messages.state_machine import Apply
 from messages.store import Follow, Identified
+from messages.versions import NEWEST
 from tests.documents import DOCS
 from tests.kvstore.alone import call, store_of
 from tests.kvstore.store.test_change_buffer import read
@@ -48,7 +50,9 @@ class Cluster:
 
     def write(self, *commands: tuple[str, ...]) -> None:
         """Commit one entry, and note the state after it as ordinary commands read it."""
-        batch = BatchExecutor(self.records.keyspace, index=len(self.entries) + 1, now_ms=self.now_ms)
+        batch = BatchExecutor(
+            self.records.keyspace, index=len(self.entries) + 1, now_ms=self.now_ms, usable=Usable(version=NEWEST)
+        )
         for command in commands:
             batch.execute(call(*command))
         self.entries.append(Entry(term=1, batch=Changes(changes=batch.changes, answers=())))
@@ -70,6 +74,7 @@ class Cluster:
             "set": lambda key: dict.fromkeys(ask("SMEMBERS", key), ""),
             "zset": lambda key: pairs(ask("ZRANGE", key, "0", "-1", "WITHSCORES")),
             "list": lambda key: ask("LRANGE", key, "0", "-1"),
+            "stream": lambda key: dict(ask("XRANGE", key, "-", "+")),
         }
         types = {key: ask("TYPE", key) for key in ask("KEYS", f"{PREFIX}*")}
         return {key: (type_, ask("PEXPIRETIME", key), readers[type_](key)) for key, type_ in types.items()}
@@ -91,6 +96,8 @@ class Cluster:
                 ("ZADD", key, *(word for member in members for word in (value, member))),
                 *((name, key, *members) for name in ("SADD", "RPUSH", "LPUSH", "HDEL", "SREM", "ZREM")),
                 ("LPOP", key),
+                ("XADD", key, "MAXLEN", str(len(members)), "*", "f", value),
+                ("XGROUP", "CREATE", key, value, "0"),
                 ("LINSERT", key, "BEFORE", members[0], value),
                 ("DEL", key),
                 ("PEXPIRE", key, str(random.randrange(1, 2000))),

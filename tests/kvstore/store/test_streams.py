@@ -1,0 +1,191 @@
+"""Streams on the leader: blocking reads, leader changes, clocks, permissions and the complete state."""
+
+from dataclasses import replace
+from random import Random
+
+import pytest
+
+from kvstore.commands.streams.state import read_stream, write_stream
+from kvstore.execution.context import ExecutionContext
+from kvstore.executor import BatchExecutor
+from kvstore.keyspace.keyspace import Keyspace
+from kvstore.keyspace.sorted_index import SortedIndex
+from messages.call import Call
+from messages.forwarding import WAITS, Asked
+from messages.gateway import Connected, Received, Serving, Traffic
+from messages.ids import Instant, Term
+from messages.leadership import Usable
+from messages.versions import EDITS, STREAMS
+from messages.wire import Forward
+from tests.actors.probes import FakeTimer, Wire
+from tests.kvstore.alone import NOW_MS, Leader
+from tests.kvstore.gateway.test_actor import LEADER, Door, gateway_of
+from tests.kvstore.store.test_blocked_clients import Nodes
+from tests.kvstore.store.test_change_buffer import read
+
+USABLE = Usable(version=STREAMS)
+GROUP_READ = "XREADGROUP GROUP g {} COUNT 1 BLOCK 0 STREAMS s >"
+
+
+class Clients:
+    """Clients of one leader. Each request has its own connection, and is identified by its number."""
+
+    def __init__(self, *lines: str) -> None:
+        self._nodes = Nodes()
+        self.leader = self._nodes.leader
+        self.leader.led.usable = USABLE
+        for line in lines:
+            self.send(line)
+
+    def send(self, line: str) -> dict[int, object]:
+        """Send a request, and return the final replies that follow from it."""
+        words = tuple(line.split())
+        number = self._nodes._asked["0002"] = self._nodes._asked.get("0002", 0) + 1
+        call = Call(db=0, protocol=2, arguments=words, **({"waits_ms": 0} if "BLOCK" in words else {}))
+        return _decoded(self._nodes.say("0002", 1.0, number, (Asked(connection=number, call=call),)))
+
+
+def _decoded(told: dict[tuple[str, int], str]) -> dict[int, object]:
+    return {
+        number: text.split()[0] if text[0] == "-" else read(text) for (_, number), text in told.items() if text != WAITS
+    }
+
+
+def _entry(id_: str, key: str = "s") -> list:
+    return [[key, [[id_, ["f", "v"]]]]]
+
+
+def test_every_blocked_reader_gets_an_entry_after_its_id() -> None:
+    clients = Clients("XREAD BLOCK 0 STREAMS s 0", "XREAD BLOCK 0 STREAMS t s 0 0", "XREAD BLOCK 0 STREAMS s 5")
+    assert clients.send("XADD s 1 f v") == {4: "1-0", 1: _entry("1-0"), 2: _entry("1-0")}
+    assert clients.send("DEL s") == {5: 1}
+    assert clients.send("XADD s 6 f v") == {6: "6-0", 3: _entry("6-0")}
+
+
+def test_an_entry_goes_to_one_blocked_consumer_in_the_log_entry_that_adds_it() -> None:
+    clients = Clients("XGROUP CREATE s g $ MKSTREAM", GROUP_READ.format("ann"), GROUP_READ.format("bob"))
+    assert clients.send("XADD s 1 f v") == {4: "1-0", 2: _entry("1-0")}
+    batch = clients.leader.entries[-1].batch
+    assert [each.number for each in batch.answers] == [4, 2]
+    assert f"{NOW_MS} 1 ann" in dict(batch.changes).values()
+    assert not any("bob" in name for name, _ in batch.changes)
+    assert clients.send("XADD s 2 f v") == {5: "2-0", 3: _entry("2-0")}
+
+
+@pytest.mark.parametrize(
+    ("line", "error"),
+    [("DEL s", "-NOGROUP"), ("XGROUP DESTROY s g", "-NOGROUP"), ("FLUSHALL", "-NOGROUP"), ("SET s v", "-WRONGTYPE")],
+)
+def test_losing_the_group_unblocks_consumers_but_not_plain_readers(line: str, error: str) -> None:
+    clients = Clients("XGROUP CREATE s g $ MKSTREAM", GROUP_READ.format("ann"), "XREAD BLOCK 0 STREAMS s 0")
+    told = clients.send(line)
+    assert (told.keys(), told[2]) == ({2, 4}, error)
+
+
+def test_expiry_unblocks_consumers() -> None:
+    leader = Clients("XGROUP CREATE s g $ MKSTREAM", "PEXPIRE s 10", GROUP_READ.format("ann")).leader
+    leader.led.expire(Instant(2.0), NOW_MS + 5_000)
+    leader.commit()
+    assert [(number, text[:8]) for message in leader.wire.take() for number, text in message.answers] == [
+        (3, "-NOGROUP")
+    ]
+
+
+def test_many_readers_of_one_entry_are_served_in_bounded_batches(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("kvstore.store.blocked_clients.BATCH_WORK", 1)
+    clients = Clients(*["XREAD BLOCK 0 STREAMS s 0"] * 5)
+    assert clients.send("XADD s 1 f v") == {6: "1-0"} | {number: _entry("1-0") for number in range(1, 6)}
+    assert len(clients.leader.entries[-1].batch.answers) == 2
+
+
+def test_a_reader_of_new_entries_misses_none_that_are_added_during_a_leader_change() -> None:
+    wire, door = Wire(), Door()
+    gateway = gateway_of(wire, FakeTimer(), door)
+
+    def lead(term: int, *lines: str) -> None:
+        """Start a term whose leader has executed these commands before the gateway reaches it."""
+        leader: Leader = Clients(*lines).leader
+        gateway.on_receive(Serving(term=Term(term), leader=LEADER, is_certain=True))
+        while forwards := [message for message in wire.take() if isinstance(message, Forward)]:
+            leader.led.take([replace(each, src="0003", term=1) for each in forwards], Instant(1.0), NOW_MS)
+            leader.commit()
+            for answers in leader.wire.take():
+                gateway.on_receive(replace(answers, term=term))
+
+    data = b"XREAD BLOCK 0 STREAMS s $\r\nPING\r\n"
+    events = (Connected(connection=1, address=""), Received(connection=1, data=data))
+    gateway.on_receive(Traffic(events=events, at=Instant(0.0)))
+    lead(1, "XADD s 1 f v")
+    assert not door.sent
+    lead(2, "XADD s 1 f v", "XADD s 2 f v")
+    assert read(f"*2\r\n{door.sent[1].decode()}") == [_entry("2-0"), "PONG"]
+    assert gateway.stats.counts().answered == 2
+
+
+class Store:
+    """A keyspace on which each command is a log entry."""
+
+    def __init__(self) -> None:
+        self.keyspace, self.index = Keyspace(), 0
+
+    def run(self, line: str, now_ms: int = NOW_MS, usable: Usable = USABLE, **more: str) -> object:
+        self.index += 1
+        batch = BatchExecutor(self.keyspace, index=self.index, now_ms=now_ms, usable=usable)
+        reply = batch.execute(Call(db=0, protocol=2, arguments=tuple(line.split()), **more))
+        self.keyspace.apply(batch.changes)
+        return reply[1:].strip() if reply[0] == "-" else read(reply)
+
+
+def test_ids_grow_and_idle_times_stay_positive_when_the_clock_goes_back() -> None:
+    store = Store()
+    assert [store.run("XADD s MAXLEN 0 * f v", now_ms) for now_ms in (900, 900, 5)] == ["900-0", "900-1", "900-2"]
+    assert store.run("XADD s * f v", 901) == "901-0"
+    store.run("XGROUP CREATE s g 0")
+    store.run("XREADGROUP GROUP g ann STREAMS s >", 901)
+    assert store.run("XPENDING s g - + 9", 5) == [["901-0", "ann", 0, 1]]
+    assert store.run("XCLAIM s g bob 100 901 JUSTID", 1000) == []
+    assert store.run("XCLAIM s g bob 100 901 JUSTID", 1001) == ["901-0"]
+
+
+@pytest.mark.parametrize("line", ["XADD s * f v", "XGROUP CREATE s g 0 MKSTREAM"])
+def test_no_stream_is_created_while_a_node_is_older(line: str) -> None:
+    assert "is too new" in Store().run(line, usable=Usable(version=EDITS))
+
+
+def test_approximate_trimming_of_large_entries_keeps_few_extra_ones() -> None:
+    store = Store()
+    for _ in range(20):
+        store.run(f"XADD s MAXLEN ~ 3 * f {'v' * 5000}")
+    assert store.run("XLEN s") == 3
+
+
+def test_a_consumer_named_streams_does_not_hide_keys_from_permission_checks() -> None:
+    store = Store()
+    store.run("ACL SETUSER ann on +@stream ~s ~STREAMS")
+    store.run("XGROUP CREATE s g 0 MKSTREAM")
+    line = "XREADGROUP COUNT 1 GROUP g streams STREAMS {} >"
+    assert store.run(line.format("s"), user="ann") is None
+    assert store.run(line.format("other"), user="ann").startswith("NOPERM")
+
+
+def test_the_complete_state_can_be_copied_and_all_memory_is_released() -> None:
+    store = Store()
+    for line in ("XADD s 1 a b c d", "XADD s 2 f v", "XADD s 3 f v", "XGROUP CREATE s g 0", "XGROUP CREATE s h $"):
+        store.run(line)
+    for line in ("XREADGROUP GROUP g ann COUNT 2 STREAMS s >", "XCLAIM s g bob 0 1", "XDEL s 2", "SET t text"):
+        store.run(line)
+    context = ExecutionContext(store.keyspace, index=99, now_ms=NOW_MS)
+    store.keyspace.apply(write_stream(context, "t", read_stream(context, "s"), NOW_MS + 70))
+    assert store.run("XINFO STREAM t FULL") == store.run("XINFO STREAM s FULL")
+    assert (store.run("PTTL t"), store.run("DEL s t"), store.keyspace.bytes) == (70, 2, 0)
+
+
+def test_ranges_of_the_sorted_index_span_its_chunks() -> None:
+    random, texts = Random(0), [f"{number:05}" for number in range(0, 8_000, 2)]
+    index = SortedIndex.of(texts)
+    edges = [f"{number:05}" for number in (0, 1, 2046, 2047, 2048, 4096, 7998, 9000)]
+    for _ in range(60):
+        low, high = sorted(random.choices(edges, k=2))
+        expected = [text for text in texts if low <= text <= high]
+        assert [*index.ascending(low, high)] == expected == [*index.descending(low, high)][::-1]
+        assert index.count_between(low, high) == len(expected) - (high in texts)
