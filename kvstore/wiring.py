@@ -1,5 +1,6 @@
 """The wiring of a node that serves Redis clients: the store and the gateway on top of a replica's log."""
 
+from collections.abc import Callable
 from typing import Final
 
 from actors.runtime import Runtime
@@ -21,7 +22,8 @@ class ServingActors:
     """The application that `wire` attaches to a replica: it spawns the store and the gateway.
 
     `process` is unique among all runs of this replica; `memory_max` limits the records, in bytes. The attributes
-    `store` and `gateway` are for monitoring, and must be read on the core thread.
+    `store` and `gateway` are for monitoring, and must be read on the core thread. `stopwatch` times commands for
+    `SLOWLOG` and `INFO`.
     """
 
     store: Store
@@ -38,7 +40,9 @@ class ServingActors:
         password: bytes | None = None,
         memory_max: int | None = None,
         script_time_limit_ms: int | None = None,
+        stopwatch: Callable[[], float] | None = None,
     ) -> None:
+        self._stopwatch: Final = stopwatch
         self._process: Final = process
         self._connections: Final = connections
         self._node: Final = node
@@ -92,6 +96,7 @@ class ServingActors:
                 node=self._node,
                 password=self._password,
                 wait_scale=replica.settings.wait_scale,
+                stopwatch=self._stopwatch,
             )
             return self.gateway
 

@@ -19,6 +19,8 @@ class Connected(Message):
 
     connection: int
     address: str
+    local_address: str | UnsetType = UNSET
+    """The address of this node that the client has connected to."""
 
 
 @with_dataclass_fields

@@ -2,14 +2,19 @@
 
 import json
 import os
+import platform
+import secrets
 import sys
-from collections.abc import Callable, Iterable, Mapping
+import time
+from collections.abc import Callable, Mapping
 from typing import Final, TypeVar
 
 from actors.clock import now
 from actors.handover import DetachableActor
+from actors.settings import Settings
 from kvstore.execution.notifications import EVENTS
 from kvstore.keyspace.records import DATABASES
+from kvstore.session.node_port import SocketState
 from kvstore.wiring import ServingActors
 from messages.ids import Instant, NodeId
 from messages.members import version_of
@@ -20,8 +25,8 @@ from server.net.address import Address
 from server.net.errors import ClusterError
 from server.peers.identity import Identity
 from server.peers.transport import Network
+from server.process_stats import InfoCounters, cpu_info, memory_info
 from server.security.invite_service import InviteService
-from util.systems import peak_memory_kb
 from util.version import VERSION
 
 T = TypeVar("T")
@@ -49,12 +54,15 @@ class NodeInfo:
     gateway: DetachableActor | None = None
     """The gateway actor. It and the attributes above are assigned at start-up, once those components exist."""
 
-    def __init__(self, identity: Identity, address: Address, memory_max: int | None) -> None:
+    def __init__(self, identity: Identity, address: Address, memory_max: int | None, settings: Settings) -> None:
         self.identity = identity
         """The node's identity and member addresses; replaced when the membership or an address changes."""
         self._address: Final = address
         self._memory_max: Final = memory_max
         self._began_at: Final[Instant] = now()
+        self._settings: Final = settings
+        self._run_id: Final = secrets.token_hex(20)
+        self._counters: Final = InfoCounters(self._began_at)
         self._missing = Instant(float("-inf")), ""
         """Time and result of the last quorum check."""
 
@@ -66,33 +74,44 @@ class NodeInfo:
         return do() if self.gateway is None else self.gateway.call_on_loop(do)
 
     def _info(self) -> Mapping[str, Mapping[str, object]]:
-        store = self.serving.store
-        keyspace = store.records.keyspace
-        counts = self.serving.gateway.stats.counts()
-        peak_kb = peak_memory_kb()
+        keyspace, stats = self.serving.store.records.keyspace, self.serving.gateway.stats
+        connections, uptime_s, unix_s = self.network.connections, int(now() - self._began_at), time.time()
         return {
             "server": {
                 "typed_raft_version": VERSION,
+                "os": f"{platform.system()} {platform.release()} {platform.machine()}",
+                "arch_bits": sys.maxsize.bit_length() + 1,
                 "process_id": os.getpid(),
+                "run_id": self._run_id,
                 "tcp_port": self._address.port,
-                "uptime_in_seconds": int(now() - self._began_at),
+                "server_time_usec": int(unix_s * 1e6),
+                "uptime_in_seconds": uptime_s,
+                "uptime_in_days": uptime_s // 86_400,
                 "python_version": sys.version.partition(" ")[0],
             },
-            "clients": {"connected_clients": counts.clients},
+            "clients": {
+                "connected_clients": stats.counts().clients,
+                "maxclients": connections.clients_max,
+                **stats.client_states(),
+            },
             "memory": {
-                "used_memory": keyspace.bytes,
-                "used_memory_peak_rss": peak_kb * 1024,
+                **memory_info(keyspace.bytes, self._memory_max or 0),
+                "maxmemory_policy": "noeviction",
+                "mem_clients_normal": connections.buffered_bytes,
                 "lazyfree_pending_objects": keyspace.garbage.records,
                 "lazyfree_pending_bytes": keyspace.garbage.bytes,
-                "maxmemory": self._memory_max or 0,
-                "maxmemory_policy": "noeviction",
             },
             "persistence": {"loading": 0, "aof_enabled": 1},
-            "stats": {"total_commands_processed": counts.answered},
+            "stats": {
+                **self._counters.since_reset(self._totals()),
+                "instantaneous_ops_per_sec": self._counters.commands_per_s,
+            },
+            "cpu": cpu_info(),
             "replication": {"role": "master", "connected_slaves": 0},
             RAFT: self._raft(),
             "keyspace": {
-                f"db{database.db}": f"keys={database.count},expires={database.expiry_index.count},avg_ttl=0"
+                f"db{database.db}": f"keys={database.count},expires={database.expiry_index.count},"
+                f"avg_ttl={database.expiry_index.average_ttl_ms(int(unix_s * 1000))}"
                 for database in map(keyspace.database, range(DATABASES))
                 if database.count
             },
@@ -112,6 +131,8 @@ class NodeInfo:
             "applied_index": self.serving.store.last_applied,
             "data_version": version_of(self.identity.last_configuration),
             "knows": NEWEST,
+            "election_timeout_ms": self._settings.election_timeout_min_ms,
+            "heartbeat_ms": self._settings.heartbeat_ms,
             "members": ",".join(f"{node}={self._of(node)}" for node in members),
             "missing": self.missing(),
             "clocks_ahead_ms": ",".join(
@@ -129,6 +150,9 @@ class NodeInfo:
             "maxmemory-policy": "noeviction",
             "databases": str(DATABASES),
             "port": str(self._address.port),
+            "maxclients": str(self.network.connections.clients_max),
+            "election-timeout": str(self._settings.election_timeout_min_ms),
+            "heartbeat": str(self._settings.heartbeat_ms),
             "notify-keyspace-events": self.serving.store.records.keyspace.settings.get(EVENTS, ""),
             "save": "",
             "appendonly": "yes",
@@ -138,9 +162,40 @@ class NodeInfo:
             "lua-time-limit": str(self.serving.script_time_limit_ms),
         }
 
-    def clients(self) -> Iterable[str]:
-        """Return the `CLIENT LIST` line of each connection."""
-        return self.serving.gateway.stats.clients()
+    def memory_stats(self) -> Mapping[str, int]:
+        """Return the fields for `MEMORY STATS`."""
+        keyspace = self.serving.store.records.keyspace
+        keys = sum(keyspace.database(db).count for db in range(DATABASES))
+        return {
+            "clients.normal": self.network.connections.buffered_bytes,
+            "keys.count": keys,
+            "keys.bytes-per-key": keyspace.bytes // (keys or 1),
+            "dataset.bytes": keyspace.bytes,
+        }
+
+    def _totals(self) -> dict[str, int]:
+        answered = self.serving.gateway.stats.counts().answered
+        return {"total_commands_processed": answered, **self.network.connections.totals()}
+
+    def reset_stats(self) -> None:
+        """Restart the counters of `INFO stats`."""
+        self._counters.reset(self._totals())
+
+    def sample_rate(self) -> None:
+        """Update `instantaneous_ops_per_sec` to the mean since the previous call. Any thread may call this."""
+        self._counters.sample(now(), self.serving.gateway.stats.counts().answered)
+
+    def socket(self, connection: int) -> SocketState:
+        """Return the state of a client's socket."""
+        return self.network.connections.state(connection)
+
+    def is_no_evict(self, connection: int) -> bool:
+        """Return True if the client has sent `CLIENT NO-EVICT ON`."""
+        return self.serving.gateway.stats.is_no_evict(connection)
+
+    def unix_time(self) -> float:
+        """Return this machine's wall-clock time in seconds."""
+        return time.time()
 
     def missing(self) -> str:
         """Describe the loss of quorum, or return an empty string. Cached, since thousands of requests may need it at

@@ -147,7 +147,7 @@ class NodeProcess:
             self._write, node=identity.node, clock=now, logical_clock=lambda: self._clock.value, level=options.trail
         )
         self._failing: Final = threading.Lock()
-        self._info: Final = NodeInfo(identity, options.address, options.memory_max)
+        self._info: Final = NodeInfo(identity, options.address, options.memory_max, options.settings)
         self._consensus: Address[ConsensusMessage]
         self._handed_over: Final[queue.SimpleQueue[HandedOver]] = queue.SimpleQueue()
         self._network: Network
@@ -324,6 +324,7 @@ class NodeProcess:
         timeouts = TimeoutComparison(self._options.settings)
         while True:
             time.sleep(HOUSEKEEPING_S)
+            self._info.sample_rate()
             for warning in timeouts.warnings(self._network.met().values()):
                 self._log.say(warning)
             is_full = now() >= full_at
@@ -352,6 +353,7 @@ class NodeProcess:
             password=self._options.password,
             memory_max=self._options.memory_max,
             script_time_limit_ms=self._options.script_time_limit_ms,
+            stopwatch=now,
         )
         application = commits.around(serving)
         replica = Replica(
@@ -385,6 +387,7 @@ class NodeProcess:
             network.met,
         )
         self._info.network = network
+        network.connections.is_no_evict = self._info.is_no_evict
         network.clients = requests.to(serving.to_gateway)
         network.on_disconnected = lambda node: serving.to_store.tell(PeerDisconnected(node=node))
         network.timekeeper.tell_store = serving.to_store.tell

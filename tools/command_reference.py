@@ -6,6 +6,7 @@ Usage: `python -m tools.command_reference > docs/commands.md`.
 from textwrap import TextWrapper
 from typing import Final
 
+from kvstore.commands.admin.omitted import OMITTED
 from kvstore.commands.changes import (
     CHANGED_CHARACTERS_MAX,
     CHANGED_ENTRIES_MAX,
@@ -22,6 +23,7 @@ from kvstore.keyspace.records import DATABASES, KEY_BYTES_MAX, VALUE_BYTES_MAX
 from kvstore.lua.engine import MEMORY_BYTES_MAX, TEXT_BYTES_MAX
 from kvstore.lua.runner import TIME_LIMIT_MS
 from kvstore.resp.parser import Limits
+from kvstore.session.diagnostics import monitor
 from messages.attachments import LONG
 from messages.sizes import PART_BYTES_MAX
 
@@ -32,15 +34,28 @@ DIFFERENCES: Final = {
         "`SENTINEL`, `CLUSTER` and `ROLE` serve [failover](connecting.md), and are in the ACL category `@connection`.",
         "`READONLY` enables [stale reads](clients.md#stale-reads) without cluster mode; writes still work.",
         "`CLIENT SETINFO` works as in Redis 7.2.",
-        "`CLIENT LIST` and `CLIENT INFO` cover one node. They have the fields of Redis 7.2, but `laddr`, `fd` and "
-        "`events` are fixed, and all sizes except `multi-mem` are 0.",
         "`CONFIG GET` knows only the few settings that clients ask for.",
-        "`CONFIG SET` changes only `notify-keyspace-events`, durably and for all nodes.",
+        "`CONFIG SET` changes `notify-keyspace-events`, durably and for all nodes, or else the two `slowlog-*` "
+        "settings, on one node until it restarts.",
         "`COMMAND` has no tips; `COMMAND DOCS` has no arguments or complexity.",
         "`TIME` returns [cluster time](guarantees.md), in whole milliseconds.",
         "`ACL SETUSER` has no selectors. Rules for unsupported Redis commands are stored without effect.",
         "`ACL LIST` omits the password from the password file. [Users](cluster.md#users) covers `resetpass`, login "
         "delays and closed connections.",
+    ),
+    "Diagnostics": (
+        "`CLIENT`, `MONITOR`, `SLOWLOG`, `ACL LOG`, `MEMORY STATS`, `CONFIG RESETSTAT` and the counters of `INFO` "
+        "cover one node and its clients, without the commands inside scripts. `MULTI` rejects those that affect other "
+        "clients or return a log.",
+        "Durations in `SLOWLOG` and `INFO commandstats` run from arrival to reply, including replication. Blocking "
+        "commands are not timed. A batched pipeline is one slow log entry.",
+        "`INFO` omits what is not measured, such as `keyspace_hits` and `expired_keys`.",
+        f"`MONITOR` shows up to {monitor.ARGUMENTS_MAX} arguments of {monitor.ARGUMENT_BYTES_MAX:,} bytes. A monitor "
+        "that reads too slowly is disconnected.",
+        "`CLIENT UNBLOCK` may return 1 for a client that is just being served; that client keeps its result.",
+        "`MEMORY USAGE` is the key's share of `used_memory`.",
+        "`SAVE` and `BGSAVE` write no file and `LASTSAVE` returns the current time, since acknowledged writes are on "
+        "disk.",
     ),
     "Keys and values": (
         "`SCAN` and its variants examine at most 1,000 names, whatever `COUNT` says. Cursors work on any node.",
@@ -78,8 +93,7 @@ DIFFERENCES: Final = {
     ),
     "Scripts": (
         "A script that ends in an error changes nothing, even if it returns the error itself.",
-        "A script that exceeds a limit is aborted; other clients wait instead of getting `BUSY`. "
-        "There is no `SCRIPT KILL` or `SCRIPT DEBUG`.",
+        "A script that exceeds a limit is aborted; other clients wait instead of getting `BUSY`.",
         "`SCRIPT LOAD` is refused when the cache is full. Scripts cached by `EVAL` are evicted, oldest first.",
         "Errors name an unknown command, but give no line number for a tail call.",
         "Blocking commands are allowed and never block, as in Redis 7.2.",
@@ -112,6 +126,12 @@ subcommands. Two are not from Redis: `CHANGES` is the [change feed](clients.md#c
 ## Differences from Redis
 
 {differences}
+
+### Omitted commands
+
+| Commands | Reason, as in the error reply |
+|---|---|
+{omitted}
 
 ## Limits
 
@@ -146,6 +166,13 @@ def _differences() -> str:
     )
 
 
+def _omitted() -> str:
+    return "\n".join(
+        f"| {', '.join(f'`{name}`' for name in names.upper().split()).replace('|', ' ')} | {reason} |"
+        for reason, names in OMITTED.items()
+    )
+
+
 def text() -> str:
     """Render the whole page as Markdown."""
     limits = {
@@ -173,6 +200,7 @@ def text() -> str:
         long=LONG,
         commands=_commands(),
         differences=_differences(),
+        omitted=_omitted(),
         limits="\n".join(f"| {what} | {limit:,} |" for what, limit in limits.items()),
     )
 

@@ -1,9 +1,11 @@
 """Differences between Linux, macOS and Windows."""
 
 import contextlib
+import mmap
 import os
 import sys
 from importlib.util import find_spec
+from pathlib import Path
 from typing import Final
 
 NEEDS_POSIX: Final = "needs Linux, macOS or WSL"
@@ -37,6 +39,14 @@ def raise_file_limit() -> None:
     except (ValueError, OSError):
         with contextlib.suppress(ValueError, OSError):
             resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, _DARWIN_FILES_MAX), hard))
+
+
+def resident_memory_kb() -> int | None:
+    """Return this process's resident memory in KiB, or None on a system without Linux's `/proc`."""
+    try:
+        return int(Path("/proc/self/statm").read_bytes().split()[1]) * mmap.PAGESIZE // 1024
+    except OSError:
+        return None
 
 
 def peak_memory_kb() -> int:

@@ -146,6 +146,18 @@ def object_encoding(context: ExecutionContext, arguments: tuple[str, ...]) -> Ou
     return replies.bulk(small if is_small(collections.for_read(context, key, value.type)) else large), UNCHANGED
 
 
+def object_refcount(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+    """OBJECT REFCOUNT key: always 1, because keys never share a value."""
+    return replies.integer(1) if context.has(arguments[2]) else replies.null(context.protocol), UNCHANGED
+
+
+def object_freq(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+    """OBJECT FREQ key: an error for any existing key, as in a Redis that does not evict."""
+    if context.has(arguments[2]):
+        raise CommandError("ERR An LFU maxmemory policy is not selected, access frequency not tracked.")
+    return replies.null(context.protocol), UNCHANGED
+
+
 def dbsize(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:  # noqa: ARG001 - handler signature
     """DBSIZE: the number of keys in the selected database."""
     return replies.integer(context.count()), UNCHANGED
@@ -302,6 +314,20 @@ _OBJECT: Final = (
         "Get the encoding that Redis would use for a value",
         object_encoding,
         _INSPECT_SECOND,
+        usage="<key>",
+    ),
+    Command(
+        "object|freq", 3, "readonly", "4.0.0", "Fail: use is not counted", object_freq, _INSPECT_SECOND, usage="<key>"
+    ),
+    Command(
+        "object|refcount",
+        3,
+        "readonly",
+        "2.2.3",
+        "Get 1: no value is shared",
+        object_refcount,
+        _INSPECT_SECOND,
+        usage="<key>",
     ),
 )
 KEYS: Final = (

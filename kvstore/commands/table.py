@@ -3,6 +3,8 @@
 from typing import Final
 
 from kvstore.commands.admin.acl_users import ACL
+from kvstore.commands.admin.diagnostics import DIAGNOSTICS
+from kvstore.commands.admin.omitted import REASONS
 from kvstore.commands.admin.server import CONNECTION, PUBSUB, SERVER
 from kvstore.commands.bitmaps import BITMAPS
 from kvstore.commands.blocking import BLOCKING_LISTS, BLOCKING_SORTED_SETS
@@ -41,7 +43,7 @@ GROUPS: Final = {
     "hyperloglog": HYPERLOGLOG,
     "geo": GEO,
     "generic": tuple(sorted((*KEYS, *EXPIRY, *SORT), key=lambda command: command.name)),
-    "server": (*DATABASE_COMMANDS, *ACL, *SERVER),
+    "server": (*DATABASE_COMMANDS, *ACL, *DIAGNOSTICS, *SERVER),
     "connection": CONNECTION,
     "transactions": TRANSACTIONS,
     "pubsub": PUBSUB,
@@ -63,7 +65,7 @@ def find(arguments: tuple[str, ...]) -> Command:
     """Look up the command or subcommand of a call. Raise `CommandError` if it is unknown or the arity is wrong."""
     command = _SPELLINGS.get(arguments[0]) or COMMANDS.get(ascii_lower(arguments[0]))
     if command is None:
-        raise _unknown(arguments)
+        raise _omitted(ascii_lower(arguments[0])) or _unknown(arguments)
     if command.subcommands and len(arguments) > 1:
         command = _subcommand(command, arguments[1])
     if len(arguments) != command.arity and not command.takes(len(arguments)):
@@ -96,7 +98,13 @@ def _subcommand(command: Command, name: str) -> Command:
     for subcommand in command.subcommands:
         if subcommand.name == wanted:
             return subcommand
-    raise CommandError(f"ERR unknown subcommand '{quoted(name)}'. Try {command.name.upper()} HELP.")
+    raise _omitted(wanted) or CommandError(f"ERR unknown subcommand '{quoted(name)}'. Try {command.name.upper()} HELP.")
+
+
+def _omitted(name: str) -> CommandError | None:
+    """Return the error for a command of Redis that is left out on purpose; None for any other name."""
+    reason = REASONS.get(name)
+    return None if reason is None else CommandError(f"ERR {name.replace('|', ' ').upper()} is not supported: {reason}")
 
 
 def _unknown(arguments: tuple[str, ...]) -> CommandError:

@@ -13,6 +13,7 @@ from kvstore.execution.notifications import EVENTS, ChangedKey, expired, message
 from kvstore.execution.subscriber_counts import NO_SUBSCRIBERS
 from kvstore.keyspace import records
 from kvstore.keyspace.collection_view import CollectionView
+from kvstore.keyspace.database import RECORD_BYTES
 from kvstore.keyspace.edits import EDITED_BYTES_MIN, Range, edit_between
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.records import (
@@ -272,6 +273,19 @@ class ExecutionContext:
         """Return the expiry times of a hash's fields, sorted by time; None or empty if no field has a TTL."""
         name = FIELD_EXPIRIES + collection_id
         return self.collection(name) if name in self._collections or self._committed.collections.of(name) else None
+
+    def memory_bytes(self, key: str) -> int | None:
+        """Return the bytes that a key counts towards the memory limit, or None if the key does not exist."""
+        name = self._prefix + key
+        content = self._live(name)
+        if content is None:
+            return None
+        size = len(name) + len(content) + RECORD_BYTES
+        if content[0] == STRING:
+            return size
+        collection_id = records.collection_id_of(content)
+        expiries = self.field_expiries(collection_id)
+        return size + self.collection(collection_id).bytes + (expiries.bytes if expiries and expiries.count else 0)
 
     def type_of(self, key: str) -> str | None:
         """Return a key's type as `TYPE` names it, or None if the key does not exist."""

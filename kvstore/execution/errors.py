@@ -23,6 +23,19 @@ class CommandError(Exception):
     """An error reply to a command, such as a syntax error or a wrong type. The command changes nothing."""
 
 
+class AccessDeniedError(CommandError):
+    """A failed login or a missing permission, with the details for the ACL log.
+
+    `reason` is `auth`, `command`, `key` or `channel`, and `subject` names what was denied. `user` is set for a login.
+    """
+
+    def __init__(self, text: str, reason: str, subject: str, user: str = "") -> None:
+        super().__init__(text)
+        self.reason: Final = reason
+        self.subject: Final = subject
+        self.user: Final = user
+
+
 class TooLargeError(Exception):
     """The changes or the reply of a request exceed the size of a message between nodes; the whole request fails."""
 

@@ -1,6 +1,6 @@
 """The gateway actor: runs the sessions of this node's clients and forwards their requests to the leader."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Final, assert_never
 
 from msgspec import UNSET, UnsetType
@@ -25,16 +25,15 @@ from kvstore.gateway.pending import (
     unknown_outcome_error,
 )
 from kvstore.gateway.ports import Connections
+from kvstore.gateway.sessions import SessionFactory
 from kvstore.gateway.stale_reads import GATEWAY_CONNECTION, StaleReads
 from kvstore.gateway.stats import ClientStats
 from kvstore.gateway.subscribers import ZERO_REPLY, Subscribers
 from kvstore.gateway.subscription_reports import SubscriptionReports
 from kvstore.resp import replies
 from kvstore.resp.text import ascii_lower
-from kvstore.session.activity import SessionClock
 from kvstore.session.auth import Users
 from kvstore.session.node_port import NodePort
-from kvstore.session.pipeline import BATCH_COMMANDS_MAX
 from kvstore.session.session import Session
 from messages.address import Address
 from messages.gateway import (
@@ -109,6 +108,7 @@ class Gateway(Actor):
         password: bytes | None = None,
         confirms_logins: bool = True,
         wait_scale: float = 1.0,
+        stopwatch: Callable[[], float] | None = None,
     ) -> None:
         """Create the gateway. Unless `confirms_logins`, logins use the local ACL users without asking the leader."""
         super().__init__()
@@ -125,7 +125,6 @@ class Gateway(Actor):
         self.users: Final = Users(password)
         """This node's copy of the ACL users; the metrics endpoint and the backup service read it too."""
         self.users.are_known = not confirms_logins
-        self._confirms_logins: Final = confirms_logins
         self._logins: Final = LoginConfirmation(self.users)
         self._auth_delay: Final = AuthDelay()
         self._sessions: Final[dict[int, Session]] = {}
@@ -142,13 +141,23 @@ class Gateway(Actor):
         self._subscriptions: Final = self._subscribers.subscriptions
         self._reports: Final = SubscriptionReports(process, self._subscriptions)
         self.failover: Final = ClientFailover(self._sessions, self._subscriptions)
+        self._factory: Final = SessionFactory(
+            self._sessions,
+            node=node,
+            users=self.users,
+            subscriptions=self._subscriptions,
+            discovery=self.failover.discovery,
+            confirms_logins=confirms_logins,
+            stopwatch=stopwatch,
+        )
+        self._clients: Final = self._factory.clients
+        self._diagnostics: Final = self._factory.diagnostics
         self._term = Term(0)
         self._leader: NodeId | None = None
         self._accepted = 0
         """The highest sequence number that the leader is known to have accepted, from its replies or from the log."""
         self._now, self._due = Instant(0.0), Instant(self.reply_timeout_s)
         """The latest known time, and the reply deadline of a request that arrives at that time."""
-        self._session_clock: Final = SessionClock()
         self._working_grace_s: Final = WORKING_GRACE_S * wait_scale
         self._extended_until = Instant(0.0)
         """The time until which request deadlines are extended, because a node is busy."""
@@ -188,7 +197,7 @@ class Gateway(Actor):
     def _note_time(self, at: Instant) -> None:
         if at > self._now:
             self._now, self._due = at, Instant(at + self.reply_timeout_s)
-            self._session_clock.now = at
+            self._factory.clock.now = at
 
     # --- clients -----------------------------------------------------------------------------------------------
 
@@ -202,7 +211,7 @@ class Gateway(Actor):
                     session.receive(event.data)
                     touched[event.connection] = None
             elif isinstance(event, Connected):
-                self._connect(event)
+                self._sessions[event.connection] = self._factory.create(event)
             elif isinstance(event, Disconnected):
                 self._disconnect(event, touched)
             else:
@@ -210,20 +219,6 @@ class Gateway(Actor):
         self._clock_lag_s = 0.0
         self._advance(touched)
         self._clock_lag_s = TICK_S
-
-    def _connect(self, event: Connected) -> None:
-        self._sessions[event.connection] = Session(
-            id=event.connection,
-            node=self._node,
-            address=event.address,
-            users=self.users,
-            initial_window=1,
-            batch_max=BATCH_COMMANDS_MAX,
-            clock=self._session_clock,
-            subscriptions=self._subscriptions,
-            confirms_login=self._confirms_logins,
-            discovery=self.failover.discovery,
-        )
 
     def _disconnect(self, event: Disconnected, touched: dict[int, None]) -> None:
         if not event.half_closed:
@@ -251,6 +246,7 @@ class Gateway(Actor):
         if session is None:
             return
         self.stats.record_closed(session)
+        self._clients.monitors.pop(connection, None)
         self._completed.pop(connection, None)
         self._half_closed.pop(connection, None)
         self._stale_reads.forget(connection)
@@ -262,9 +258,19 @@ class Gateway(Actor):
     def _advance(self, touched: Iterable[int]) -> None:
         """Start the next requests of these connections, send their replies, and forward requests to the leader."""
         self._serve(touched, self._now)
+        while self._clients.affected:
+            self._serve_affected()
         if self._half_closed:
             self._close_blocked()
         self._forward()
+
+    def _serve_affected(self) -> None:
+        """Serve the connections that another client has killed or unblocked, and the monitors."""
+        affected, unblocked = self._clients.take_affected()
+        for connection in unblocked:
+            if not self._subscribers.stop_waiting(connection):
+                self._pending.time_out(connection, self._now, self._due)
+        self._serve(affected, self._now)
 
     def _serve(self, touched: Iterable[int], asked_at: Instant) -> None:
         """Start these connections' next requests, whose timeouts count from `asked_at`, and send their replies."""
@@ -358,7 +364,8 @@ class Gateway(Actor):
 
     def _send(self, connection: int, session: Session) -> None:
         data = session.outgoing()
-        if data:
+        if data or session.has_dropped_reply:
+            session.has_dropped_reply = False
             self._connections.send(connection, data)
         if session.is_over:
             self._connections.close(connection)
@@ -372,6 +379,7 @@ class Gateway(Actor):
         """Deliver the reply to a request, at most once, if its client is still connected."""
         session = self._sessions.get(request.connection)
         if request.is_awaited and session is not None:
+            self._diagnostics.replied(session, request.call, text, request.asked_at)
             session.answer(
                 request.number, text if text != ZERO_REPLY else self._subscribers.with_receiver_count(request.call)
             )

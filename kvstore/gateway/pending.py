@@ -219,6 +219,13 @@ class PendingRequests:
             self.parked[number].abandon()
             self._end(number, now, due)
 
+    def time_out(self, connection: int, now: Instant, due: Instant) -> None:
+        """Make a connection's blocking request time out at `now`."""
+        for request in chain(self.all_sent(), self.unsent):
+            if request.connection == connection and request.waits_until is not None and request.waits_until > now:
+                request.waits_until, request.due = now, due
+        self.end_waiting(now, due)
+
     def end_waiting(self, now: Instant, due: Instant) -> Instant | None:
         """Cancel the blocked requests that have timed out, and return the time of the next timeout, if any."""
         expired = [number for number, request in self.parked.items() if (request.waits_until or now) <= now]

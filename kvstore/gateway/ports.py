@@ -7,7 +7,10 @@ class Connections(Protocol):
     """The gateway's interface to client sockets, by connection number. Calls for a closed connection are ignored."""
 
     def send(self, connection: int, data: bytes, /) -> None:
-        """Queue `data` for sending after all earlier data; never blocks and never raises."""
+        """Queue `data` for sending after all earlier data; never blocks and never raises.
+
+        Empty `data` signals that a request has completed without a reply.
+        """
 
     def close(self, connection: int, /) -> None:
         """Close the connection once all queued data has been sent."""

@@ -1,7 +1,7 @@
 """Client statistics of a gateway, for INFO and the metrics."""
 
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
@@ -43,9 +43,18 @@ class ClientStats:
         """Count an UNAVAILABLE or UNKNOWN reply, by the first word of `error`."""
         self._failed[error.partition(" ")[0]] += 1
 
-    def clients(self) -> Iterable[str]:
-        """Return the CLIENT LIST line of each connection."""
-        return [session.description for session in self._sessions.values()]
+    def client_states(self) -> dict[str, int]:
+        """Return the numbers of blocked and of subscribed clients, as fields of INFO."""
+        sessions = tuple(self._sessions.values())
+        return {
+            "blocked_clients": sum(session.is_blocked for session in sessions),
+            "pubsub_clients": sum(session.is_subscribed for session in sessions),
+        }
+
+    def is_no_evict(self, connection: int) -> bool:
+        """Return True if the client has sent CLIENT NO-EVICT ON. Any thread may call this."""
+        session = self._sessions.get(connection)
+        return session is not None and session.is_no_evict
 
     @property
     def newest(self) -> LogIndex:

@@ -5,7 +5,7 @@ from itertools import islice
 from random import Random
 from typing import Final
 
-from kvstore.keyspace.collection import CommittedCollection
+from kvstore.keyspace.collection import MEMBER_BYTES, SORT_KEY_BYTES, CommittedCollection
 from kvstore.keyspace.scan_cursor import SCAN_POSITIONS, scan_position
 from kvstore.keyspace.sorted_index import SortedIndex, SortKey
 from kvstore.keyspace.work import WORK
@@ -41,6 +41,20 @@ class CollectionView:
     def count(self) -> int:
         """The number of members, including uncommitted changes."""
         return self._committed.count - self._removed_count + len(self._new)
+
+    @property
+    def bytes(self) -> int:
+        """The estimated memory use in bytes, once the uncommitted changes are applied."""
+        WORK.units += len(self._changes)
+        return self._committed.bytes + sum(
+            self._member_bytes(name, content) - self._member_bytes(name, self._committed.get(name))
+            for name, content in self._changes.items()
+        )
+
+    def _member_bytes(self, name: str, content: str | None) -> int:
+        if content is None:
+            return 0
+        return len(name) + len(content) + MEMBER_BYTES + (0 if self._sort_key is None else len(name) + SORT_KEY_BYTES)
 
     def get(self, name: str) -> str | None:
         """Return a member's value, or None if there is no such member."""

@@ -20,6 +20,11 @@ class ExpiryIndex:
         self._seconds: list[int] = []
         """A min-heap of the seconds that have a bucket. It may also hold seconds whose bucket is gone."""
         self.count = 0
+        self._total_ms = 0
+
+    def average_ttl_ms(self, now_ms: int) -> int:
+        """Return the mean time until expiry, or 0 if the index is empty."""
+        return max(self._total_ms // (self.count or 1) - now_ms, 0)
 
     def add(self, name: str, expires_at_ms: int) -> None:
         """Add a record that is not in the index yet."""
@@ -30,6 +35,7 @@ class ExpiryIndex:
             self._push(second)
         names[name] = None
         self.count += 1
+        self._total_ms += expires_at_ms
 
     def _push(self, second: int) -> None:
         """Push a second onto the heap; rebuild the heap if repeated TTL updates have left too many stale
@@ -49,6 +55,7 @@ class ExpiryIndex:
         if not names:
             del self._names[second]
         self.count -= 1
+        self._total_ms -= expires_at_ms
 
     def expired(self, now_ms: int, limit: int) -> list[str]:
         """Return up to `limit` record names from the seconds that have fully elapsed, oldest second first."""

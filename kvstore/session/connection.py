@@ -1,12 +1,13 @@
 """Per-connection state, and the handlers of the commands that concern only that state (HELLO, AUTH, CLIENT, ...)."""
 
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Final
+from typing import Final, Literal
 
 from msgspec import UNSET, UnsetType
 
 from kvstore.commands.admin.acl_users import DEFAULT, password_hash
-from kvstore.execution.errors import SYNTAX, CommandError, parse_integer
+from kvstore.execution.errors import SYNTAX, AccessDeniedError, CommandError, parse_integer
 from kvstore.execution.spec import REDIS_VERSION, Command
 from kvstore.keyspace.records import DATABASES
 from kvstore.resp import replies
@@ -14,6 +15,8 @@ from kvstore.resp.replies import OK, Protocol
 from kvstore.resp.text import ascii_lower, integer
 from kvstore.session.activity import Activity
 from kvstore.session.auth import Users
+from kvstore.session.clients import Clients
+from kvstore.session.diagnostics.recorder import Diagnostics
 from kvstore.session.discovery import Discovery
 from kvstore.session.node_port import NodePort
 from kvstore.session.subscriptions import Subscriptions
@@ -36,7 +39,10 @@ class Connection:
     node: NodePort
     id: int
     address: str
+    local_address: str = ""
     users: Users
+    clients: Clients
+    diagnostics: Diagnostics
     user: str = DEFAULT
     is_authenticated: bool = False
     """True if the client has authenticated, or needs no password."""
@@ -53,6 +59,10 @@ class Connection:
     library_version: str = ""
     activity: Activity = field(default_factory=Activity)
     is_closing: bool = False
+    reply_mode: Literal["on", "off", "skip"] = "on"
+    """The mode from CLIENT REPLY; `skip` drops only the reply to the next request."""
+    is_no_evict: bool = False
+    is_no_touch: bool = False
     allows_stale_reads: bool = False
     """True after READONLY: this node may serve reads from its own, possibly stale, state."""
     queue: list[tuple[str, ...]] | None = None
@@ -78,6 +88,8 @@ class Connection:
         self.protocol, self.db, self.name, self.allows_stale_reads = 2, 0, "", False
         self.subscriptions.forget(self.id)
         self.subscription_count = 0
+        self.reply_mode, self.is_no_evict, self.is_no_touch = "on", False, False
+        self.clients.monitors.pop(self.id, None)
         self.forget_transaction()
 
     def forget_transaction(self) -> None:
@@ -89,7 +101,7 @@ class Connection:
         """Log the client in as `user`, or raise `CommandError` if the password is wrong."""
         if self.has_failed_auth or not self.users.admits(user, password):  # a transaction gets only one attempt
             self.has_failed_auth = True
-            raise CommandError(_AUTH_FAILED)
+            raise AccessDeniedError(_AUTH_FAILED, "auth", "AUTH", user)
         self.user, self.is_authenticated = user, True
         self.credential, self.is_confirmed = password_hash(password), False
 
@@ -115,28 +127,76 @@ class Connection:
         self.is_closing = self.is_closing or not self.users.has(self.user)
         self.users.check(self.user, command, arguments)
 
-    def describe(self, *, is_blocked: bool = False) -> str:
-        """Return this connection's line of CLIENT LIST, with all fields of Redis 7.2, which client libraries require.
+    def log_denial(self, error: CommandError, *, in_transaction: bool) -> None:
+        """Add an error to the ACL log if it is a failed login or a missing permission."""
+        if isinstance(error, AccessDeniedError):
+            self.diagnostics.acl_log.add(
+                error,
+                user=self.user,
+                context="multi" if in_transaction else "toplevel",
+                client=client_line(self.fields()).rstrip(),
+                unix_s=self.node.unix_time(),
+            )
 
-        Sessions have no access to the socket or its buffers, so those fields have fixed values.
+    def feed_monitors(self, arguments: Sequence[str]) -> None:
+        """Show one of this client's commands to the clients that have sent MONITOR."""
+        self.clients.feed_monitors(arguments, unix_s=self.node.unix_time(), db=self.db, address=self.address)
+
+    def fields(self, *, is_blocked: bool = False) -> dict[str, object]:
+        """Return this connection's fields of CLIENT LIST: all those of Redis 7.2, which client libraries require.
+
+        The sizes of buffers that exist only in Redis are 0.
         """
         channels, patterns = (len(self.subscriptions.names(self.id, kind)) for kind in "sp")
         states = {
+            "O": self.id in self.clients.monitors,
             "P": self.subscription_count,
             "x": self.queue is not None,
             "b": is_blocked,
             "r": self.allows_stale_reads,
+            "e": self.is_no_evict,
+            "T": self.is_no_touch,
         }
         flags = "".join(flag for flag, is_set in states.items() if is_set) or "N"
         queued, queued_bytes = (-1, 0) if self.queue is None else (len(self.queue), self.transaction_bytes)
-        activity = self.activity
-        return (
-            f"id={self.id} addr={self.address} laddr=?:0 fd=-1 name={self.name} age={activity.age_s} "
-            f"idle={activity.idle_s} flags={flags} db={self.db} sub={channels} psub={patterns} ssub=0 multi={queued} "
-            f"qbuf=0 qbuf-free=0 argv-mem=0 multi-mem={queued_bytes} rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=0 events=r "
-            f"cmd={ascii_lower(activity.command) or 'NULL'} user={self.user} redir=-1 resp={self.protocol} "
-            f"lib-name={self.library} lib-ver={self.library_version}\n"
-        )
+        activity, socket = self.activity, self.node.socket(self.id)
+        return {
+            "id": self.id,
+            "addr": self.address,
+            "laddr": self.local_address,
+            "fd": socket.fd,
+            "name": self.name,
+            "age": activity.age_s,
+            "idle": activity.idle_s,
+            "flags": flags,
+            "db": self.db,
+            "sub": channels,
+            "psub": patterns,
+            "ssub": 0,
+            "multi": queued,
+            "qbuf": socket.input_bytes,
+            "qbuf-free": 0,
+            "argv-mem": 0,
+            "multi-mem": queued_bytes,
+            "rbs": 0,
+            "rbp": 0,
+            "obl": 0,
+            "oll": socket.output_chunks,
+            "omem": socket.output_bytes,
+            "tot-mem": socket.input_bytes + queued_bytes + socket.output_bytes,
+            "events": socket.events,
+            "cmd": ascii_lower(activity.command) or "NULL",
+            "user": self.user,
+            "redir": -1,
+            "resp": self.protocol,
+            "lib-name": self.library,
+            "lib-ver": self.library_version,
+        }
+
+
+def client_line(fields: Mapping[str, object]) -> str:
+    """Format a connection's fields as a line of CLIENT LIST."""
+    return " ".join(f"{name}={value}" for name, value in fields.items()) + "\n"
 
 
 def hello(connection: Connection, arguments: tuple[str, ...]) -> str:
@@ -284,7 +344,7 @@ def client_id(connection: Connection, arguments: tuple[str, ...]) -> str:  # noq
 
 def client_info(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - handler signature
     """Handle CLIENT INFO: reply with this connection's line of CLIENT LIST."""
-    return replies.verbatim(connection.describe(), connection.protocol)
+    return replies.verbatim(client_line(connection.fields()), connection.protocol)
 
 
 def client_getname(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - handler signature
@@ -314,8 +374,19 @@ def client_setinfo(connection: Connection, arguments: tuple[str, ...]) -> str:
     return OK
 
 
-def client_no_evict(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - handler signature
-    """Handle CLIENT NO-EVICT ON|OFF, which is accepted for compatibility and has no effect."""
-    if ascii_lower(arguments[2]) not in {"on", "off"}:
-        raise CommandError(SYNTAX)
+def client_no_evict(connection: Connection, arguments: tuple[str, ...]) -> str:
+    """Handle CLIENT NO-EVICT ON|OFF: at the limit for all clients' buffers, close other connections first."""
+    connection.is_no_evict = _is_on(arguments[2])
     return OK
+
+
+def client_no_touch(connection: Connection, arguments: tuple[str, ...]) -> str:
+    """Handle CLIENT NO-TOUCH ON|OFF. It only sets a flag, because no client's access to a key is recorded."""
+    connection.is_no_touch = _is_on(arguments[2])
+    return OK
+
+
+def _is_on(switch: str) -> bool:
+    if ascii_lower(switch) not in {"on", "off"}:
+        raise CommandError(SYNTAX)
+    return ascii_lower(switch) == "on"

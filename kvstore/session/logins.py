@@ -12,7 +12,7 @@ from kvstore.execution.errors import CommandError
 from kvstore.execution.spec import Command
 from kvstore.session.connection import Connection
 
-ALWAYS_CONFIRMED: Final = frozenset({"auth", "hello", "raft|invite"})
+ALWAYS_CONFIRMED: Final = frozenset({"auth", "hello", "raft|invite", "acl|dryrun"})
 """Commands for which the leader must confirm the ACL users to be up to date, even after a confirmed login.
 
 RAFT INVITE is among them because an invitation grants access to all data without involving the leader.
@@ -30,6 +30,8 @@ _DIAGNOSTIC: Final = frozenset(
 
 They reveal no data, and the RAFT commands among them take effect only on a leader.
 """
+
+_ABOUT_OTHER_CLIENTS: Final = frozenset({"client|kill", "client|list", "client|unblock"})
 
 _SETS_MODE: Final = frozenset({"hello", "select", "multi", "reset", "quit"})
 """Commands whose rejection closes the connection, because requests pipelined after them would change their meaning."""
@@ -100,4 +102,4 @@ def _is_diagnostic(connection: Connection, command: Command) -> bool:
     if connection.queue is not None and command.name not in {"exec", "watch"}:
         return True  # the command is only queued
     name = command.name
-    return name != "client|list" and (name in _DIAGNOSTIC or name.partition("|")[0] in _DIAGNOSTIC)
+    return name not in _ABOUT_OTHER_CLIENTS and (name in _DIAGNOSTIC or name.partition("|")[0] in _DIAGNOSTIC)

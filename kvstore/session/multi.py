@@ -10,25 +10,41 @@ from kvstore.resp.replies import OK
 from kvstore.resp.text import ascii_lower
 from kvstore.session import pubsub
 from kvstore.session.connection import Connection
+from kvstore.session.diagnostics.commands import sets_only_this_node
 from kvstore.session.local_commands import LOCAL_HANDLERS
 from messages.call import Call, Transaction, Watched
 from messages.sizes import PART_BYTES_MAX, call_bytes
 
 NOT_QUEUED: Final = frozenset({"discard", "exec", "multi", "quit", "reset", "watch"})
 """Commands that run immediately inside MULTI; all others are queued until EXEC."""
+_NOT_ALLOWED: Final = frozenset(
+    {
+        *("client|kill", "client|reply", "client|unblock", "config|resetstat", "monitor", "save"),
+        *("acl|genpass", "acl|log", "memory|stats", "slowlog|get", "slowlog|len", "slowlog|reset"),
+    }
+)
+"""Commands that are rejected inside MULTI. A local command runs before the leader decides whether the transaction
+executes, and its reply travels to the leader and into the log; so it may neither affect others nor depend on a clock.
+"""
 _ABORTED: Final = "EXECABORT Transaction discarded because of previous errors."
 
 
-def enqueue(connection: Connection, arguments: tuple[str, ...]) -> str:
-    """Queue a command until EXEC, and return the QUEUED reply."""
+def enqueue(connection: Connection, name: str, arguments: tuple[str, ...]) -> str:
+    """Queue the command `name` until EXEC, and return the QUEUED reply."""
     assert connection.queue is not None
     try:
+        _check_allowed(name, arguments)
         _add_bytes(connection, call_bytes(arguments))
     except CommandError:
         connection.is_aborted = True
         raise
     connection.queue.append(arguments)
     return replies.QUEUED
+
+
+def _check_allowed(name: str, arguments: tuple[str, ...]) -> None:
+    if name in _NOT_ALLOWED or (name == "config|set" and sets_only_this_node(arguments)):
+        raise CommandError("ERR Command not allowed inside a transaction")
 
 
 def watch(connection: Connection, arguments: tuple[str, ...]) -> None:
@@ -105,6 +121,7 @@ def _queued_call(connection: Connection, after: Connection, arguments: tuple[str
         connection.check(command, arguments)  # permissions may have changed since it was queued
         return (pubsub.count_locally if counts_locally else LOCAL_HANDLERS[command.name])(after, arguments)
     except CommandError as refusal:
+        connection.log_denial(refusal, in_transaction=True)
         return replies.error(str(refusal))
 
 

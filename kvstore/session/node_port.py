@@ -1,7 +1,18 @@
 """The interface through which sessions get information about their node and manage the cluster."""
 
-from collections.abc import Iterable, Mapping
-from typing import Protocol
+from collections.abc import Mapping
+from typing import NamedTuple, Protocol
+
+
+class SocketState(NamedTuple):
+    """A client's socket and its buffers. `input_bytes` were received since the last reply; the output is unsent."""
+
+    fd: int = -1
+    input_bytes: int = 0
+    output_chunks: int = 0
+    output_bytes: int = 0
+    events: str = "r"
+    """`r` if the node reads from the socket, and `w` if it waits to write."""
 
 
 class NodePort(Protocol):
@@ -13,8 +24,17 @@ class NodePort(Protocol):
     def config(self) -> Mapping[str, str]:
         """Return the settings for CONFIG GET, with Redis' names and units."""
 
-    def clients(self) -> Iterable[str]:
-        """Return the CLIENT LIST line of each connection to this node."""
+    def memory_stats(self) -> Mapping[str, int]:
+        """Return the fields for MEMORY STATS."""
+
+    def reset_stats(self) -> None:
+        """Restart the counters among the fields for INFO."""
+
+    def socket(self, connection: int) -> SocketState:
+        """Return the state of a client's socket, for CLIENT LIST."""
+
+    def unix_time(self) -> float:
+        """Return the node's wall-clock time in seconds, for the timestamps in diagnostics."""
 
     def missing(self) -> str:
         """Return a text that names the unreachable nodes if they prevent a majority; otherwise an empty string."""
@@ -34,9 +54,21 @@ class StubNode:
         """Return no settings."""
         return {}
 
-    def clients(self) -> Iterable[str]:
-        """Return no connections."""
-        return ()
+    def memory_stats(self) -> Mapping[str, int]:
+        """Return no fields."""
+        return {}
+
+    def reset_stats(self) -> None:
+        """Do nothing: there are no counters."""
+
+    def socket(self, connection: int) -> SocketState:
+        """Return the state of a connection without a socket."""
+        del connection
+        return SocketState()
+
+    def unix_time(self) -> float:
+        """Return 0: there is no clock."""
+        return 0.0
 
     def missing(self) -> str:
         """Report no unreachable nodes."""

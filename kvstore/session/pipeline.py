@@ -56,6 +56,7 @@ def _is_ordinary(connection: Connection) -> bool:
         or connection.subscription_count
         or connection.allows_stale_reads
         or connection.has_failed_auth
+        or connection.reply_mode != "on"
         or not connection.is_authenticated
         or not connection.is_confirmed
         or connection.user != DEFAULT

@@ -3,7 +3,7 @@ bytes out.
 """
 
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Final
 
 from msgspec import UNSET
@@ -22,9 +22,11 @@ from kvstore.session import multi, pipeline, pubsub
 from kvstore.session.activity import Activity, SessionClock
 from kvstore.session.auth import Users
 from kvstore.session.backpressure import IN_FLIGHT_MAX, SHORT_REPLY_MAX, UNREAD_MAX, Backpressure
+from kvstore.session.clients import Clients
 from kvstore.session.connection import Connection
+from kvstore.session.diagnostics.recorder import Diagnostics
 from kvstore.session.discovery import Discovery
-from kvstore.session.local_commands import LOCAL_HANDLERS
+from kvstore.session.local_commands import LocalHandler, local_handler
 from kvstore.session.logins import ALWAYS_CONFIRMED, LoginGate, PendingError
 from kvstore.session.node_port import NodePort
 from kvstore.session.subscriptions import Messages, Subscriptions
@@ -36,6 +38,8 @@ _HTTP_WORDS: Final = frozenset({"post", "host:"})
 commands.
 """
 _USER_CHANGES: Final = frozenset({"acl|setuser", "acl|deluser"})
+_UNBLOCKED: Final = replies.error("UNBLOCKED client unblocked via CLIENT UNBLOCK")
+_TIMED_OUT: Final = frozenset({replies.null(2), replies.null_array(2), replies.null(3)})
 
 SAFE_REQUEST_BYTES: Final = 1_000_000
 """Request size in bytes up to which a request always fits into a message to the leader, so no exact check is needed."""
@@ -63,6 +67,7 @@ class Session:
         id: int,
         node: NodePort,
         address: str = "",
+        local_address: str = "",
         password: bytes | None = None,
         users: Users | None = None,
         limits: Limits = Limits(),  # noqa: B008 - immutable
@@ -73,6 +78,8 @@ class Session:
         subscriptions: Subscriptions | None = None,
         confirms_login: bool = False,
         discovery: Discovery | None = None,
+        clients: Clients | None = None,
+        diagnostics: Diagnostics | None = None,
     ) -> None:
         """Create a session that starts at most `initial_window` requests before the first reply shows how long replies
         are.
@@ -85,6 +92,9 @@ class Session:
             node=node,
             id=id,
             address=address,
+            local_address=local_address,
+            clients=clients or Clients({id: self}),
+            diagnostics=diagnostics or Diagnostics(node),
             activity=Activity(clock or SessionClock()),
             users=users,
             is_authenticated=users.allows_anonymous,
@@ -92,6 +102,9 @@ class Session:
             subscriptions=Subscriptions() if subscriptions is None else subscriptions,
             discovery=discovery or Discovery(),
         )
+        self.address: Final = address
+        self._monitors: Final = self._connection.clients.monitors
+        self._diagnostics: Final = self._connection.diagnostics
         self.gate: Final = LoginGate(is_enabled=confirms_login)
         self._limits: Final = limits
         self._backpressure: Final = Backpressure(window=min(initial_window, in_flight_max), window_max=in_flight_max)
@@ -133,11 +146,31 @@ class Session:
         """True if the client has closed its sending side, or was dismissed; the session ends after the last reply."""
         self._batched_replies = 0
         """Number of replies that `_replied` omits because it counts a batch as one request, less the repeated ones."""
+        self._muted: Final[set[int]] = set()
+        """The numbers of the requests whose replies are dropped, after CLIENT REPLY OFF or SKIP."""
+        self.has_dropped_reply = False
+        """True if a reply was dropped since the gateway last cleared this flag."""
+        self._is_admitted = False
+        """True if the request that is being started has passed the checks of `_find`."""
+
+    def client_fields(self) -> Mapping[str, object]:
+        """Return this connection's fields of CLIENT LIST; none if it is closing."""
+        return {} if self._connection.is_closing else self._connection.fields(is_blocked=self._is_blocking)
 
     @property
-    def description(self) -> str:
-        """This connection's line of CLIENT LIST."""
-        return self._connection.describe(is_blocked=self._is_blocking)
+    def name(self) -> str:
+        """The name from CLIENT SETNAME."""
+        return self._connection.name
+
+    @property
+    def is_no_evict(self) -> bool:
+        """True after CLIENT NO-EVICT ON."""
+        return self._connection.is_no_evict
+
+    @property
+    def is_subscribed(self) -> bool:
+        """True if the client has any pub/sub subscription."""
+        return bool(self._connection.subscription_count)
 
     @property
     def has_failed_auth(self) -> bool:
@@ -161,14 +194,28 @@ class Session:
             connection.check_login(is_final=False)
         if (
             users.has(user)
+            and (connection.id not in self._monitors or users.may(user, "MONITOR"))
             and (not connection.subscription_count or pubsub.is_still_permitted(connection))
             and (not self._is_blocking or (connection.is_authenticated and users.may(user, *self._blocked_in)))
         ):
             return False
+        self.kill()
+        return True
+
+    def kill(self) -> None:
+        """Close the connection after the replies to the requests in flight; a blocking request gets no reply."""
+        connection = self._connection
         connection.is_closing, self._is_evicted = True, self._is_blocking
         connection.subscriptions.forget(connection.id)
+        self._monitors.pop(connection.id, None)
         self._requests.clear()
-        return True
+
+    def unblock(self, *, with_error: bool) -> bool:
+        """Return True if a request blocks. If `with_error`, replace the reply to its timeout by UNBLOCKED."""
+        if self._is_blocking and with_error and self._awaited is not None:
+            is_feed = ascii_lower(self._blocked_in[0]) == "changes"  # its client keeps the cursor, so nothing is lost
+            self._awaited = self._awaited[0], lambda answer: _UNBLOCKED if is_feed or answer in _TIMED_OUT else answer
+        return self._is_blocking
 
     def dismiss(self) -> None:
         """End the session gracefully: ignore further input, and close the connection after the last pending reply."""
@@ -265,6 +312,8 @@ class Session:
             call = pipeline.single_call(self._connection, requests[0])
             if call is not None:
                 self._connection.activity.command = call.arguments[0]
+                if self._monitors:
+                    self._connection.feed_monitors(call.arguments)
                 requests.clear()
                 self._started += 1
                 return [(self._replied, call)]
@@ -290,6 +339,8 @@ class Session:
                 found.append((number, batch))
                 break
             arguments = tuple(requests.popleft())
+            if self._connection.reply_mode != "on":
+                self._mute(number, arguments[0])
             try:
                 call = self._begin(number, arguments)
                 if call is not None:
@@ -299,7 +350,7 @@ class Session:
                     self._was_delayed, self._started = self._was_delayed or self.has_failed_auth, number
                     requests.appendleft(list(arguments))
                     break
-                self._reply_error(number, arguments[0], error)
+                self._reply_error(number, arguments, error)
             self._was_delayed = False
             if self._connection.is_closing:
                 requests.clear()
@@ -308,6 +359,13 @@ class Session:
             self.answer(self._started - 1, replies.error(f"ERR Protocol error: {self._protocol_error}"))
             self._connection.is_closing = True
         return found
+
+    def _mute(self, number: int, name: str) -> None:
+        """Drop the reply to a request after CLIENT REPLY OFF or SKIP, unless it consists of pub/sub confirmations."""
+        if self._connection.reply_mode == "skip":
+            self._connection.reply_mode = "on"
+        if not ascii_lower(name).endswith("subscribe"):
+            self._muted.add(number)
 
     def _begin_batch(self, number: int) -> Call | None:
         """Start the queued requests as one batch if they are simple commands; later requests wait for its reply."""
@@ -323,6 +381,8 @@ class Session:
             if not self._connection.is_closing:
                 self._requests.extendleft(reversed(requests[count:]))
             self._awaited_count = count
+            for request in requests[:count] if self._monitors else ():
+                self._connection.feed_monitors(request)
             if count:
                 self._batched_replies += count - 1
             else:
@@ -335,19 +395,21 @@ class Session:
     def _begin(self, number: int, arguments: tuple[str, ...]) -> Call | None:
         """Start a request: reply to it locally and return None, or return the call to execute."""
         connection = self._connection
+        self._is_admitted = False
         command = self._find(arguments)
+        self._is_admitted = True
         connection.activity.command = command.name
+        if self._monitors and not self._was_delayed:
+            self._feed_monitors(command, arguments)
         if connection.queue is not None and command.name not in multi.NOT_QUEUED:
             connection.confirms_exec = connection.confirms_exec or command.name in ALWAYS_CONFIRMED
-            self.answer(number, multi.enqueue(connection, arguments))
+            self.answer(number, multi.enqueue(connection, command.name, arguments))
         elif command.name == "exec":
             return self._begin_transaction(number)
         elif command.name == "changes":
             return self._begin_changes(number, arguments)
-        elif not connection.subscriptions.are_reported and command.name in pubsub.COUNTING:
-            self.answer(number, pubsub.count_locally(connection, arguments))
-        elif command.run is None:
-            self.answer(number, LOCAL_HANDLERS[command.name](connection, arguments))
+        elif (handler := local_handler(connection, command, arguments)) is not None:
+            self._run_locally(number, command, handler, arguments)
             connection.is_confirmed = connection.is_confirmed or self.gate.is_current(self._position)
         else:
             if sum(map(len, arguments)) > SAFE_REQUEST_BYTES and call_bytes(arguments) > PART_BYTES_MAX:
@@ -370,6 +432,28 @@ class Session:
                 user=connection.call_user,
             )
         return None
+
+    def _run_locally(self, number: int, command: Command, handler: LocalHandler, arguments: tuple[str, ...]) -> None:
+        """Execute a command on this node, record it, and reply."""
+        stopwatch = self._diagnostics.stopwatch
+        started_at = stopwatch()
+        reply = handler(self._connection, arguments)
+        self._diagnostics.executed(self, arguments, reply, stopwatch() - started_at)
+        if command.name in {"client|reply", "reset"}:
+            self._muted.discard(number)
+        self.answer(number, reply)
+        if command.name in {"slowlog|get", "client|list"}:
+            self._backpressure.shrink()  # as after a long reply: the length differs in replay, and the window must not
+
+    def _feed_monitors(self, command: Command, arguments: tuple[str, ...]) -> None:
+        """Show a starting command to the monitors, unless it is administrative. Queued commands are shown at EXEC."""
+        connection = self._connection
+        if command.name == "exec" and not connection.is_aborted:
+            for queued in connection.queue or ():
+                if "admin" not in find(queued).flags:
+                    connection.feed_monitors(queued)
+        if "admin" not in command.flags and (connection.queue is None or command.name in multi.NOT_QUEUED):
+            connection.feed_monitors(arguments)
 
     @property
     def _position(self) -> int:
@@ -446,6 +530,7 @@ class Session:
         connection, waits_ms = self._connection, parse_changes(arguments).block_ms
         self._awaited = number, lambda answer: answer
         self._is_blocking, self._blocked_in = True, arguments
+        self._diagnostics.executed(self, arguments, "", None)
         return Call(
             db=connection.db,
             protocol=connection.protocol,
@@ -454,7 +539,7 @@ class Session:
             user=connection.call_user,
         )
 
-    def _reply_error(self, number: int, name: str, refusal: CommandError) -> None:
+    def _reply_error(self, number: int, arguments: tuple[str, ...], refusal: CommandError) -> None:
         """Reply with an error, or close the connection without a reply if the request is HTTP.
 
         A password is not reported as wrong on the basis of users that may be out of date.
@@ -462,18 +547,28 @@ class Session:
         if self.has_failed_auth and not self.gate.is_current(self._position):
             refusal = CommandError("; ".join(filter(None, (UNCONFIRMED, self._connection.node.missing()))))
         self._connection.has_failed_auth = False
-        if ascii_lower(name) in _HTTP_WORDS:
+        self._connection.log_denial(refusal, in_transaction=self._connection.queue is not None)
+        reply = replies.error(str(refusal))
+        if self._is_admitted:
+            self._diagnostics.executed(self, arguments, reply, None)
+        else:
+            self._diagnostics.rejected(arguments, reply)
+        if ascii_lower(arguments[0]) in _HTTP_WORDS:
             self._connection.is_closing = True
             self.answer(number, "")
         else:
-            self.answer(number, replies.error(str(refusal)))
+            self.answer(number, reply)
 
     def tell(self, messages: Messages) -> None:
-        """Send pub/sub messages, after the replies to the requests in flight: one of those may have published them.
+        """Send pub/sub messages."""
+        self.push(messages.encoded(self._connection.protocol))
 
-        A blocking request delays no message.
+    def push(self, text: str) -> None:
+        """Send data that is not a reply, after the replies to the requests in flight: one of those may have caused it.
+
+        A blocking request delays nothing.
         """
-        text, after = messages.encoded(self._connection.protocol), self._started - self._is_blocking
+        after = self._started - self._is_blocking
         if after > self._replied:
             self._deferred.setdefault(after, []).append(text)
         else:
@@ -500,7 +595,11 @@ class Session:
             self._send_reply(next_one)
 
     def _send_reply(self, text: str) -> None:
-        self._outgoing.append(text)
+        if self._muted and self._replied in self._muted:
+            self._muted.remove(self._replied)
+            self.has_dropped_reply = True
+        else:
+            self._outgoing.append(text)
         self._replied += 1
         if self._deferred:
             self._outgoing += self._deferred.pop(self._replied, ())

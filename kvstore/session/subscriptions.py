@@ -112,6 +112,11 @@ class Subscriptions:
         return len(self._channels.get(channel, ()))
 
     @property
+    def channel_count(self) -> int:
+        """Number of distinct channels that have a subscriber."""
+        return len(self._channels)
+
+    @property
     def patterns(self) -> int:
         """Number of distinct patterns that have a subscriber."""
         return len(self._patterns)

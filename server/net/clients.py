@@ -11,11 +11,12 @@ from typing import Final, Literal, TypeAlias
 from structlog.typing import FilteringBoundLogger
 
 from kvstore.session.backpressure import UNREAD_MAX
+from kvstore.session.node_port import SocketState
 from messages.gateway import Connected, Disconnected, Received
 from messages.ids import Instant
 from server.net.hello import MAGIC, TLS_FIRST_BYTE
 from server.net.poller import READ, WRITE, Poller, poller
-from server.net.streams import SLICE_BYTES, WOULD_BLOCK, Outbox, remote_address
+from server.net.streams import SLICE_BYTES, WOULD_BLOCK, Outbox, local_address, remote_address
 
 UNIDENTIFIED_MAX: Final = 64
 """Maximum number of connections accepted beyond the client limit. Peers share the port with clients, and can be told
@@ -116,7 +117,10 @@ class ClientConnections:
         self.poller: Final[Poller] = poller()
         self.events: list[Event] = []
         self._limits: Final = limits
-        self._clients_max: Final = limits.affordable_clients()
+        self.clients_max: Final = limits.affordable_clients()
+        self.is_no_evict: Callable[[int], bool] = lambda _: False
+        """A predicate for the connections that are closed last at the limits for all clients together."""
+        self._accepted = self._rejected = self._evicted = self._input_bytes = self._output_bytes = 0
         self._unread_bytes = 0
         """Total size in bytes of the output buffers of clients that read slowly or not at all."""
         self._unanswered_bytes = 0
@@ -133,7 +137,7 @@ class ClientConnections:
 
     def add(self, stream: socket.socket, at: Instant) -> None:
         """Register a new connection. At the connection limit, evict the oldest one that has sent nothing, if any."""
-        if len(self._by_fd) >= self._clients_max + UNIDENTIFIED_MAX:
+        if len(self._by_fd) >= self.clients_max + UNIDENTIFIED_MAX:
             if not self._unidentified:
                 stream.close()
                 return
@@ -157,11 +161,14 @@ class ClientConnections:
     def send(self, connection: int, data: bytes) -> None:
         """Send or buffer `data` in order. A client that exceeds its output buffer limit is disconnected."""
         client = self._by_number.get(connection)
-        if client is None or not data:
+        if client is None:
             return
         self._unanswered_bytes -= client.unanswered
         client.unanswered = 0
+        if not data:
+            return
         client.sent += len(data)
+        self._output_bytes += len(data)
         if client.outbox is None:
             self._send_now(client, data)
             self._notify_drained(client)
@@ -182,6 +189,35 @@ class ClientConnections:
         if client is not None and client.is_paused != paused:
             client.is_paused = paused
             self._update_polling(client)
+
+    def state(self, connection: int) -> SocketState:
+        """Return the state of a client's socket. Any thread may call this."""
+        client = self._by_number.get(connection)
+        if client is None:
+            return SocketState()
+        outbox = client.outbox
+        return SocketState(
+            fd=client.stream.fileno(),
+            input_bytes=client.unanswered,
+            output_chunks=0 if outbox is None else outbox.chunk_count,
+            output_bytes=0 if outbox is None else outbox.size,
+            events=("" if client.is_paused or client.is_half_closed else "r") + ("" if outbox is None else "w"),
+        )
+
+    @property
+    def buffered_bytes(self) -> int:
+        """The size of all clients' unanswered input and unsent output."""
+        return self._unanswered_bytes + self._unread_bytes
+
+    def totals(self) -> dict[str, int]:
+        """Return the counters since the start, as fields of INFO."""
+        return {
+            "total_connections_received": self._accepted,
+            "rejected_connections": self._rejected,
+            "evicted_clients": self._evicted,
+            "total_net_input_bytes": self._input_bytes,
+            "total_net_output_bytes": self._output_bytes,
+        }
 
     def sweep(self, at: Instant) -> None:
         """Drop connections that have exceeded the idle timeout, and closing ones that have exceeded `LINGER_S`."""
@@ -233,8 +269,9 @@ class ClientConnections:
         """Count received bytes against the total input limit; above it, drop the client with the most input."""
         client.unanswered += size
         self._unanswered_bytes += size
+        self._input_bytes += size
         if self._unanswered_bytes > self._limits.unanswered_total_bytes_max:
-            self._drop_over_limit(max(self._by_fd.values(), key=lambda each: each.unanswered), "unanswered")
+            self._drop_over_limit(self._largest(lambda each: each.unanswered), "unanswered")
 
     def _notify_drained(self, client: ClientConnection) -> None:
         """Queue an empty `Received` event once the output has drained, to resume a session paused by backpressure."""
@@ -252,12 +289,16 @@ class ClientConnections:
             self._hand_over(client.stream, data, at)
             return
         client.number = next(self._numbers)
-        if len(self._by_number) >= self._clients_max:
+        if len(self._by_number) >= self.clients_max:
+            self._rejected += 1
             self._send_now(client, TOO_MANY_CLIENTS)
             self._begin_close(client)
             return
         self._by_number[client.number] = client
-        self.events.append(Connected(connection=client.number, address=remote_address(client.stream)))
+        self._accepted += 1
+        self._input_bytes += len(data)
+        remote, local = remote_address(client.stream), local_address(client.stream)
+        self.events.append(Connected(connection=client.number, address=remote, local_address=local))
         self.events.append(Received(connection=client.number, data=data))
 
     def _send_now(self, client: ClientConnection, data: bytes) -> None:
@@ -279,10 +320,18 @@ class ClientConnections:
         outbox.put(data)
         self._unread_bytes += len(data)
         if self._unread_bytes > self._limits.unread_total_bytes_max:
-            most = max(self._by_fd.values(), key=lambda each: 0 if each.outbox is None else each.outbox.size)
+            most = self._largest(lambda each: 0 if each.outbox is None else each.outbox.size)
             self._drop_over_limit(most, "unread")
 
+    def _largest(self, size: Callable[[ClientConnection], int]) -> ClientConnection:
+        """Return the client with the largest buffer. One with NO-EVICT is spared while another has a large buffer."""
+        return max(
+            self._by_fd.values(),
+            key=lambda each: (size(each) > RECEIVE_BYTES and not self.is_no_evict(each.number), size(each)),
+        )
+
     def _drop_over_limit(self, client: ClientConnection, reason: Literal["unread", "unanswered"]) -> None:
+        self._evicted += 1
         size = client.unanswered if reason == "unanswered" else 0 if client.outbox is None else client.outbox.size
         self._audit.warning("client.closed", connection=client.number, reason=reason, bytes=size)
         self._drop(client)

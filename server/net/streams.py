@@ -29,6 +29,12 @@ def remote_address(stream: socket.socket) -> str:
     return str(Address(host=host.removeprefix("::ffff:"), port=port))
 
 
+def local_address(stream: socket.socket) -> str:
+    """Return the local `host:port` of an open socket."""
+    host, port, *_ = stream.getsockname()
+    return str(Address(host=host.removeprefix("::ffff:"), port=port))
+
+
 class FrameError(Exception):
     """A frame's length prefix exceeds the allowed maximum."""
 
@@ -82,6 +88,11 @@ class Outbox:
         self._sent = 0
         """Number of bytes of the first chunk that have already been sent."""
         self.size = 0
+
+    @property
+    def chunk_count(self) -> int:
+        """The number of pieces in the buffer."""
+        return len(self._chunks)
 
     def put(self, data: bytes) -> None:
         """Append `data` to the end of the buffer."""

@@ -78,6 +78,7 @@ def test_every_event_that_is_written_anywhere_is_known() -> None:
     without_log_lines = re.sub(r'(LogMessage\(\s*[^,]+,\s*|getLogger\()"[a-z_.]+"', "", "\n".join(texts))
     named = set(re.findall(r'"([a-z_]+\.[a-z_]+)"', without_log_lines))
     files = (".py", ".sqlite", ".json", ".pem", ".key", ".crt", ".html", "memory.max", "memory.limit_in_bytes")
+    named -= {"clients.normal", "dataset.bytes", "keys.count"}  # fields of MEMORY STATS
     assert {name for name in named if not name.endswith(files)} == EVENTS
 
 

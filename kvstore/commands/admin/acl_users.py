@@ -292,11 +292,23 @@ def _bulk_array(texts: Iterable[str]) -> str:
 _LOCAL: Final = "noscript loading stale"
 _ADMIN: Final = "admin noscript loading stale"
 _ACL: Final = (
-    Command("acl|cat", -2, _LOCAL, "6.0.0", "List ACL categories, or the commands in one"),
-    Command("acl|deluser", -3, _ADMIN, "6.0.0", "Delete users", deluser, may_write=True),
-    Command("acl|getuser", 3, _ADMIN, "6.0.0", "Get a user's permissions", getuser),
+    Command("acl|cat", -2, _LOCAL, "6.0.0", "List ACL categories, or the commands in one", usage="[<category>]"),
+    Command("acl|deluser", -3, _ADMIN, "6.0.0", "Delete users", deluser, may_write=True, usage="<user> ..."),
+    Command("acl|dryrun", -4, _ADMIN, "7.0.0", "Check if a user may run a command", usage="<user> <command> ..."),
+    Command("acl|genpass", -2, _LOCAL, "6.0.0", "Generate a random password", usage="[<bits>]"),
+    Command("acl|getuser", 3, _ADMIN, "6.0.0", "Get a user's permissions", getuser, usage="<user>"),
     Command("acl|list", 2, _ADMIN, "6.0.0", "List all users with their rules", list_users),
-    Command("acl|setuser", -3, _ADMIN, "6.0.0", "Create or modify a user", setuser, may_write=True),
+    Command("acl|log", -2, _ADMIN, "6.0.0", "List this node's denied logins and commands", usage="[<count> | RESET]"),
+    Command(
+        "acl|setuser",
+        -3,
+        _ADMIN,
+        "6.0.0",
+        "Create or modify a user",
+        setuser,
+        may_write=True,
+        usage="<user> <rule> ...",
+    ),
     Command("acl|users", 2, _ADMIN, "6.0.0", "List all user names", user_names),
     Command("acl|whoami", 2, _LOCAL, "6.0.0", "Get the user of this connection"),
 )

@@ -80,17 +80,37 @@ def help_(name: str) -> str:
 
 def getkeys(call: tuple[str, ...]) -> str:
     """COMMAND GETKEYS name [argument ...]: extract the key arguments of a call."""
-    command = _named(call[0])
+    return replies.array([replies.bulk(key) for key, _ in _keys_of(call)])
+
+
+def getkeysandflags(call: tuple[str, ...], protocol: Protocol) -> str:
+    """COMMAND GETKEYSANDFLAGS name [argument ...]: extract the keys of a call, each with its access flags."""
+    return replies.array(
+        [
+            replies.array([replies.bulk(key), replies.unordered([replies.simple(flag) for flag in flags], protocol)])
+            for key, flags in _keys_of(call)
+        ]
+    )
+
+
+def _keys_of(call: tuple[str, ...]) -> list[tuple[str, list[str]]]:
+    command = _named("|".join(call[:2])) or _named(call[0])
     if command is None:
         raise CommandError("ERR Invalid command specified")
     if not command.keys:
         raise CommandError("ERR The command has no key arguments")
     if not command.takes(len(call)):
         raise CommandError("ERR Invalid number of arguments specified for command")
-    places = [at for keys in command.keys for at in key_positions(keys, call)]
-    if not places and "no_mandatory_keys" not in command.flags:
+    found = [(call[at], _access(command, keys, call)) for keys in command.keys for at in key_positions(keys, call)]
+    if not found and "no_mandatory_keys" not in command.flags:
         raise CommandError("ERR Invalid arguments specified for command")
-    return replies.array([replies.bulk(call[at]) for at in places])
+    return found
+
+
+def _access(command: Command, keys: KeySpec, call: tuple[str, ...]) -> list[str]:
+    if command.name == "set":
+        return ["RW", "access", "update"] if "get" in map(ascii_lower, call[3:]) else ["OW", "update"]
+    return [flag for flag in keys.access.split() if flag not in {"variable_flags", "incomplete"}]
 
 
 def key_positions(keys: KeySpec, call: tuple[str, ...]) -> Sequence[int]:

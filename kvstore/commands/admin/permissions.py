@@ -9,7 +9,7 @@ from kvstore.commands.admin.introspection import categories, key_positions, with
 from kvstore.commands.admin.redis_names import REDIS_CATEGORIES, REDIS_COMMANDS
 from kvstore.commands.changes import parse_changes
 from kvstore.commands.table import COMMANDS
-from kvstore.execution.errors import CommandError
+from kvstore.execution.errors import AccessDeniedError, CommandError
 from kvstore.execution.glob import matcher
 from kvstore.execution.spec import Command, KeySpec
 from kvstore.resp.text import ascii_lower
@@ -67,17 +67,16 @@ class Permissions:
             and "no_auth" not in command.flags
             and (len(arguments) < 2 or f"{command.name}|{ascii_lower(arguments[1])}" not in self._commands)
         ):
-            raise CommandError(f"NOPERM this user has no permissions to run the '{command.name}' command")
+            text = f"NOPERM this user has no permissions to run the '{command.name}' command"
+            raise AccessDeniedError(text, "command", command.name)
         if command.name == "changes" and not self._any_key:
             prefix = parse_changes(arguments).prefix
             if not any(prefix.startswith(start) for start in self._read_from):
-                raise CommandError(_NO_KEY)
-        if not self._any_key and not all(
-            self._allows(arguments[place], _access(command, keys, arguments))
-            for keys in command.keys
-            for place in key_positions(keys, arguments)
-        ):
-            raise CommandError(_NO_KEY)
+                raise AccessDeniedError(_NO_KEY, "key", prefix)
+        for keys in () if self._any_key else command.keys:
+            for place in key_positions(keys, arguments):
+                if not self._allows(arguments[place], _access(command, keys, arguments)):
+                    raise AccessDeniedError(_NO_KEY, "key", arguments[place])
         if command.name in _CHANNELS and "*" not in self._channels:
             self._check_channels(arguments[_CHANNELS[command.name]], are_patterns=command.name == "psubscribe")
 
@@ -86,7 +85,7 @@ class Permissions:
         for name in names:
             fits = name in self._channels if are_patterns else _fits(tuple(self._channels.values()), name)
             if not fits:
-                raise CommandError(_NO_CHANNEL)
+                raise AccessDeniedError(_NO_CHANNEL, "channel", name)
 
     def _allows(self, key: str, does: set[str]) -> bool:
         reads, writes = "access" in does, bool(does & _CHANGES)

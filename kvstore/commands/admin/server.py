@@ -18,7 +18,7 @@ from messages.call import OLD_MAX_S
 
 
 def config_set(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """CONFIG SET notify-keyspace-events flags: change the only setting that clients may change, on all nodes."""
+    """CONFIG SET notify-keyspace-events flags: change this setting on all nodes."""
     _, _, *words = arguments
     if len(words) % 2:
         raise wrong_arity("config|set")
@@ -64,24 +64,36 @@ _CLIENT: Final = (
     Command("client|getname", 2, _LOCAL, "2.6.9", "Get the name of this connection"),
     Command("client|id", 2, _LOCAL, "5.0.0", "Get the ID of this connection"),
     Command("client|info", 2, _LOCAL, "6.2.0", "Describe this connection"),
-    Command("client|list", -2, _ADMIN, "2.4.0", "List this node's client connections"),
-    Command("client|no-evict", 3, _ADMIN, "7.0.0", "Accepted without effect; connections are never evicted"),
-    Command("client|setinfo", 4, _LOCAL, "7.2.0", "Set the client library's name or version"),
-    Command("client|setname", 3, _LOCAL, "2.6.9", "Set the name of this connection"),
+    Command(
+        "client|kill",
+        -3,
+        _ADMIN,
+        "2.4.0",
+        "Close connections to this node",
+        usage="<ip:port> | (ID | ADDR | LADDR | USER | TYPE | SKIPME) <value> ...",
+    ),
+    Command("client|list", -2, _ADMIN, "2.4.0", "List this node's connections", usage="[TYPE <type> | ID <id> ...]"),
+    Command("client|no-evict", 3, _ADMIN, "7.0.0", "Be closed last when all buffers are full", usage="(ON | OFF)"),
+    Command("client|no-touch", 3, _LOCAL, "7.2.0", "Set a flag only; no access is ever recorded", usage="(ON | OFF)"),
+    Command("client|reply", 3, _LOCAL, "3.2.0", "Turn this connection's replies on or off", usage="(ON | OFF | SKIP)"),
+    Command("client|setinfo", 4, _LOCAL, "7.2.0", "Describe the client library", usage="(LIB-NAME | LIB-VER) <value>"),
+    Command("client|setname", 3, _LOCAL, "2.6.9", "Set the name of this connection", usage="<name>"),
+    Command("client|unblock", -3, _ADMIN, "5.0.0", "End a client's blocking command", usage="<id> [TIMEOUT | ERROR]"),
 )
 
 
 _COMMAND: Final = (
     Command("command|count", 2, "loading stale", "2.8.13", "Count the supported commands"),
-    Command("command|docs", -2, "loading stale", "7.0.0", "Get the summaries of commands"),
-    Command("command|getkeys", -4, "loading stale", "2.8.13", "Extract the keys from a command"),
-    Command("command|info", -2, "loading stale", "2.8.13", "Get the arity, flags and key positions of commands"),
-    Command("command|list", -2, "loading stale", "7.0.0", "List all command names"),
+    Command("command|docs", -2, "loading stale", "7.0.0", "Get the summaries of commands", usage="[<name> ...]"),
+    Command("command|getkeys", -4, "loading stale", "2.8.13", "Extract the keys from a command", usage="<command> ..."),
+    Command("command|getkeysandflags", -4, "loading stale", "7.0.0", "Extract keys and flags", usage="<command> ..."),
+    Command("command|info", -2, "loading stale", "2.8.13", "Get arity, flags and key positions", usage="[<name> ...]"),
+    Command("command|list", -2, "loading stale", "7.0.0", "List command names", usage="[FILTERBY <kind> <value>]"),
 )
 
 _CLUSTER: Final = (
     Command("cluster|info", 2, _LOCAL, "3.0.0", "Get the state of the cluster, as this node sees it"),
-    Command("cluster|keyslot", 3, _LOCAL, "3.0.0", "Get the hash slot of a key"),
+    Command("cluster|keyslot", 3, _LOCAL, "3.0.0", "Get the hash slot of a key", usage="<key>"),
     Command("cluster|myid", 2, _LOCAL, "3.0.0", "Get the ID of this node"),
     Command("cluster|nodes", 2, _LOCAL, "3.0.0", "List the nodes, as one shard"),
     Command("cluster|shards", 2, _LOCAL, "7.0.0", "Describe the only shard"),
@@ -136,8 +148,18 @@ PUBSUB: Final = (
 )
 
 _CONFIG: Final = (
-    Command("config|get", -3, _ADMIN, "2.0.0", "Get the settings that client libraries ask for"),
-    Command("config|set", -4, _ADMIN, "2.0.0", "Configure keyspace notifications", config_set, may_write=True),
+    Command("config|get", -3, _ADMIN, "2.0.0", "Get settings", usage="<pattern> ..."),
+    Command("config|resetstat", 2, _ADMIN, "2.0.0", "Reset the counters of this node's INFO"),
+    Command(
+        "config|set",
+        -4,
+        _ADMIN,
+        "2.0.0",
+        "Configure keyspace notifications or the slow log",
+        config_set,
+        may_write=True,
+        usage="<name> <value> ...",
+    ),
 )
 
 _RAFT: Final = (

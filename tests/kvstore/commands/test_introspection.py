@@ -7,7 +7,7 @@ from tests.kvstore.commands.reference import Ours, Real, Reply, replies, request
 
 pytestmark = pytest.mark.processes
 
-SINCE_7_2 = {"client|setinfo"}
+SINCE_7_2 = {"client|setinfo", "client|no-touch"}
 OURS = {"changes", "raft", "sentinel", "cluster", "role"}
 """Commands that a Redis server does not have, and those for failover, which are in `@connection` here."""
 WITH_SCORE_SINCE_7_2 = {"zrank", "zrevrank"}
@@ -75,6 +75,11 @@ def test_subcommands_are_described_as_in_redis(real: Real) -> None:
             "GETKEYS sort_ro a GET b",
             "GETKEYS georadius a 0 0 1 km COUNT 1 STORE b",
             "GETKEYS georadiusbymember a store 1 km STOREDIST b",
+            "GETKEYS object encoding a",
+            "GETKEYSANDFLAGS set a b",
+            "GETKEYSANDFLAGS set a b GET",
+            "GETKEYSANDFLAGS lmove a b left left",
+            "GETKEYSANDFLAGS ping a",
             "LIST x",
             "LIST FILTERBY MODULE x",
             "other",

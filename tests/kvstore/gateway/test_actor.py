@@ -156,11 +156,7 @@ def test_who_says_goodbye_is_forgotten_and_what_he_was_answered_counts() -> None
     events = (Connected(connection=1, address=""), Received(connection=1, data=b"PING\r\nQUIT\r\n"))
     gateway.on_receive(Traffic(events=events, at=Instant(0.0)))
     assert door.sent == {1: b"+PONG\r\n+OK\r\nclosed"}
-    assert (gateway.stats.counts().clients, gateway.stats.counts().answered, tuple(gateway.stats.clients())) == (
-        0,
-        2,
-        (),
-    )
+    assert (gateway.stats.counts().clients, gateway.stats.counts().answered) == (0, 2)
 
 
 def waits_for_a_working_leader(seconds: int) -> tuple[Gateway, Wire, FakeTimer, Door]:

@@ -1,6 +1,7 @@
 """CLIENT INFO and CLIENT LIST have the fields that client libraries parse, and show each connection's state."""
 
 from kvstore.session.activity import SessionClock
+from kvstore.session.clients import Clients
 from kvstore.session.node_port import StubNode
 from kvstore.session.session import Session
 from tests.kvstore.commands.reference import replies
@@ -19,14 +20,14 @@ class Node(StubNode):
 
     def __init__(self, *sent: bytes) -> None:
         self.clock = SessionClock(100.0)
-        self.sessions = [Session(id=at + 1, node=self, clock=self.clock, batch_max=9) for at in range(len(sent))]
+        clients = Clients()
+        for id_ in range(1, len(sent) + 1):
+            clients.sessions[id_] = Session(id=id_, node=self, clock=self.clock, batch_max=9, clients=clients)
+        self.sessions = list(clients.sessions.values())
         for session, data in zip(self.sessions, sent, strict=True):
             session.receive(data)
             session.calls()
             session.outgoing()
-
-    def clients(self) -> list[str]:
-        return [session.description for session in self.sessions]
 
     def ask(self, *words: str) -> list[dict[str, str]]:
         [(_, text)] = replies(talk(self.sessions[0], "CLIENT", *words))

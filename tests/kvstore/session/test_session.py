@@ -113,8 +113,8 @@ def test_a_library_says_what_it_is() -> None:
     connection = session(address="10.0.0.1:5000")
     assert talk(connection, "CLIENT", "SETINFO", "LIB-NAME", "redis-py") == b"+OK\r\n"
     assert talk(connection, "CLIENT", "SETINFO", "LIB-VER", "8.0 1").startswith(b"-ERR lib-ver cannot contain spaces")
-    assert "addr=10.0.0.1:5000" in connection.description
-    assert "lib-name=redis-py lib-ver=\n" in connection.description
+    assert connection.client_fields()["addr"] == "10.0.0.1:5000"
+    assert [connection.client_fields()[name] for name in ("lib-name", "lib-ver")] == ["redis-py", ""]
 
 
 def test_a_large_answer_stops_the_work_until_it_was_read() -> None:

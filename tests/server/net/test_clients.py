@@ -74,6 +74,20 @@ def test_together_those_who_do_not_read_take_no_more_than_is_allowed(stage: Stag
     assert gone(node) == [2], "the one for whom most waits"
 
 
+def test_a_client_with_no_evict_is_closed_last(stage: Stage) -> None:
+    node = stage.alone(ClientLimits(unread_total_bytes_max=20_000_000))
+    for _ in range(2):
+        client(stage, node)
+    stage.until(lambda: len(connected(node)) == 2)
+    connections = node.network.connections
+    connections.is_no_evict = lambda number: number == 2
+    connections.send(2, b"x" * 18_000_000)
+    connections.send(1, b"x" * 12_000_000)
+    node.turn()
+    assert (gone(node), connections.totals()["evicted_clients"]) == ([1], 1)
+    assert connections.state(2).output_bytes > 10_000_000
+
+
 def test_together_those_whose_requests_are_never_whole_take_no_more_than_is_allowed(stage: Stage) -> None:
     node = stage.alone(ClientLimits(unanswered_total_bytes_max=1_000_000))
     greedy, modest = client(stage, node), client(stage, node)

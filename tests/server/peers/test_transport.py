@@ -52,7 +52,7 @@ def test_a_client_speaks_on_the_same_port(
         stage.until(lambda: len(node.events()) == 2)
         host, number = client.getsockname()
         assert node.events() == [
-            Connected(connection=1, address=f"{host}:{number}"),
+            Connected(connection=1, address=f"{host}:{number}", local_address=f"{host}:{client.getpeername()[1]}"),
             Received(connection=1, data=b"PING\r\n"),
         ]
         node.network.connections.send(1, b"+PONG\r\n")

@@ -1,0 +1,58 @@
+"""The creation of a gateway's sessions, and the state that all of them share."""
+
+from collections.abc import Callable, Mapping
+from typing import Final
+
+from kvstore.session.activity import SessionClock
+from kvstore.session.auth import Users
+from kvstore.session.clients import Clients
+from kvstore.session.diagnostics.recorder import Diagnostics
+from kvstore.session.discovery import Discovery
+from kvstore.session.node_port import NodePort
+from kvstore.session.pipeline import BATCH_COMMANDS_MAX
+from kvstore.session.session import Session
+from kvstore.session.subscriptions import Subscriptions
+from messages.gateway import Connected
+
+
+class SessionFactory:
+    """The factory of the sessions in `sessions`. Without a `stopwatch`, durations follow the times in messages."""
+
+    def __init__(
+        self,
+        sessions: Mapping[int, Session],
+        *,
+        node: NodePort,
+        users: Users,
+        subscriptions: Subscriptions,
+        discovery: Discovery,
+        confirms_logins: bool,
+        stopwatch: Callable[[], float] | None,
+    ) -> None:
+        clock = SessionClock()
+        self.clock: Final = clock
+        self.clients: Final = Clients(sessions)
+        self.diagnostics: Final = Diagnostics(node, stopwatch or (lambda: clock.now))
+        self._node: Final = node
+        self._users: Final = users
+        self._subscriptions: Final = subscriptions
+        self._discovery: Final = discovery
+        self._confirms_logins: Final = confirms_logins
+
+    def create(self, event: Connected) -> Session:
+        """Return the session for a new connection."""
+        return Session(
+            id=event.connection,
+            node=self._node,
+            address=event.address,
+            local_address=event.local_address or "",
+            users=self._users,
+            initial_window=1,
+            batch_max=BATCH_COMMANDS_MAX,
+            clock=self.clock,
+            subscriptions=self._subscriptions,
+            confirms_login=self._confirms_logins,
+            discovery=self._discovery,
+            clients=self.clients,
+            diagnostics=self.diagnostics,
+        )

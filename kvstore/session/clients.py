@@ -1,0 +1,63 @@
+"""The sessions of one node, for the commands by which one client sees or affects the others."""
+
+from collections.abc import Mapping, Sequence
+from typing import Final, Protocol
+
+from kvstore.session.diagnostics.monitor import monitor_line
+
+
+class OtherSession(Protocol):
+    """The operations of a session that other clients can trigger."""
+
+    def client_fields(self) -> Mapping[str, object]:
+        """Return the fields of CLIENT LIST; none if the connection is closing."""
+
+    def kill(self) -> None:
+        """Close the connection."""
+
+    def unblock(self, *, with_error: bool) -> bool:
+        """Prepare for the end of a blocking request; return False if there is none."""
+
+    def push(self, text: str) -> None:
+        """Send encoded data that is not a reply."""
+
+
+class Clients:
+    """A node's sessions by connection number, and the work that their commands leave for the gateway."""
+
+    def __init__(self, sessions: Mapping[int, OtherSession] | None = None) -> None:
+        self.sessions: Final = {} if sessions is None else sessions
+        self.monitors: Final[dict[int, None]] = {}
+        """The connections that have sent MONITOR."""
+        self.affected: Final[dict[int, None]] = {}
+        """The connections that another client has killed, unblocked or given output; the gateway serves them next."""
+        self._unblocked: Final[list[int]] = []
+        """The connections whose blocking request the gateway must end."""
+
+    def take_affected(self) -> tuple[list[int], list[int]]:
+        """Return and forget the affected connections, and the unblocked ones among them."""
+        taken = list(self.affected), self._unblocked.copy()
+        self.affected.clear()
+        self._unblocked.clear()
+        return taken
+
+    def kill(self, connection: int) -> None:
+        """Close a connection."""
+        self.sessions[connection].kill()
+        self.affected[connection] = None
+
+    def unblock(self, connection: int, *, with_error: bool) -> bool:
+        """End a connection's blocking request, and return False if it has none."""
+        session = self.sessions.get(connection)
+        if session is None or not session.unblock(with_error=with_error):
+            return False
+        self._unblocked.append(connection)
+        self.affected[connection] = None
+        return True
+
+    def feed_monitors(self, arguments: Sequence[str], *, unix_s: float, db: int, address: str) -> None:
+        """Show a command to all monitors. A monitor that reads too slowly is closed at the output buffer limit."""
+        line = monitor_line(arguments, unix_s=unix_s, db=db, address=address)
+        for connection in self.monitors:
+            self.sessions[connection].push(line)
+            self.affected[connection] = None
