@@ -39,7 +39,6 @@ commands.
 """
 _USER_CHANGES: Final = frozenset({"acl|setuser", "acl|deluser"})
 _UNBLOCKED: Final = replies.error("UNBLOCKED client unblocked via CLIENT UNBLOCK")
-_TIMED_OUT: Final = frozenset({replies.null(2), replies.null_array(2), replies.null(3)})
 
 SAFE_REQUEST_BYTES: Final = 1_000_000
 """Request size in bytes up to which a request always fits into a message to the leader, so no exact check is needed."""
@@ -102,7 +101,6 @@ class Session:
             subscriptions=Subscriptions() if subscriptions is None else subscriptions,
             discovery=discovery or Discovery(),
         )
-        self.address: Final = address
         self._monitors: Final = self._connection.clients.monitors
         self._diagnostics: Final = self._connection.diagnostics
         self.gate: Final = LoginGate(is_enabled=confirms_login)
@@ -150,12 +148,19 @@ class Session:
         """The numbers of the requests whose replies are dropped, after CLIENT REPLY OFF or SKIP."""
         self.has_dropped_reply = False
         """True if a reply was dropped since the gateway last cleared this flag."""
+        self._is_repeat = False
+        """True if the next request repeats the previous one with resolved stream IDs."""
         self._is_admitted = False
         """True if the request that is being started has passed the checks of `_find`."""
 
     def client_fields(self) -> Mapping[str, object]:
         """Return this connection's fields of CLIENT LIST; none if it is closing."""
         return {} if self._connection.is_closing else self._connection.fields(is_blocked=self._is_blocking)
+
+    @property
+    def address(self) -> str:
+        """The client's `host:port`."""
+        return self._connection.address
 
     @property
     def name(self) -> str:
@@ -211,11 +216,19 @@ class Session:
         self._requests.clear()
 
     def unblock(self, *, with_error: bool) -> bool:
-        """Return True if a request blocks. If `with_error`, replace the reply to its timeout by UNBLOCKED."""
-        if self._is_blocking and with_error and self._awaited is not None:
-            is_feed = ascii_lower(self._blocked_in[0]) == "changes"  # its client keeps the cursor, so nothing is lost
-            self._awaited = self._awaited[0], lambda answer: _UNBLOCKED if is_feed or answer in _TIMED_OUT else answer
-        return self._is_blocking
+        """Prepare the reply for a blocking request that the gateway is about to end; return False if there is none."""
+        if not self._is_blocking or self._awaited is None:
+            return False
+        timed_out = replies.null_array(self._connection.protocol)
+        is_feed = ascii_lower(self._blocked_in[0]) == "changes"  # its client keeps the cursor, so nothing is lost
+
+        def finish(answer: str) -> str:
+            if answer == timed_out or answer.startswith(blocking.RESOLVED) or (is_feed and with_error):
+                return _UNBLOCKED if with_error else timed_out
+            return answer
+
+        self._awaited = self._awaited[0], finish
+        return True
 
     def dismiss(self) -> None:
         """End the session gracefully: ignore further input, and close the connection after the last pending reply."""
@@ -399,8 +412,9 @@ class Session:
         command = self._find(arguments)
         self._is_admitted = True
         connection.activity.command = command.name
-        if self._monitors and not self._was_delayed:
+        if self._monitors and not (self._was_delayed or self._is_repeat):
             self._feed_monitors(command, arguments)
+        self._is_repeat = False
         if connection.queue is not None and command.name not in multi.NOT_QUEUED:
             connection.confirms_exec = connection.confirms_exec or command.name in ALWAYS_CONFIRMED
             self.answer(number, multi.enqueue(connection, command.name, arguments))
@@ -512,6 +526,9 @@ class Session:
             if not self._connection.is_closing:
                 self._requests.appendleft(blocking.with_resolved(arguments, answer))
             self._batched_replies -= 1
+            self._is_repeat = True
+            if number in self._muted:
+                self._muted.add(number + 1)
             return ""
 
         self._awaited = number, repeat_if_resolved

@@ -5,6 +5,7 @@ from typing import Final, Protocol
 
 from msgspec import UNSET
 
+from kvstore.execution.blocking import RESOLVED
 from kvstore.session.diagnostics.acl_log import AclLog
 from kvstore.session.diagnostics.command_stats import CommandStats, errors_in
 from kvstore.session.diagnostics.slow_log import SlowLog
@@ -46,7 +47,8 @@ class Diagnostics:
             counts.calls += 1
             counts.seconds += seconds
         elif call.transaction is None:
-            self.executed(client, call.arguments, reply, seconds if call.waits_ms is UNSET else None)
+            if not reply.startswith(RESOLVED):  # otherwise the session sends the call again
+                self.executed(client, call.arguments, reply, seconds if call.waits_ms is UNSET else None)
         elif call.transaction.is_pipeline is True:
             self._batch_replied(client, call.transaction.calls, reply, seconds)
         else:

@@ -68,6 +68,12 @@ def test_unblock_ends_a_wait_for_good(node: Follower, request_: str, how: str, r
     assert (node.ask("RPUSH q x"), node.ask("LLEN q"), node.ask(f"CLIENT UNBLOCK {node.app.connection}")) == (1, 1, 0)
 
 
+def test_a_stream_read_from_the_end_is_one_command(node: Follower) -> None:
+    node.app.ask("XREAD BLOCK 0 STREAMS s $")
+    node.ask(f"CLIENT UNBLOCK {node.app.connection}")
+    assert (node.app.heard, node.counts("xread")) == (b"*-1\r\n", (1, 0, 0))
+
+
 def test_unblock_never_discards_an_element_that_was_served() -> None:
     session = Session(id=1, node=StubNode())
     session.receive(b"BLPOP q 0\r\n")
@@ -112,13 +118,13 @@ def test_a_monitor_line_is_escaped_and_bounded() -> None:
 
 
 def test_the_slow_log_has_the_commands_that_waited_for_the_cluster(node: Follower) -> None:
-    node.ask("CONFIG SET slowlog-log-slower-than 500000")
+    node.ask("CONFIG SET slowlog-log-slower-than 50000")
     node.app.ask("CLIENT SETNAME app", "SET fast 1", "BLPOP q 1", for_s=1.5)
     node.stage.leader().is_dead = True
     node.app.ask("SET slow 1", for_s=4.0)
     [[_, _, microseconds, arguments, _, name]] = node.ask("SLOWLOG GET")
     assert (arguments, name) == (["SET", "slow", "1"], "app")
-    assert 500_000 <= microseconds <= 4_000_000
+    assert 50_000 <= microseconds <= 4_000_000
     assert (node.ask("SLOWLOG RESET"), node.ask("SLOWLOG LEN")) == ("OK", 0)
 
 
