@@ -13,6 +13,7 @@ from tests.sizes import sized
 pytestmark = pytest.mark.processes
 
 _PLACE = re.compile(rb" script: \w+, on @user_function:\d+\.")
+_TAKEN = re.compile(rb"ERR (Library|Function) \w+ already exists")
 
 
 def in_any_order(reply: Reply) -> object:
@@ -27,6 +28,8 @@ def in_any_order(reply: Reply) -> object:
 def comparable(words: tuple[str, ...], reply: Reply) -> object:
     if reply[0] == "-" and words[0].startswith("FCALL"):
         return _PLACE.sub(b"", reply[1])  # a tail call has no line number here
+    if reply[0] == "-" and (taken := _TAKEN.fullmatch(reply[1])):
+        return "taken" if words[1] == "RESTORE" else taken[1]  # which of several names Redis reports is random
     return in_any_order(reply) if words[1:2] == ("LIST",) else reply
 
 
