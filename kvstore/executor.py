@@ -168,11 +168,13 @@ class BatchExecutor:
         uncertainty_ms: int = 0,
         subscribers: SubscriberCounts = NO_SUBSCRIBERS,
         scripts: ScriptRunner = SIMULATED,
+        replicas: int = 0,
     ) -> None:
         self._state = ExecutionContext(keyspace, index=index, now_ms=now_ms, seed=seed, uncertainty_ms=uncertainty_ms)
         self._state.calls = _script_calls_factory(ref(self))
         self._state.is_rule = is_rule
         self._state.subscribers = subscribers
+        self._state.replicas = replicas
         self._state.script_runner = scripts
         self._users = keyspace.users
         self._are_users_changed = False

@@ -7,7 +7,7 @@ from msgspec import UNSET, UnsetType
 
 from messages.entry import Entry
 from messages.ids import DiskId, Instant, LogIndex, NodeId, Term
-from messages.leadership import Confirm, Propose
+from messages.leadership import Confirm, Propose, ReportDurable
 from messages.members import ChangeMembers, Founded, Known, ReplaceMembers, Survey, Upgrade
 from messages.message import Message
 from messages.snapshot import Chunk
@@ -156,4 +156,5 @@ ConsensusMessage: TypeAlias = (
     | HandOver
     | Propose
     | Confirm
+    | ReportDurable
 )

@@ -112,6 +112,8 @@ class Published(Message):
     """Pub/sub messages as (channel, payload) pairs, in log order."""
 
     messages: tuple[tuple[str, str], ...]
+    is_sharded: bool | UnsetType = UNSET
+    """True if the channels are shard channels."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

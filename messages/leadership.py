@@ -65,6 +65,21 @@ class Confirmed(Message):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class ReportDurable(Message):
+    """A request for `DurableReported`, if this replica still leads `term`."""
+
+    term: Term
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DurableReported(Message):
+    """For each member, the index up to which the log of the leader of `term` is known to be on that member's disk."""
+
+    term: Term
+    indexes: tuple[LogIndex, ...]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class HandedOver(Message):
     """The outcome of a leadership transfer (`HandOver`), sent once: `leader` is the current leader, as far as known.
 

@@ -5,7 +5,7 @@ from typing import Literal, TypeAlias
 
 from messages.call import Call
 from messages.ids import Instant, LogIndex, NodeId, Term
-from messages.leadership import Confirmed, Leadership, Usable
+from messages.leadership import Confirmed, DurableReported, Leadership, Usable
 from messages.message import Message
 from messages.state_machine import StateMachineMessage
 from messages.timer import Rang
@@ -110,6 +110,7 @@ StoreMessage: TypeAlias = (
     | PeerDisconnected
     | Leadership
     | Confirmed
+    | DurableReported
     | Usable
     | TimeOfDay
     | Rang

@@ -14,7 +14,7 @@ EDITS: Final = 11
 """The data version from which an entry may change a large string by an edit (`kvstore.keyspace.edits`)."""
 
 STREAMS: Final = 12
-"""The data version that adds streams, TTLs of hash fields and functions."""
+"""The data version that adds streams, TTLs of hash fields, functions and messages to shard channels."""
 
 NEWEST: Final = 12
 """The newest data version that this release supports. Version 10 records the cluster's version in the log."""

@@ -89,6 +89,9 @@ DIFFERENCES: Final = {
         "`SUBSCRIBE` and its variants are not allowed in transactions.",
         "`PUBLISH` and `PUBSUB` count the subscribers of all nodes, and need a leader.",
         "In RESP3, a message follows the reply to the command that published it, as in Redis 7.2.",
+        "Shard channels span the whole cluster.",
+        "`WAIT` and `WAITAOF` count the nodes that have the writes on disk, less one. A majority always has them. In "
+        "transactions and scripts, the count may be too low.",
         "There are no key-miss or new-key notifications.",
     ),
     "Scripts": (

@@ -43,7 +43,7 @@ from messages.consensus import (
 from messages.election_timer import Reset, ResetShort
 from messages.framing import UDP, Framing
 from messages.ids import NOBODY, Instant, LogIndex, NodeId
-from messages.leadership import Confirm, ForSuperior, Propose
+from messages.leadership import Confirm, ForSuperior, Propose, ReportDurable
 from messages.members import Founded, Join, Known, Move, Promote, Remove, ReplaceMembers, Survey, Upgrade
 from messages.state_machine import Apply, ForgetChunks, Read, TakeChunk
 from messages.wire import (
@@ -132,7 +132,7 @@ class Consensus(Actor):
         match message:
             case Inbound():
                 self._inbound(message)
-            case Confirm() | Propose():
+            case Confirm() | Propose() | ReportDurable():
                 self._store_request(message)
             case Appended() | HardStateSaved() | DiskWorking():
                 self._stored(message)
@@ -380,7 +380,10 @@ class Consensus(Actor):
             self._lead_if_elected()
         self._commit_and_serve()
 
-    def _store_request(self, message: Propose | Confirm) -> None:
+    def _store_request(self, message: Propose | Confirm | ReportDurable) -> None:
+        if isinstance(message, ReportDurable):
+            self._serving.report_durable(message)
+            return
         self._core.note_earlier_time(message.at)
         if not self._transfer.holds_back(message):
             self._serving.asked(message)

@@ -10,9 +10,9 @@ from actors.consensus.upgrading import Upgrading
 from messages.address import Address
 from messages.entry import Entry
 from messages.ids import NodeId, Term
-from messages.leadership import Confirm, Confirmed, Leadership, Propose, Usable
+from messages.leadership import Confirm, Confirmed, DurableReported, Leadership, Propose, ReportDurable, Usable
 
-ToStore: TypeAlias = Leadership | Confirmed | Usable
+ToStore: TypeAlias = Leadership | Confirmed | DurableReported | Usable
 
 
 class Serving:
@@ -50,6 +50,14 @@ class Serving:
             self._leading.propose((Entry(term=core.term, batch=message.batch),))
         else:
             core.audit.info("proposal.outdated", term=message.term, after=message.after)
+
+    def report_durable(self, message: ReportDurable) -> None:
+        """Tell the store the durable index of this leader and the match index of each follower."""
+        core = self._core
+        if self._store is not None and core.role is Role.LEADER and message.term == core.term:
+            followers, _ = self._leading.known()
+            indexes = (core.log.durable_index, *map(followers.match_index, core.peers))
+            self._store.tell(DurableReported(term=core.term, indexes=indexes))
 
     def tell(self) -> None:
         """Notify the store actor if the term or leader has changed, after all entries committed so far."""

@@ -5,6 +5,7 @@ from typing import Final
 from kvstore.commands.admin.acl_users import ACL
 from kvstore.commands.admin.diagnostics import DIAGNOSTICS
 from kvstore.commands.admin.omitted import REASONS
+from kvstore.commands.admin.replicas import WAIT_COMMANDS
 from kvstore.commands.admin.server import CONNECTION, PUBSUB, SERVER
 from kvstore.commands.bitmaps import BITMAPS
 from kvstore.commands.blocking import BLOCKING_LISTS, BLOCKING_SORTED_SETS
@@ -44,7 +45,7 @@ GROUPS: Final = {
     "geo": GEO,
     "generic": tuple(sorted((*KEYS, *EXPIRY, *SORT), key=lambda command: command.name)),
     "server": (*DATABASE_COMMANDS, *ACL, *DIAGNOSTICS, *SERVER),
-    "connection": CONNECTION,
+    "connection": (*CONNECTION, *WAIT_COMMANDS),
     "transactions": TRANSACTIONS,
     "pubsub": PUBSUB,
     "scripting": (*SCRIPTS, *FUNCTIONS),

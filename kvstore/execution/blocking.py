@@ -15,6 +15,9 @@ _STREAM_READS: Final = frozenset({"xread", "xreadgroup"})
 _STREAM_OPTIONS: Final = {"block": 1, "count": 1, "group": 2, "noack": 0, "streams": 1}
 """The options of XREAD and XREADGROUP, each with the minimum number of arguments that follow it."""
 
+REPLICAS: Final = "replicas"
+"""The `type` of a blocked WAIT or WAITAOF, which waits for no key."""
+
 RESOLVED: Final = "+RESOLVED "
 """The start of an internal reply that tells a session to send its command again, with these last arguments."""
 
@@ -70,6 +73,8 @@ def timeout_ms_of(arguments: tuple[str, ...]) -> int | None:
     try:
         if ascii_lower(arguments[0]) in _STREAM_READS:
             return parse_block_ms(arguments[dict(stream_options(arguments))["block"]])
+        if ascii_lower(arguments[0]) in {"wait", "waitaof"}:
+            return parse_block_ms(text)
         return parse_timeout_ms(text)
     except CommandError:
         return None

@@ -107,6 +107,8 @@ class ExecutionContext:
         self._bytes_before = 0
         self._messages = 0
         self.subscribers = NO_SUBSCRIBERS
+        self.replicas = 0
+        """The number of replicas that every committed write has: a majority of the voters, less one."""
         self.events = keyspace.settings.get(EVENTS, "")
         """The current `notify-keyspace-events` flags; empty if notifications are off."""
         self._collection_ids = 0
@@ -181,6 +183,11 @@ class ExecutionContext:
         for channel, text in messages:
             self.change([(f"{MESSAGE}{self._messages}/{channel}", text)])
             self._messages += 1
+
+    def shard_message(self, channel: str, text: str) -> Change:
+        """Return the change that publishes a message to a shard channel."""
+        self._messages += 1
+        return f"{records.SHARD_MESSAGE}{self._messages - 1}/{channel}", text
 
     @property
     def random(self) -> Random:

@@ -16,6 +16,9 @@ from messages.call import Call
 REPORT: Final = "report of subscriptions"
 """The name of the internal call that carries a report. Clients cannot call it: it has no table row."""
 
+SHARD: Final = "h"
+"""The kind of a subscription to a shard channel; the others are `s` for a channel and `p` for a pattern."""
+
 RESEND: Final = replies.simple("RESEND")
 """The reply to a report of changes if the leader has no counts of that gateway, which must then report them all."""
 
@@ -34,20 +37,34 @@ read.
 def report_call(gateway: str, counts: Iterable[tuple[str, int]], *, is_first: bool) -> Call:
     """Return the internal call by which a gateway reports its subscriber counts to the leader.
 
-    Each name in `counts` is `s` + channel or `p` + pattern. With `is_first`, the gateway's earlier counts are
-    discarded.
+    Each name in `counts` begins with its kind. With `is_first`, the gateway's earlier counts are discarded.
     """
-    words = (word for name, count in counts for word in (name, str(count)))
+    words = (word for name, count in counts for word in _encode_count(name, count))
     return Call(db=0, protocol=2, arguments=(REPORT, gateway, "first" if is_first else "changes", *words))
+
+
+def _encode_count(name: str, count: int) -> tuple[str, str]:
+    """Encode one count as two words.
+
+    A leader of an older release would take a shard channel for an ordinary one, but ignores a name with the count 0. So
+    the count of a shard channel is appended to its name.
+    """
+    return (f"{name}:{count}", "0") if name[0] == SHARD else (name, str(count))
+
+
+def _decode_count(name: str, count: str) -> tuple[str, int]:
+    if name[0] == SHARD:
+        name, _, count = name.rpartition(":")
+    return name, int(count)
 
 
 class Counts(Protocol):
     """The subscriber counts that `PUBSUB` reads."""
 
-    def channels(self, pattern: str) -> list[str]:
+    def channels(self, pattern: str, kind: str = "s") -> list[str]:
         """Return the channels that match `pattern` and have a subscriber, not counting pattern subscriptions."""
 
-    def count(self, channel: str) -> int:
+    def count(self, channel: str, kind: str = "s") -> int:
         """Return the number of subscribers of a channel, not counting pattern subscriptions."""
 
     @property
@@ -56,16 +73,19 @@ class Counts(Protocol):
 
 
 def pubsub_reply(counts: Counts, arguments: tuple[str, ...]) -> str:
-    """Return the reply to PUBSUB CHANNELS [pattern], PUBSUB NUMSUB [channel ...] or PUBSUB NUMPAT."""
-    _, subcommand, *names = arguments
-    if ascii_lower(subcommand) == "numpat":
+    """Return the reply to PUBSUB CHANNELS [pattern], NUMSUB [channel ...], their SHARD variants, or NUMPAT."""
+    subcommand, names = ascii_lower(arguments[1]), arguments[2:]
+    kind = SHARD if subcommand.startswith("shard") else "s"
+    if subcommand == "numpat":
         return replies.integer(counts.patterns)
-    if ascii_lower(subcommand) == "numsub":
-        pairs = ((replies.bulk(name), replies.integer(counts.count(name))) for name in names)
+    if subcommand.endswith("numsub"):
+        pairs = ((replies.bulk(name), replies.integer(counts.count(name, kind))) for name in names)
         return replies.array([word for pair in pairs for word in pair])
     if len(names) > 1:
-        raise CommandError("ERR unknown subcommand or wrong number of arguments for 'CHANNELS'. Try PUBSUB HELP.")
-    return replies.array([replies.bulk(channel) for channel in counts.channels(names[0] if names else "*")])
+        raise CommandError(
+            f"ERR unknown subcommand or wrong number of arguments for '{arguments[1]}'. Try PUBSUB HELP."
+        )
+    return replies.array([replies.bulk(channel) for channel in counts.channels(names[0] if names else "*", kind)])
 
 
 @dataclass(slots=True)
@@ -81,8 +101,9 @@ class SubscriberCounts:
 
     def __init__(self) -> None:
         self._gateways: Final[dict[str, _Gateway]] = {}
-        self._channels: Final[dict[str, int]] = {}
-        self._patterns: Final[dict[str, int]] = {}
+        self._totals: Final[dict[str, dict[str, int]]] = {"s": {}, "p": {}, SHARD: {}}
+        """The number of subscribers, by kind and name."""
+        self._patterns: Final = self._totals["p"]
         self._index: Final = PatternIndex()
         self._ticked_at = 0.0
 
@@ -96,7 +117,7 @@ class SubscriberCounts:
         if gateway is None:
             return RESEND
         gateway.silent_s = 0.0
-        for subscribed, count in zip(words[::2], map(int, words[1::2]), strict=True):
+        for subscribed, count in map(_decode_count, words[::2], words[1::2]):
             self._add(subscribed, count - gateway.counts.pop(subscribed, 0))
             if count:
                 gateway.counts[subscribed] = count
@@ -116,7 +137,7 @@ class SubscriberCounts:
 
     def _add(self, subscribed: str, difference: int) -> None:
         is_pattern, name = subscribed[0] == "p", subscribed[1:]
-        totals = self._patterns if is_pattern else self._channels
+        totals = self._totals[subscribed[0]]
         before = totals.get(name, 0)
         if before + difference:
             totals[name] = before + difference
@@ -131,13 +152,13 @@ class SubscriberCounts:
         """Return the number of subscriptions that a message to this channel matches."""
         return self.count(channel) + sum(self._patterns[pattern] for pattern in self._index.matching(channel))
 
-    def channels(self, pattern: str) -> list[str]:
+    def channels(self, pattern: str, kind: str = "s") -> list[str]:
         """Return the channels that match `pattern` and have a subscriber, not counting pattern subscriptions."""
-        return list(filter(matcher(pattern), self._channels))
+        return list(filter(matcher(pattern), self._totals[kind]))
 
-    def count(self, channel: str) -> int:
+    def count(self, channel: str, kind: str = "s") -> int:
         """Return the number of subscribers of a channel, not counting pattern subscriptions."""
-        return self._channels.get(channel, 0)
+        return self._totals[kind].get(channel, 0)
 
     @property
     def patterns(self) -> int:

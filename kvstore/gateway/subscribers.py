@@ -154,7 +154,8 @@ class Subscribers:
             return [connection for connection, session in self._sessions.items() if session.close_if_subscribed()]
         if isinstance(message, Published):
             touched: dict[int, None] = {}
-            for messages, connections in self.subscriptions.deliveries(message.messages):
+            deliveries = self.subscriptions.shard_deliveries if message.is_sharded else self.subscriptions.deliveries
+            for messages, connections in deliveries(message.messages):
                 for connection in connections:
                     self._sessions[connection].tell(messages)
                     touched[connection] = None

@@ -50,6 +50,8 @@ MESSAGE: Final = "p/"
 """The name prefix of a pub/sub message, which is in the log but never stored: `p/0/news` is an entry's first message,
 to the channel `news`.
 """
+SHARD_MESSAGE: Final = "p/s"
+"""The name prefix of a message to a shard channel, from data version 12 on: `p/s0/news`."""
 STRING: Final = "s"
 HASH: Final = "h"
 SET: Final = "u"

@@ -172,7 +172,7 @@ class Connection:
             "db": self.db,
             "sub": channels,
             "psub": patterns,
-            "ssub": 0,
+            "ssub": self.subscriptions.shard_count_of(self.id),
             "multi": queued,
             "qbuf": socket.input_bytes,
             "qbuf-free": 0,

@@ -94,7 +94,9 @@ LOCAL_HANDLERS: Final[Mapping[str, LocalHandler]] = {
     "slowlog|get": diagnostics.slowlog_get,
     "slowlog|len": diagnostics.slowlog_len,
     "slowlog|reset": diagnostics.slowlog_reset,
+    "ssubscribe": pubsub.subscribe,
     "subscribe": pubsub.subscribe,
+    "sunsubscribe": pubsub.unsubscribe,
     "unsubscribe": pubsub.unsubscribe,
     "unwatch": connection.unwatch,
 }

@@ -3,18 +3,27 @@
 from typing import Final
 
 from kvstore.execution.errors import CommandError, wrong_arity
-from kvstore.execution.subscriber_counts import pubsub_reply
+from kvstore.execution.subscriber_counts import SHARD, pubsub_reply
 from kvstore.resp import replies
 from kvstore.resp.text import ascii_lower
 from kvstore.session.connection import Connection
 
-ALLOWED: Final = frozenset({"subscribe", "unsubscribe", "psubscribe", "punsubscribe", "ping", "quit", "reset"})
+_KINDS: Final = {
+    **dict.fromkeys(("subscribe", "unsubscribe"), "s"),
+    **dict.fromkeys(("psubscribe", "punsubscribe"), "p"),
+    **dict.fromkeys(("ssubscribe", "sunsubscribe"), SHARD),
+}
+"""The kind of subscription that each command adds or removes."""
+
+ALLOWED: Final = frozenset({*_KINDS, "ping", "quit", "reset"})
 """Commands allowed to a subscribed RESP2 client; replies to others could not be distinguished from messages."""
 
 AFTER_EARLIER_REPLIES: Final = ALLOWED - {"ping", "quit", "reset"}
 """Commands that start only after all earlier requests have their replies, so that no message overtakes a reply."""
 
-COUNTING: Final = frozenset({"pubsub|channels", "pubsub|numpat", "pubsub|numsub"})
+COUNTING: Final = frozenset(
+    f"pubsub|{name}" for name in ("channels", "numpat", "numsub", "shardchannels", "shardnumsub")
+)
 """The PUBSUB subcommands that count subscribers. The leader answers them for the whole cluster, unless a node runs an
 older release; then each node counts only its own subscribers.
 """
@@ -38,30 +47,35 @@ def is_still_permitted(connection: Connection) -> bool:
     """Return True if the connection's user still has permission for all its channels and patterns."""
     return all(
         connection.users.may(connection.user, command, *names)
-        for command, kind in (("SUBSCRIBE", "s"), ("PSUBSCRIBE", "p"))
+        for command, kind in (("SUBSCRIBE", "s"), ("PSUBSCRIBE", "p"), ("SSUBSCRIBE", SHARD))
         if (names := connection.subscriptions.names(connection.id, kind))
     )
 
 
 def _confirmation(connection: Connection, kind: str, name: str | None) -> str:
-    """Encode the confirmation of one subscribe or unsubscribe, with the client's total number of subscriptions."""
+    """Encode the confirmation of one subscribe or unsubscribe, with the client's number of subscriptions.
+
+    Those to shard channels are counted separately.
+    """
+    sharded = connection.subscriptions.shard_count_of(connection.id)
+    count = sharded if _KINDS[kind] == SHARD else connection.subscription_count - sharded
     word = replies.bulk_or_null(name, connection.protocol)
-    return replies.push([replies.bulk(kind), word, replies.integer(connection.subscription_count)], connection.protocol)
+    return replies.push([replies.bulk(kind), word, replies.integer(count)], connection.protocol)
 
 
 def subscribe(connection: Connection, arguments: tuple[str, ...]) -> str:
-    """Handle SUBSCRIBE channel [channel ...] and PSUBSCRIBE pattern [pattern ...]."""
+    """Handle SUBSCRIBE channel [channel ...], PSUBSCRIBE and SSUBSCRIBE."""
     reply, kind = "", ascii_lower(arguments[0])
     for name in arguments[1:]:
-        connection.subscription_count += connection.subscriptions.add(connection.id, kind[0], name)
+        connection.subscription_count += connection.subscriptions.add(connection.id, _KINDS[kind], name)
         reply += _confirmation(connection, kind, name)
     return reply
 
 
 def unsubscribe(connection: Connection, arguments: tuple[str, ...]) -> str:
-    """Handle UNSUBSCRIBE [channel ...] and PUNSUBSCRIBE [pattern ...]; without arguments, unsubscribe from all."""
+    """Handle UNSUBSCRIBE [channel ...], PUNSUBSCRIBE and SUNSUBSCRIBE; without arguments, unsubscribe from all."""
     reply, kind = "", ascii_lower(arguments[0])
-    which = "p" if kind[0] == "p" else "s"
+    which = _KINDS[kind]
     for name in arguments[1:] or connection.subscriptions.names(connection.id, which):
         connection.subscription_count -= connection.subscriptions.remove(connection.id, which, name)
         reply += _confirmation(connection, kind, name)
@@ -78,5 +92,5 @@ def ping(connection: Connection, arguments: tuple[str, ...]) -> str:
 
 
 def count_locally(connection: Connection, arguments: tuple[str, ...]) -> str:
-    """Handle PUBSUB CHANNELS, NUMPAT and NUMSUB from this node's subscriptions."""
+    """Handle the counting subcommands of PUBSUB from this node's subscriptions."""
     return pubsub_reply(connection.subscriptions, arguments)

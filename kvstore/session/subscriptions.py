@@ -6,8 +6,11 @@ from operator import itemgetter
 from typing import Final
 
 from kvstore.execution.glob import PatternIndex, matcher
+from kvstore.execution.subscriber_counts import SHARD
 from kvstore.resp import replies
 from kvstore.resp.replies import Protocol
+
+_KINDS: Final = ("s", "p", SHARD)
 
 
 class Messages:
@@ -16,9 +19,9 @@ class Messages:
     `pattern` is the pattern that matched, or None for a channel subscription.
     """
 
-    def __init__(self, channel: str, texts: Sequence[str], pattern: str | None) -> None:
+    def __init__(self, channel: str, texts: Sequence[str], pattern: str | None, word: str = "message") -> None:
         self.pattern: Final = pattern
-        self._head: Final = ("message", channel) if pattern is None else ("pmessage", pattern, channel)
+        self._head: Final = (word, channel) if pattern is None else ("pmessage", pattern, channel)
         self._texts: Final = texts
         self._encoded: Final[dict[Protocol, str]] = {}
 
@@ -31,18 +34,19 @@ class Messages:
 
 
 class Subscriptions:
-    """Subscribed connections by channel and by pattern, in order of subscription."""
+    """Subscribed connections by channel, by pattern and by shard channel, in order of subscription."""
 
     def __init__(self) -> None:
         self._channels: Final[dict[str, dict[int, None]]] = {}
         self._patterns: Final[dict[str, dict[int, None]]] = {}
+        self._shard_channels: Final[dict[str, dict[int, None]]] = {}
         self._index: Final = PatternIndex()
         self._names: Final[dict[tuple[int, str], dict[str, None]]] = {}
         """The channels or patterns, by connection and kind."""
         self.are_reported = False
         """True if the leader is told these counts and answers for the cluster; otherwise each node counts its own."""
         self.changed: Final[dict[str, None]] = {}
-        """The channels (`s` + name) and patterns (`p` + name) whose subscriber counts changed since `take_counts`."""
+        """The subscriptions, as kind + name, whose subscriber counts changed since `take_counts`."""
         self.unconfirmed: Final[set[int]] = set()
         """The connections whose (un)subscribe replies are held until the leader has received the new counts."""
 
@@ -51,10 +55,10 @@ class Subscriptions:
         return bool(self._names)
 
     def _of(self, kind: str) -> dict[str, dict[int, None]]:
-        return self._patterns if kind == "p" else self._channels
+        return self._patterns if kind == "p" else self._shard_channels if kind == SHARD else self._channels
 
     def add(self, connection: int, kind: str, name: str) -> bool:
-        """Subscribe a connection to a channel (kind `s`) or pattern (`p`); return True if the subscription is new."""
+        """Subscribe a connection to a channel (kind `s`), pattern (`p`) or shard channel; return True if it is new."""
         subscribers = self._of(kind).setdefault(name, {})
         if connection in subscribers:
             return False
@@ -86,30 +90,34 @@ class Subscriptions:
             self.unconfirmed.add(connection)
 
     def take_counts(self, *, only_changed: bool) -> list[tuple[str, int]]:
-        """Return the subscriber counts by `s` + channel or `p` + pattern, and reset the tracking of changed counts."""
-        names = self.changed if only_changed else [kind + name for kind in "sp" for name in self._of(kind)]
+        """Return the subscriber counts by kind + name, and reset the tracking of changed counts."""
+        names = self.changed if only_changed else [kind + name for kind in _KINDS for name in self._of(kind)]
         counts = [(each, len(self._of(each[0]).get(each[1:], ()))) for each in names]
         self.changed.clear()
         return counts
 
     def forget(self, connection: int) -> None:
         """Remove all subscriptions of a connection."""
-        for kind in "sp":
+        for kind in _KINDS:
             for name in self.names(connection, kind):
                 self.remove(connection, kind, name)
         self.unconfirmed.discard(connection)
 
     def names(self, connection: int, kind: str) -> list[str]:
-        """Return the channels that a connection is subscribed to, or its patterns if `kind` is `p`."""
+        """Return the channels, patterns or shard channels that a connection is subscribed to."""
         return list(self._names.get((connection, kind), ()))
 
-    def channels(self, pattern: str) -> list[str]:
-        """Return the channels that match `pattern` and have a subscriber, not counting pattern subscriptions."""
-        return list(filter(matcher(pattern), self._channels))
+    def shard_count_of(self, connection: int) -> int:
+        """Return the number of shard channels that a connection is subscribed to."""
+        return len(self._names.get((connection, SHARD), ()))
 
-    def count(self, channel: str) -> int:
+    def channels(self, pattern: str, kind: str = "s") -> list[str]:
+        """Return the channels that match `pattern` and have a subscriber, not counting pattern subscriptions."""
+        return list(filter(matcher(pattern), self._of(kind)))
+
+    def count(self, channel: str, kind: str = "s") -> int:
         """Return the number of subscribers of a channel, not counting pattern subscriptions."""
-        return len(self._channels.get(channel, ()))
+        return len(self._of(kind).get(channel, ()))
 
     @property
     def channel_count(self) -> int:
@@ -137,3 +145,9 @@ class Subscriptions:
             for part in [texts] if len(matches) <= 1 else [[text] for text in texts]:
                 for pattern, connections in matches:
                     yield Messages(channel, part, pattern), connections
+
+    def shard_deliveries(self, published: Iterable[tuple[str, str]]) -> Iterator[tuple[Messages, Iterable[int]]]:
+        """Like `deliveries`, for shard channels, which match no pattern."""
+        for channel, run in groupby(published, itemgetter(0)):
+            if channel in self._shard_channels:
+                yield Messages(channel, [text for _, text in run], None, "smessage"), self._shard_channels[channel]

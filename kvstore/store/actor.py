@@ -1,6 +1,7 @@
 """The store actor: applies committed entries and, while its node is the leader, executes the requests of all nodes."""
 
 from collections.abc import Iterable, Iterator, Mapping
+from itertools import groupby
 from typing import Final, assert_never
 
 from msgspec import UNSET
@@ -12,7 +13,7 @@ from actors.log_compaction import is_snapshot_due
 from actors.ports import Datagrams, Timer
 from actors.settings import Settings
 from kvstore.executor import BATCH_WORK, BatchExecutor
-from kvstore.keyspace.records import MESSAGE
+from kvstore.keyspace.records import MESSAGE, SHARD_MESSAGE
 from kvstore.lua.runner import ScriptRunner
 from kvstore.store.change_buffer import expand
 from kvstore.store.change_feed import ChangeFeed
@@ -37,7 +38,7 @@ from messages.gateway import (
     UsersChanged,
 )
 from messages.ids import Instant, LogIndex, NodeId, Term
-from messages.leadership import Confirm, Confirmed, Leadership, Propose, Usable
+from messages.leadership import Confirm, Confirmed, DurableReported, Leadership, Propose, ReportDurable, Usable
 from messages.log_store import SaveSnapshot
 from messages.snapshot import Change
 from messages.state_machine import Apply, ForgetChunks, Read, TakeChunk
@@ -80,7 +81,7 @@ class Store(Actor):
         settings: Settings,
         audit: FilteringBoundLogger,
         datagrams: Datagrams,
-        consensus: Address[Propose | Confirm],
+        consensus: Address[Propose | Confirm | ReportDurable],
         log_store: Address[SaveSnapshot],
         gateway: Address[
             Serving
@@ -152,7 +153,7 @@ class Store(Actor):
                 self._on_request(message)
             case Apply():
                 self._apply(message)
-            case Confirmed():
+            case Confirmed() | DurableReported():
                 self._confirmed(message)
             case TakeChunk():
                 self._take_chunk(message)
@@ -186,7 +187,8 @@ class Store(Actor):
             self._feed.add(entry, expanded, records.changed_bytes - before)
             self._announce_users()  # before the messages and changes that the entry's users may not see
             if changes and changes[-1][0].startswith(MESSAGE):
-                self._gateway.tell(Published(messages=tuple(_messages(changes))))
+                for published in _published(changes):
+                    self._gateway.tell(published)
             if entry.configuration is not UNSET and self._leading is not None:
                 self._leading.overtaken(records.last_applied)
             if entry.batch is not UNSET and self._leading is None:
@@ -337,9 +339,12 @@ class Store(Actor):
                 forwards = self._report_wait.admit(forwards, self._records.keyspace)
             self._leading.take(forwards, at, self._unix_ms(at), self._time.uncertainty_ms)
 
-    def _confirmed(self, message: Confirmed) -> None:
+    def _confirmed(self, message: Confirmed | DurableReported) -> None:
         if self._leading is not None and message.term == self._leading.term:
-            self._leading.confirmed(message.number)
+            if isinstance(message, Confirmed):
+                self._leading.confirmed(message.number)
+            else:
+                self._leading.count_replicas(message.indexes)
 
     def _on_timer(self, message: Rang) -> None:
         """Continue queued requests, key expiry and snapshot writing, which run in steps so that clients are not
@@ -420,6 +425,13 @@ class Store(Actor):
     def records(self) -> AppliedState:
         """The current applied state."""
         return self._records
+
+
+def _published(changes: Iterable[Change]) -> Iterator[Published]:
+    """Yield the pub/sub messages among an entry's changes in order, in runs for ordinary and for shard channels."""
+    found = (change for change in changes if change[0].startswith(MESSAGE))
+    for is_sharded, run in groupby(found, lambda change: change[0].startswith(SHARD_MESSAGE)):
+        yield Published(messages=tuple(_messages(run)), is_sharded=True if is_sharded else UNSET)
 
 
 def _messages(changes: Iterable[Change]) -> Iterator[tuple[str, str]]:

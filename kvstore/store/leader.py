@@ -11,7 +11,7 @@ from structlog.typing import FilteringBoundLogger
 
 from actors.ports import Datagrams
 from kvstore.commands.table import may_change
-from kvstore.execution.blocking import BlockedCommand
+from kvstore.execution.blocking import REPLICAS, BlockedCommand
 from kvstore.execution.subscriber_counts import SubscriberCounts
 from kvstore.executor import BATCH_WORK, BatchExecutor
 from kvstore.lua.runner import SIMULATED, ScriptRunner
@@ -19,6 +19,7 @@ from kvstore.resp.replies import error, null_array
 from kvstore.store.blocked_clients import BlockedClients
 from kvstore.store.deduplication import RequestDeduplicator
 from kvstore.store.key_expiry import KeyExpiry
+from kvstore.store.replica_waits import ReplicaWaits
 from kvstore.store.scheduler import AcceptedRequest, Backlogs, Client, Scheduler
 from kvstore.store.state import AppliedState
 from messages import batch as entries
@@ -28,7 +29,7 @@ from messages.batch import Answered
 from messages.call import Call
 from messages.forwarding import LOST, WAITS
 from messages.ids import Instant, LogIndex, NodeId, Term
-from messages.leadership import Confirm, Propose, Usable
+from messages.leadership import Confirm, Propose, ReportDurable, Usable
 from messages.wire import Answers, Forward
 
 BATCH_REQUESTS: Final = 10_000
@@ -90,7 +91,7 @@ class LeaderState:
         records: AppliedState,
         audit: FilteringBoundLogger,
         datagrams: Datagrams,
-        consensus: Address[Propose | Confirm],
+        consensus: Address[Propose | Confirm | ReportDurable],
         gateway: Address[Answers],
         memory_max: int | None,
         wake_by: Callable[[Instant], None],
@@ -117,6 +118,7 @@ class LeaderState:
         """By client, the number of its requests that are waiting or in the entry in flight."""
         self._blocked: Final = BlockedClients[tuple[str, int]]()
         """The blocked requests, identified by gateway name and sequence number."""
+        self._replica_waits: Final = ReplicaWaits[tuple[str, int]]()
         self._subscribers: Final = SubscriberCounts()
         self._parked: Final[dict[tuple[str, int], AcceptedRequest]] = {}
         self._ended: Final[dict[tuple[str, int], Call]] = {}
@@ -187,6 +189,19 @@ class LeaderState:
         self._parked[client_id] = request
         self._blocked.add(client_id, request.asked.call, waits)
 
+    def _await_replicas(self, request: AcceptedRequest, batch: BatchExecutor) -> None:
+        """Make a blocked WAIT count the replicas of all writes so far, including those in its own batch."""
+        index = self._records.last_applied + (batch.bytes > 0)
+        client_id = request.asker.name, request.number
+        self._replica_waits.add(client_id, request.asked.call.arguments, index, self._records.replicas)
+        self._consensus.tell(ReportDurable(term=self.term))
+
+    def count_replicas(self, durable_indexes: tuple[LogIndex, ...]) -> None:
+        """Reply to the blocked WAIT requests that now have enough replicas. `expire` asks for the indexes regularly."""
+        for client_id in self._replica_waits.update(durable_indexes, self._records.last_applied):
+            if self._blocked.leave(client_id) is not None and (reply := self._replica_waits.reply(client_id)):
+                self._reply([(self._parked[client_id], reply)])
+
     def skip_blocked_of(self, node: NodeId) -> None:
         """Skip a node's blocked clients until its next message: an element given to a dead client would be lost."""
         for asker in self._gateways.values():
@@ -233,9 +248,12 @@ class LeaderState:
     def _end(self, request: AcceptedRequest, number: int) -> str:
         """Cancel blocked request `number` after a timeout or disconnect, and return the reply to the cancellation.
 
-        That is null or, if the request was already served, the marker `WAITS`, which the gateway ignores.
+        That is null, or the count of a WAIT. If the request was already served, it is the marker `WAITS`, which the
+        gateway ignores.
         """
         call = self._leave((request.asker.name, number))
+        if call is not None and (reply := self._replica_waits.reply((request.asker.name, number))):
+            return reply
         return WAITS if call is None else null_array(call.protocol)
 
     def _leave(self, client_id: tuple[str, int]) -> Call | None:
@@ -252,6 +270,7 @@ class LeaderState:
         """
         number = request.number if request.asked.ends is UNSET else request.asked.ends
         self._ended.pop((request.asker.name, number), None)
+        self._replica_waits.forget((request.asker.name, number))
         if self._parked.pop((request.asker.name, number), None) is None:
             return False
         request.asker.given(number, answer)
@@ -270,6 +289,7 @@ class LeaderState:
             usable=self.usable,
             subscribers=self._subscribers,
             scripts=self._scripts,
+            replicas=self._records.replicas,
         )
 
     def _read(self, requests: list[AcceptedRequest]) -> None:
@@ -325,6 +345,8 @@ class LeaderState:
             if batch.blocked is not None and batch.blocked.arguments is request.asked.call.arguments:
                 self._park(request, batch.blocked)
                 parked.append((request, WAITS))
+                if batch.blocked.type == REPLICAS:
+                    self._await_replicas(request, batch)
                 continue
             done.append((request, answer))
             characters += request.asked.call.characters
@@ -439,6 +461,8 @@ class LeaderState:
         """
         self._now = (at, unix_ms, uncertainty_ms)
         self._subscribers.tick(at)
+        if self._replica_waits:
+            self._consensus.tell(ReportDurable(term=self.term))
         self._expiry.request_check()
         self._execute_waiting()
         if self._turn_after is None:

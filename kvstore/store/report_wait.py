@@ -14,7 +14,7 @@ from messages.wire import Forward
 REPORTS_WAIT_S: Final = 0.3
 """Seconds that a node has to report its subscriber counts, after the heartbeat that tells it of the new term."""
 
-_COUNTING: Final = ("publish", "pubsub")
+_COUNTING: Final = ("publish", "pubsub", "spublish")
 
 
 class ReportWait:

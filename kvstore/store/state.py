@@ -5,11 +5,12 @@ from typing import Final
 
 from msgspec import UNSET
 
-from actors.snapshot import configuration_record, term_record, terms_in
+from actors.snapshot import configuration_in, configuration_record, term_record, terms_in
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.records import EDIT, KEY, MESSAGE
 from messages.entry import Entry
 from messages.ids import LogIndex, Term
+from messages.members import Configuration
 from messages.snapshot import Change, Record
 
 GARBAGE_RECORDS_MIN: Final = 250
@@ -39,6 +40,11 @@ class AppliedState:
         self.keyspace: Final = Keyspace()
         self.last_applied = LogIndex(0)
         self.last_term = Term(0)
+        self.replicas = 0
+        """A majority of the voters, less one: the number of replicas that every applied entry is known to have.
+
+        It is 0 until the log holds a configuration.
+        """
         self._begin_changes()
 
     def _begin_changes(self) -> None:
@@ -69,6 +75,7 @@ class AppliedState:
             self._changed_terms.append(term_record(index, entry.term))
         if entry.configuration is not UNSET:
             self._changed_members = (configuration_record(entry.configuration),)
+            self.replicas = _implied_replicas(entry.configuration)
         if entry.batch is UNSET:
             return
         changes = entry.batch.changes
@@ -102,9 +109,15 @@ class AppliedState:
         """Load records of a snapshot, in the order of their names, before any entry is applied."""
         records = tuple(records)
         self.keyspace.apply(records)
+        if (configuration := configuration_in(records)) is not None:
+            self.replicas = _implied_replicas(configuration)
         self.last_term = max((self.last_term, *(term for _, term in terms_in(records))))
 
     def include(self, last_included: LogIndex) -> None:
         """Finish loading a snapshot, which includes all entries up to `last_included`."""
         self.last_applied = last_included
         self._begin_changes()
+
+
+def _implied_replicas(configuration: Configuration) -> int:
+    return sum(member.standing == "voter" for member in configuration.members) // 2

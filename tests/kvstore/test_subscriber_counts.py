@@ -1,5 +1,7 @@
 """PUBLISH and PUBSUB count the subscribers of all nodes."""
 
+import re
+
 import pytest
 
 from kvstore.execution import subscriber_counts
@@ -8,6 +10,8 @@ from kvstore.gateway import subscription_reports
 from kvstore.gateway.actor import REPLY_TIMEOUT_S
 from kvstore.lua.engine import sha1hex
 from messages.gateway import PeerFeatures
+from messages.leadership import Usable
+from messages.versions import NEWEST
 from tests.kvstore.gateway.test_stale_reads import followers
 from tests.kvstore.stage import Stage
 from tests.kvstore.test_order import Client
@@ -135,3 +139,31 @@ def test_a_stall_of_the_leader_does_not_count_as_silence() -> None:
     counts.take(report_call("p", [("sc", 1)], is_first=True).arguments)
     counts.tick(10 * subscriber_counts.SILENCE_MAX_S)
     assert counts.receivers("c") == 1
+
+
+def test_shard_channels_are_separate_and_span_the_cluster() -> None:
+    stage, ordinary, sharded, asker = cluster()
+    ordinary.ask("SUBSCRIBE c", "PSUBSCRIBE *")
+    ordinary.ask("PING")
+    sharded.ask("SUBSCRIBE c", "SSUBSCRIBE c")
+    sharded.ask("PING")
+    assert b"is too new" in asker.ask("SPUBLISH c 0")  # the stage's nodes report no data version
+    stage.stores[stage.leader().name].tell(Usable(version=NEWEST))
+    assert asker.ask("SPUBLISH c 1", "PUBSUB SHARDNUMSUB c") == b":1\r\n" + NUMSUB % 1
+    assert b"message" not in ordinary.heard
+    asker.ask("MULTI", "PUBLISH c 2", "SPUBLISH c 3", "EXEC")
+    assert re.findall(rb"(s?message)\r\n\$1\r\nc\r\n\$1\r\n(\d)", sharded.heard) == [
+        (b"smessage", b"1"),
+        (b"message", b"2"),
+        (b"smessage", b"3"),
+    ]
+    stage.disconnect(sharded.connection)
+    stage.cluster.run(0.05)
+    assert asker.ask("PUBSUB SHARDCHANNELS") == b"*0\r\n"
+
+
+def test_an_older_leader_reads_the_count_of_a_shard_channel_as_zero() -> None:
+    arguments = report_call("p", [("hc:1", 2)], is_first=True).arguments
+    counts = SubscriberCounts()
+    counts.take(arguments)
+    assert (arguments[-1], counts.count("c:1", subscriber_counts.SHARD)) == ("0", 2)

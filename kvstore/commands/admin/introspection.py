@@ -97,7 +97,7 @@ def _keys_of(call: tuple[str, ...]) -> list[tuple[str, list[str]]]:
     command = _named("|".join(call[:2])) or _named(call[0])
     if command is None:
         raise CommandError("ERR Invalid command specified")
-    if not command.keys:
+    if all(keys.access == "not_key" for keys in command.keys):
         raise CommandError("ERR The command has no key arguments")
     if not command.takes(len(call)):
         raise CommandError("ERR Invalid number of arguments specified for command")
@@ -115,6 +115,8 @@ def _access(command: Command, keys: KeySpec, call: tuple[str, ...]) -> list[str]
 
 def key_positions(keys: KeySpec, call: tuple[str, ...]) -> Sequence[int]:
     """Return the positions of the key arguments that one key specification selects in a call."""
+    if keys.access == "not_key":  # a shard channel, which Cluster clients route like a key
+        return range(0)
     if keys.follow_streams:
         first = dict(stream_options(call)).get("streams", len(call))
         return range(first, first + (len(call) - first) // 2)

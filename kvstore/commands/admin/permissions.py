@@ -17,7 +17,10 @@ from kvstore.resp.text import ascii_lower
 NO_AUTH: Final = "NOAUTH Authentication required."
 _NO_KEY: Final = "NOPERM this user has no permissions to access one of the keys used as arguments"
 _NO_CHANNEL: Final = "NOPERM this user has no permissions to access one of the channels used as arguments"
-_CHANNELS: Final = {"publish": slice(1, 2), "subscribe": slice(1, None), "psubscribe": slice(1, None)}
+_CHANNELS: Final = {
+    **dict.fromkeys(("publish", "spublish"), slice(1, 2)),
+    **dict.fromkeys(("subscribe", "psubscribe", "ssubscribe"), slice(1, None)),
+}
 """The arguments that are channels or channel patterns, by command name."""
 
 _SPECIAL: Final = frozenset("*?[]\\^")

@@ -9,12 +9,13 @@ from typing import Final
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import CommandError, wrong_arity
 from kvstore.execution.notifications import EVENTS, normalize_flags
-from kvstore.execution.spec import UNCHANGED, Command, Outcome
-from kvstore.execution.subscriber_counts import pubsub_reply
+from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
+from kvstore.execution.subscriber_counts import SHARD, pubsub_reply
 from kvstore.keyspace.records import SETTING
 from kvstore.resp.replies import OK, integer
 from kvstore.resp.text import ascii_lower
 from messages.call import OLD_MAX_S
+from messages.versions import STREAMS
 
 
 def config_set(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
@@ -50,8 +51,14 @@ def publish(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     return integer(context.subscribers.receivers(channel)), UNCHANGED
 
 
+def spublish(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+    """SPUBLISH shardchannel message. The cluster is one shard, so this is PUBLISH with channels of its own."""
+    _, channel, text = arguments
+    return integer(context.subscribers.count(channel, SHARD)), (context.shard_message(channel, text),)
+
+
 def pubsub(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """PUBSUB CHANNELS [pattern], PUBSUB NUMPAT and PUBSUB NUMSUB [channel ...], for all nodes."""
+    """PUBSUB CHANNELS [pattern], NUMSUB [channel ...], their SHARD variants, and NUMPAT, for all nodes."""
     return pubsub_reply(context.subscribers, arguments), UNCHANGED
 
 
@@ -132,10 +139,14 @@ CONNECTION: Final = (
 _SUBSCRIBE: Final = "pubsub noscript loading stale"
 _PUBSUB_FLAGS: Final = "pubsub loading stale"
 
+_SHARD_CHANNELS: Final = (KeySpec("not_key", last=-1),)
+
 _PUBSUB: Final = (
     Command("pubsub|channels", -2, _PUBSUB_FLAGS, "2.8.0", "List the channels with subscribers", pubsub),
     Command("pubsub|numpat", 2, _PUBSUB_FLAGS, "2.8.0", "Count the subscribed patterns", pubsub),
     Command("pubsub|numsub", -2, _PUBSUB_FLAGS, "2.8.0", "Count the subscribers of channels", pubsub),
+    Command("pubsub|shardchannels", -2, _PUBSUB_FLAGS, "7.0.0", "List the shard channels with subscribers", pubsub),
+    Command("pubsub|shardnumsub", -2, _PUBSUB_FLAGS, "7.0.0", "Count the subscribers of shard channels", pubsub),
 )
 
 PUBSUB: Final = (
@@ -143,7 +154,20 @@ PUBSUB: Final = (
     Command("publish", 3, f"{_PUBSUB_FLAGS} fast", "2.0.0", "Publish a message to a channel", publish, may_write=True),
     Command("pubsub", -2, "", "2.8.0", "Inspect the subscriptions of all nodes", subcommands=_PUBSUB),
     Command("punsubscribe", -1, _SUBSCRIBE, "2.0.0", "Unsubscribe from channel patterns"),
+    Command(
+        "spublish",
+        3,
+        f"{_PUBSUB_FLAGS} fast",
+        "7.0.0",
+        "Publish a message to a shard channel",
+        spublish,
+        (KeySpec("not_key"),),
+        may_write=True,
+        needs=STREAMS,
+    ),
+    Command("ssubscribe", -2, _SUBSCRIBE, "7.0.0", "Subscribe to shard channels", keys=_SHARD_CHANNELS),
     Command("subscribe", -2, _SUBSCRIBE, "2.0.0", "Subscribe to channels"),
+    Command("sunsubscribe", -1, _SUBSCRIBE, "7.0.0", "Unsubscribe from shard channels", keys=_SHARD_CHANNELS),
     Command("unsubscribe", -1, _SUBSCRIBE, "2.0.0", "Unsubscribe from channels"),
 )
 

@@ -3,7 +3,7 @@
 import pytest
 
 from kvstore.commands.table import COMMANDS
-from tests.kvstore.commands.reference import Ours, Real, Reply, replies, request
+from tests.kvstore.commands.reference import VERSION, Ours, Real, Reply, replies, request
 
 pytestmark = pytest.mark.processes
 
@@ -12,6 +12,7 @@ OURS = {"changes", "raft", "sentinel", "cluster", "role"}
 """Commands that a Redis server does not have, and those for failover, which are in `@connection` here."""
 WITH_SCORE_SINCE_7_2 = {"zrank", "zrevrank"}
 IN_SCRIPTS_SINCE_7_2 = {"blmove", "blpop", "brpop", "brpoplpush", "bzpopmax", "bzpopmin"}
+BLOCKING_SINCE_8 = {"wait", "waitaof"}
 WITH_NOTES = {"eval", "eval_ro", "fcall", "fcall_ro", "getex", "set", "xadd"}
 WITH_NOTES |= {"bitfield", "pfcount", "sort", "sort_ro"}
 """Commands whose keys Redis explains in a sentence."""
@@ -34,6 +35,8 @@ def test_a_command_is_described_as_in_redis(real: Real, name: str) -> None:
     if described(real, "INFO", name)[1][0][1] is None:
         pytest.skip(f"needs Redis {COMMANDS[name].since} or newer in REDIS_SERVER")
     mine, theirs = (described(server, "INFO", name)[1][0][1] for server in (Ours(), real))
+    if name in BLOCKING_SINCE_8 and VERSION < (8,):
+        pytest.skip("needs Redis 8 or newer in REDIS_SERVER")
     if name in WITH_SCORE_SINCE_7_2:
         theirs = (theirs[0], (":", b"-3"), *theirs[2:])
     if name in IN_SCRIPTS_SINCE_7_2:
