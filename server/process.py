@@ -196,6 +196,7 @@ class NodeProcess:
         self.audit.info("node.started", version=VERSION, port=self._options.address.port)
         self._info.serving.to_store.tell(Identified(cluster=self._identity.cluster))
         intake.admission.features.tell_gateway = self._info.serving.to_gateway.tell
+        intake.on_link_up = self._report_versions  # or a new cluster would briefly refuse newer commands
         intake.timekeeper.update()  # before any request can arrive
         failover = FailoverService(
             self._options.address,
@@ -331,10 +332,14 @@ class NodeProcess:
             runtime.on_core(resources.collect_all if is_full else resources.collect_recent)
             if is_full:
                 full_at = now() + resources.FULL_COLLECTION_S
-            versions = tuple((node, each.knows) for node, each in self._network.met().items())
-            self._consensus.tell(Known(versions=versions, at=now()))
+            self._report_versions()
             self._consensus.tell(Survey(at=now()))
             self._administration.record_moves(self._network.advertised)
+
+    def _report_versions(self) -> None:
+        """Tell Consensus the newest data version that each connected peer supports."""
+        versions = tuple((node, each.knows) for node, each in self._network.met().items())
+        self._consensus.tell(Known(versions=versions, at=now()))
 
     def _reclaim_space(self) -> Never:
         """Return unused disk space in short steps, with pauses that leave the disk to writes most of the time."""

@@ -102,8 +102,12 @@ class OutboundLink:
         audit: FilteringBoundLogger,
         log: Callable[[str], None],
         on_reconnect: Callable[[float], None] = lambda _: None,
+        on_up: Callable[[], None] = lambda: None,
     ) -> None:
-        """Create the link. After each reconnect, `on_reconnect` is called with the time of the connection's loss."""
+        """Create the link. After each reconnect, `on_reconnect` is called with the time of the connection's loss.
+
+        `on_up` is called whenever the connection has been established, also the first time.
+        """
         self._node: Final = node
         self._lane: Final = lane
         self._connect: Final = connect
@@ -111,6 +115,7 @@ class OutboundLink:
         self._audit: Final = audit.bind(peer=node, lane=lane)
         self._state_log: Final = LinkStateLogger(node, self._audit, log)
         self._on_reconnect: Final = on_reconnect
+        self._on_up: Final = on_up
         self._lock: Final = threading.Lock()
         self._stream: socket.socket | None = None
         self._outbox = Outbox()
@@ -248,6 +253,7 @@ class OutboundLink:
             self._stream, self._outbox, self._lost, self._progress_at = stream, Outbox(), "", begun
             self._connected_at = begun
         self._state_log.up()
+        self._on_up()
         if self._ended_at is not None:
             self._on_reconnect(self._ended_at)
         reason = self._send_until_lost(stream)

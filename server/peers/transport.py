@@ -138,6 +138,8 @@ class Network:
         self._dialer: Final = Dialer(self.registry, self.admission, cluster, tls, removed)
         self._log: Final = log
         self._me: Final = identity.node
+        self.on_link_up: Callable[[], None] = lambda: None
+        """Called on a link's thread when `met` has gained a peer."""
         self._links: Mapping[Lane, Mapping[NodeId, OutboundLink]] = {lane: {} for lane in LANES}
         self._router: Final = RelayRouter(identity.node, (), me.wait_scale)
         self.clocks: Final = ClockSkewDetector(audit, log)
@@ -188,6 +190,7 @@ class Network:
             audit=self._audit,
             log=self._log if lane == "urgent" else lambda _: None,
             on_reconnect=lambda since: self._reconnect_bulk(node, since) if lane == "urgent" else None,
+            on_up=lambda: self.on_link_up() if lane == "urgent" else None,
         )
         if self._is_started:
             link.start()
