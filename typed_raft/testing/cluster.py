@@ -81,9 +81,8 @@ class LocalNode:
         self._cluster._check_nodes()
         self.kill()
         self._start()
-        self._cluster._wait(self._is_listening, f"{self.address} to listen")
-        self._cluster._relay.set_port(self.port, "accepting")
         self._cluster._wait(self._replies, f"{self.address} to reply")
+        self._cluster._relay.set_port(self.port, "accepting")
 
     def pause(self) -> None:
         """Freeze the node with SIGSTOP. Its connections stay open, and get no replies until `resume`."""
@@ -113,21 +112,19 @@ class LocalNode:
     def _start(self) -> None:
         self._process.run("--address", self.address, "--listen", str(self._direct), *self._cluster._start_options())
 
-    def _is_listening(self) -> bool:
-        with suppress(OSError), socket.create_connection((HOST, self._direct.port), timeout=1):
-            return True
+    def _replies(self) -> bool:
+        """Return True if the node handles commands. It rejects an unknown one at once; PING waits for a leader."""
+        with suppress(OSError), socket.create_connection((HOST, self._direct.port), timeout=1) as stream:
+            stream.sendall(b"NO-SUCH-COMMAND\r\n")
+            return bool(stream.recv(1))
         return False
 
-    def _ask(self, *command: str, login: bool = True) -> object:
+    def _ask(self, *command: str) -> object:
         """Send a command, bypassing the relay; return its reply, or None if there is none."""
-        access = Access(password=self._cluster.password if login else None)
+        access = Access(password=self._cluster.password)
         with suppress(ClusterError), closing(NodeClient(self._direct, access)) as client:
             return client.ask(*command)
         return None
-
-    def _replies(self) -> bool:
-        """Return True if the node handles commands. QUIT needs neither a login nor a majority."""
-        return self._ask("QUIT", login=False) == "OK"
 
     def _serves(self) -> bool:
         """Return True if the node completes a read, which requires a leader and a majority."""

@@ -89,6 +89,17 @@ def test_a_node_that_is_cut_off_sends_sentinel_clients_to_another_one(cluster):
 
 
 @pytest.mark.processes
+def test_a_node_restarts_without_a_majority(cluster):
+    node = cluster.followers()[0]
+    node.cut_off()
+    before = node.pid
+    node.restart()
+    assert node.pid not in {None, before}
+    node.heal()
+    cluster.wait_until_serving()
+
+
+@pytest.mark.processes
 def test_a_node_that_cannot_start_is_reported_with_its_log(tmp_path):
     with pytest.raises(LocalClusterError, match="exited with code 2") as raised:
         LocalCluster(1, options=["--reads", "guessed"], directory=tmp_path).__enter__()
