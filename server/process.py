@@ -26,7 +26,7 @@ from kvstore.wiring import DETACHABLE, ServingActors
 from messages.address import Address
 from messages.consensus import ConsensusMessage, DiskWorking, HandOver
 from messages.leadership import ForSuperior, HandedOver, Leadership
-from messages.members import Configured, Founded, Known, Ruled, Survey, Surveyed
+from messages.members import Configured, Founded, Known, Ruled, Survey, Surveyed, version_of
 from messages.store import Identified, PeerDisconnected
 from messages.versions import NEWEST
 from recording import Recorder, source_digest, wire_recorded
@@ -49,7 +49,6 @@ from server.peers.transport import TCP, Network
 from server.security.invite_service import InviteService, InviteServiceFactory, NoInviteService, invite_handler
 from server.timeouts import TimeoutComparison
 from storage import ClockBound
-from storage.schema import VERSION_OF_CLUSTERS
 from trail import Level, Opening, Rotation, Trail, audit_log
 from trail.format import DISK
 from util.log_message import LogMessage
@@ -138,7 +137,7 @@ class NodeProcess:
         self._process: Final = f"{identity.node}.{secrets.token_hex(4)}"
         self._peers: Final = tuple(node for node in identity.members if node != identity.node)
         self._storage: Final = TimedStorage.open(
-            options.directory, me=identity.node, cluster=self._peers, version=VERSION_OF_CLUSTERS
+            options.directory, me=identity.node, cluster=self._peers, version=version_of(identity.last_configuration)
         )
         bound = ClockBound(options.directory / identity.node)
         self._clock: Final = LogicalClock(max(time.time_ns() // 1000, bound.value), bound.reserve)

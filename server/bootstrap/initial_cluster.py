@@ -4,6 +4,9 @@ Each node stores a random disk id for its data directory before it contacts any 
 `--cluster` for their disk ids, until all have replied in the same round. The cluster id and the node ids are derived
 from the sorted disk ids, so no consensus is needed, and any node may crash at any point. A node that has finished
 replies with the member list, which a slower node on that list adopts.
+
+An empty cluster starts at the newest data version that all its nodes support. Raising the version later needs every
+node, so a new cluster that has lost one would otherwise refuse the newer commands.
 """
 
 import fcntl
@@ -19,6 +22,7 @@ from pathlib import Path
 from typing import Final
 
 from messages.ids import NodeId
+from messages.versions import NEWEST
 from server.backup.restore import restored_fingerprint, restored_version
 from server.bootstrap.join import JoiningNode, JoinMethod
 from server.bootstrap.responder import BootstrapResponder
@@ -120,7 +124,11 @@ def _form_cluster(
     if address not in cluster:
         raise ClusterError(f"{address} is not in --cluster; list all nodes there, including this one.")
     me = BootstrapRequest(
-        disk=disk, address=str(address), cluster=tuple(sorted({str(each) for each in cluster})), restored=restored
+        disk=disk,
+        address=str(address),
+        cluster=tuple(sorted({str(each) for each in cluster})),
+        restored=restored,
+        knows=NEWEST,
     )
     with BootstrapResponder(listener, me, tls, log) as responder:
         identity = InitialClusterBootstrap(me, tls, log).run()
@@ -166,7 +174,7 @@ class InitialClusterBootstrap:
 
         Replies of earlier rounds do not count, since their data directories may have been replaced since.
         """
-        disks = {self._me.address: self._me.disk}
+        disks, version = {self._me.address: self._me.disk}, self._me.knows
         for other in self._others:
             reply = self._ask(other)
             if isinstance(reply, ClusterInfo):
@@ -175,9 +183,10 @@ class InitialClusterBootstrap:
                 if objection := _objection(self._me, str(other), reply, disks):
                     self._handle_conflict(objection)
                 else:
-                    disks[str(other)] = reply.disk
+                    disks[str(other)], version = reply.disk, min(version, reply.knows)
         if len(disks) == len(self._me.cluster):
-            return _derive_identity(disks, self._me.disk)
+            identity = _derive_identity(disks, self._me.disk)
+            return identity if self._me.restored else identity.at_version(version)
         self._log_once(f"Waiting for {', '.join(each for each in self._me.cluster if each not in disks)}.")
         return None
 

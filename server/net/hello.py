@@ -112,6 +112,8 @@ class BootstrapRequest(msgspec.Struct, frozen=True, kw_only=True, tag="founder")
     cluster: tuple[str, ...]
     restored: str = ""
     """Fingerprint of the backup that the node starts from; empty if it starts without data."""
+    knows: int = FIRST
+    """The newest data version that the node supports."""
 
 
 class BackupRequest(msgspec.Struct, frozen=True, kw_only=True, tag="backup"):

@@ -11,13 +11,13 @@ import pytest
 
 from messages.ids import LogIndex, NodeId, Term
 from messages.members import version_of
-from messages.versions import NEWEST
+from messages.versions import FIRST, NEWEST
 from server.backup.image import LogPosition
 from server.backup.restore import restore_into
-from server.bootstrap.initial_cluster import bootstrap_node
+from server.bootstrap.initial_cluster import InitialClusterBootstrap, bootstrap_node
 from server.net.address import Address
 from server.net.errors import ClusterError
-from server.net.hello import LinkRequest, PeerInfo
+from server.net.hello import BootstrapRequest, LinkRequest, PeerInfo
 from server.peers.dialer import RefusedError, dial
 from server.peers.identity import Identity, IdentityFile
 from tests.server.bootstrap.founders import Crash, Founders
@@ -185,6 +185,15 @@ def test_a_cluster_begins_at_the_version_of_its_backup(tmp_path: Path) -> None:
         for _ in range(2):
             who = bootstrap_node(tmp_path, address=address_of(bound), cluster=(), listener=bound, log=print)
             assert version_of(who.last_configuration) == NEWEST
+
+
+@pytest.mark.parametrize("known", [FIRST, NEWEST])
+def test_an_empty_cluster_begins_at_the_newest_version_that_all_its_nodes_support(monkeypatch, known) -> None:
+    cluster = ("127.0.0.1:1", "127.0.0.1:2")
+    me = BootstrapRequest(disk="a", address=cluster[0], cluster=cluster, knows=NEWEST)
+    other = BootstrapRequest(disk="b", address=cluster[1], cluster=cluster, knows=known)
+    monkeypatch.setattr(InitialClusterBootstrap, "_ask", lambda *_: other)
+    assert version_of(InitialClusterBootstrap(me, None, print).run().last_configuration) == known
 
 
 class Interrupted:
