@@ -47,6 +47,7 @@ def memory_info(data_bytes: int, limit_bytes: int) -> dict[str, object]:
     sizes = {"used_memory": data_bytes, "used_memory_peak_rss": peak_memory_kb() * 1024, "maxmemory": limit_bytes}
     if (resident_kb := resident_memory_kb()) is not None:
         sizes["used_memory_rss"] = resident_kb * 1024
+        sizes["used_memory_peak_rss"] = max(sizes["used_memory_peak_rss"], resident_kb * 1024)  # the kernel's peak lags
     fields: dict[str, object] = {}
     for name, size in sizes.items():
         fields |= {name: size, f"{name}_human": _readable(size)}

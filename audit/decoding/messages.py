@@ -49,6 +49,7 @@ class _Datagrams(msgspec.Struct, kw_only=True):
 class _Event(msgspec.Struct, kw_only=True):
     connection: int
     address: str | None = None
+    local_address: str | msgspec.UnsetType = msgspec.UNSET
     data: bytes | None = None
     half_closed: bool | msgspec.UnsetType = msgspec.UNSET
 
@@ -116,7 +117,7 @@ def _event(event: _Event) -> Connected | Received | Disconnected:
     if event.data is not None:
         return Received(connection=event.connection, data=event.data)
     if event.address is not None:
-        return Connected(connection=event.connection, address=event.address)
+        return Connected(connection=event.connection, address=event.address, local_address=event.local_address)
     return Disconnected(connection=event.connection, half_closed=event.half_closed)
 
 

@@ -105,6 +105,7 @@ _CONSTANT: Final = """
     XINFO CONSUMERS stream g; XGROUP CREATE stream new $; XGROUP SETID stream g 0; XGROUP CREATECONSUMER stream g new
     XGROUP DELCONSUMER stream g new
     EXISTS string; EXPIRE hash 900; EXPIRETIME string; OBJECT ENCODING string; OBJECT ENCODING hash
+    OBJECT REFCOUNT hash; OBJECT FREQ none; MEMORY USAGE hash; MEMORY USAGE string; SAVE; BGSAVE; LASTSAVE
     PEXPIRETIME string; PTTL string; RANDOMKEY; RENAME hash new; RENAMENX hash new; SCAN 0; TOUCH string; TTL string
     TYPE string; UNLINK hash; DEL string; DBSIZE; TIME; WATCH string; PUBLISH channel v
     GETBIT string 5; BITFIELD_RO string GET u8 5; BITPOS string 1; PFADD new v; PFCOUNT none; PFMERGE new none

@@ -257,6 +257,8 @@ class Gateway(Actor):
 
     def _advance(self, touched: Iterable[int]) -> None:
         """Start the next requests of these connections, send their replies, and forward requests to the leader."""
+        if self._diagnostics.replies:
+            self._diagnostics.record_replies()
         self._serve(touched, self._now)
         while self._clients.affected:
             self._serve_affected()
@@ -379,7 +381,7 @@ class Gateway(Actor):
         """Deliver the reply to a request, at most once, if its client is still connected."""
         session = self._sessions.get(request.connection)
         if request.is_awaited and session is not None:
-            self._diagnostics.replied(session, request.call, text, request.asked_at)
+            self._diagnostics.replies.append((session, request.call, text, request.asked_at))
             session.answer(
                 request.number, text if text != ZERO_REPLY else self._subscribers.with_receiver_count(request.call)
             )

@@ -98,16 +98,3 @@ def build_batch(connection: Connection, requests: Collection[Request], most: int
 def batch_call(connection: Connection, batch: Transaction) -> Call:
     """Return the EXEC call that carries a batch to the leader."""
     return Call(db=connection.db, protocol=connection.protocol, arguments=("EXEC",), transaction=batch)
-
-
-def split_reply(answer: str, count: int) -> tuple[str, int]:
-    """Convert the reply to a batch of `count` commands into the replies to its first commands, and their number.
-
-    The number is 0 if the batch was rejected as a whole, for example at the memory limit.
-    """
-    if answer[0] == "*":
-        header, _, replies = answer.partition("\r\n")
-        return replies, int(header[1:])
-    if answer.startswith(("-UNKNOWN", "-UNAVAILABLE")):
-        return answer * count, count
-    return "", 0

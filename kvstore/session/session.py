@@ -22,6 +22,7 @@ from kvstore.session import multi, pipeline, pubsub
 from kvstore.session.activity import Activity, SessionClock
 from kvstore.session.auth import Users
 from kvstore.session.backpressure import IN_FLIGHT_MAX, SHORT_REPLY_MAX, UNREAD_MAX, Backpressure
+from kvstore.session.batch_reply import split_reply
 from kvstore.session.clients import Clients
 from kvstore.session.connection import Connection
 from kvstore.session.diagnostics.recorder import Diagnostics
@@ -390,7 +391,7 @@ class Session:
         self._connection.activity.command = requests[-1][0]
 
         def split(answer: str) -> str:
-            reply, count = pipeline.split_reply(answer, len(requests))
+            reply, count = split_reply(answer, len(requests))
             if not self._connection.is_closing:
                 self._requests.extendleft(reversed(requests[count:]))
             self._awaited_count = count

@@ -27,7 +27,7 @@ CONVERSATIONS: Final = (
     ),
     Mutant(
         name="pipeline-is-refused-once",
-        file="kvstore/session/pipeline.py",
+        file="kvstore/session/batch_reply.py",
         right="        return answer * count, count\n",
         wrong="        return answer, count\n",
         bug="When a leader is lost, what becomes of a pipeline is said of its first command only.",

@@ -101,15 +101,18 @@ def _keys_of(call: tuple[str, ...]) -> list[tuple[str, list[str]]]:
         raise CommandError("ERR The command has no key arguments")
     if not command.takes(len(call)):
         raise CommandError("ERR Invalid number of arguments specified for command")
-    found = [(call[at], _access(command, keys, call)) for keys in command.keys for at in key_positions(keys, call)]
+    found = [(call[at], key_access(command, keys, call)) for keys in command.keys for at in key_positions(keys, call)]
     if not found and "no_mandatory_keys" not in command.flags:
         raise CommandError("ERR Invalid arguments specified for command")
     return found
 
 
-def _access(command: Command, keys: KeySpec, call: tuple[str, ...]) -> list[str]:
+def key_access(command: Command, keys: KeySpec, call: tuple[str, ...]) -> list[str]:
+    """Return a call's access flags for its keys. SET reads only with GET; BITFIELD writes only with SET or INCRBY."""
     if command.name == "set":
         return ["RW", "access", "update"] if "get" in map(ascii_lower, call[3:]) else ["OW", "update"]
+    if command.name == "bitfield" and {"set", "incrby"}.isdisjoint(map(ascii_lower, call[2:])):
+        return ["RO", "access"]
     return [flag for flag in keys.access.split() if flag not in {"variable_flags", "incomplete"}]
 
 

@@ -5,13 +5,13 @@ from functools import lru_cache
 from typing import Final
 
 from kvstore.commands.admin.acl_users import DEFAULT, user_from
-from kvstore.commands.admin.introspection import categories, key_positions, with_subcommands
+from kvstore.commands.admin.introspection import categories, key_access, key_positions, with_subcommands
 from kvstore.commands.admin.redis_names import REDIS_CATEGORIES, REDIS_COMMANDS
 from kvstore.commands.changes import parse_changes
 from kvstore.commands.table import COMMANDS
 from kvstore.execution.errors import AccessDeniedError, CommandError
 from kvstore.execution.glob import matcher
-from kvstore.execution.spec import Command, KeySpec
+from kvstore.execution.spec import Command
 from kvstore.resp.text import ascii_lower
 
 NO_AUTH: Final = "NOAUTH Authentication required."
@@ -78,7 +78,7 @@ class Permissions:
                 raise AccessDeniedError(_NO_KEY, "key", prefix)
         for keys in () if self._any_key else command.keys:
             for place in key_positions(keys, arguments):
-                if not self._allows(arguments[place], _access(command, keys, arguments)):
+                if not self._allows(arguments[place], set(key_access(command, keys, arguments))):
                     raise AccessDeniedError(_NO_KEY, "key", arguments[place])
         if command.name in _CHANNELS and "*" not in self._channels:
             self._check_channels(arguments[_CHANNELS[command.name]], are_patterns=command.name == "psubscribe")
@@ -97,16 +97,6 @@ class Permissions:
             and (not writes or _fits(self._write, key))
             and (reads or writes or _fits((*self._read, *self._write), key))
         )
-
-
-def _access(command: Command, keys: KeySpec, arguments: tuple[str, ...]) -> set[str]:
-    """Return a call's access flags for its keys. SET reads only with GET; BITFIELD writes only with SET or INCRBY."""
-    does = set(keys.access.split())
-    if command.name == "set" and "get" not in map(ascii_lower, arguments[3:]):
-        does.discard("access")
-    if command.name == "bitfield" and {"set", "incrby"}.isdisjoint(map(ascii_lower, arguments[2:])):
-        does.discard("update")
-    return does
 
 
 def _fits(matchers: tuple[Callable[[str], bool], ...], key: str) -> bool:

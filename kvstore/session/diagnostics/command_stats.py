@@ -2,11 +2,13 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
 
 from kvstore.commands.table import COMMANDS, find
 from kvstore.execution.errors import CommandError
+from kvstore.execution.spec import Command
 from kvstore.resp.text import ascii_lower
 
 ERROR_CODES_MAX: Final = 128
@@ -46,16 +48,15 @@ class CommandStats:
         spelling = arguments[0]
         if spelling in self.by_spelling:
             return self.by_spelling[spelling]
-        try:
-            command = find(tuple(arguments))
-        except CommandError:
-            name = ascii_lower(spelling)
-            return self._by_name[name] if name in COMMANDS else CommandCounts()
-        counts = self._by_name[command.name]
-        is_plain = not (command.subcommands or command.name == "exec" or "blocking" in command.flags)
-        if is_plain and spelling in {command.name, command.name.upper()}:
-            self.by_spelling[spelling] = counts
-        return counts
+        command = COMMANDS.get(ascii_lower(spelling))
+        if command is None:
+            return CommandCounts()
+        if command.subcommands:
+            with suppress(CommandError):
+                command = find(tuple(arguments))
+        elif spelling in {command.name, command.name.upper()} and not _needs_inspection(command):
+            self.by_spelling[spelling] = self._by_name[command.name]
+        return self._by_name[command.name]
 
     def count_error(self, reply: str) -> None:
         """Count an encoded error reply by its first word."""
@@ -76,6 +77,11 @@ class CommandStats:
     def errorstats(self) -> dict[str, object]:
         """Return the fields of INFO ERRORSTATS."""
         return {f"errorstat_{code}": f"count={count}" for code, count in sorted(self._errors.items())}
+
+
+def _needs_inspection(command: Command) -> bool:
+    """Return True if recording a call of this command needs more than its name."""
+    return command.name == "exec" or "blocking" in command.flags
 
 
 def errors_in(replies: str) -> Iterator[tuple[int, str]]:

@@ -1,16 +1,17 @@
 """The entry point through which the sessions and the gateway report commands to the diagnostics."""
 
 from collections.abc import Callable, Sequence
-from typing import Final, Protocol
+from typing import Final, Protocol, cast
 
 from msgspec import UNSET
 
 from kvstore.execution.blocking import RESOLVED
+from kvstore.session.batch_reply import split_reply
 from kvstore.session.diagnostics.acl_log import AclLog
 from kvstore.session.diagnostics.command_stats import CommandStats, errors_in
 from kvstore.session.diagnostics.slow_log import SlowLog
 from kvstore.session.node_port import NodePort
-from messages.call import Call
+from messages.call import Call, Transaction
 
 
 class Client(Protocol):
@@ -37,24 +38,24 @@ class Diagnostics:
         self.commands: Final = CommandStats()
         self.slow_log: Final = SlowLog()
         self.acl_log: Final = AclLog()
+        self.replies: Final[list[tuple[Client, Call, str, float]]] = []
+        """The calls that a store has replied to and that are not recorded yet, each with its time of arrival."""
         self._node: Final = node
 
-    def replied(self, client: Client, call: Call, reply: str, arrived_at: float) -> None:
-        """Record the reply to a call that was executed by a store. This is on the path of every request."""
-        seconds = self.stopwatch() - arrived_at
-        counts = self.commands.by_spelling.get(call.arguments[0])
-        if counts is not None and seconds < self.slow_log.threshold_s and reply[:1] != "-":
-            counts.calls += 1
-            counts.seconds += seconds
-        elif call.transaction is None:
-            if not reply.startswith(RESOLVED):  # otherwise the session sends the call again
+    def record_replies(self) -> None:
+        """Record and clear `replies`. All requests pass through here, so the clock is read once for all of them."""
+        now, threshold_s, cached = self.stopwatch(), self.slow_log.threshold_s, self.commands.by_spelling
+        for client, call, reply, arrived_at in self.replies:
+            seconds = now - arrived_at
+            counts = cached.get(call.arguments[0])
+            if counts is not None and seconds < threshold_s and reply and reply[0] != "-":
+                counts.calls += 1
+                counts.seconds += seconds
+            elif call.transaction is not None:
+                self._record_transaction(client, call.transaction, reply, seconds)
+            elif not reply.startswith(RESOLVED):  # otherwise the session sends the call again
                 self.executed(client, call.arguments, reply, seconds if call.waits_ms is UNSET else None)
-        elif call.transaction.is_pipeline is True:
-            self._batch_replied(client, call.transaction.calls, reply, seconds)
-        else:
-            self.executed(client, call.arguments, reply, seconds)
-            if reply.startswith("*") and reply != "*-1\r\n":
-                self._count_each(call.transaction.calls, reply.partition("\r\n")[2], 0.0)
+        self.replies.clear()
 
     def executed(self, client: Client, arguments: Sequence[str], reply: str, seconds: float | None) -> None:
         """Record one command. `seconds` is None if it is not timed, as a blocking command is not."""
@@ -72,33 +73,35 @@ class Diagnostics:
         self.commands.of(arguments).rejected += 1
         self.commands.count_error(reply)
 
-    def _batch_replied(self, client: Client, calls: Sequence[Call | str], reply: str, seconds: float) -> None:
-        """Record the commands of a pipeline that the reply covers. The others are sent again, and recorded then."""
-        if reply.startswith("*"):
-            header, _, replies = reply.partition("\r\n")
-            calls = calls[: int(header[1:])]
-        elif reply.startswith(("-UNKNOWN", "-UNAVAILABLE")):
-            replies = reply * len(calls)
-        else:
+    def _record_transaction(self, client: Client, transaction: Transaction, reply: str, seconds: float) -> None:
+        """Record EXEC with its commands, which are not timed singly, or a batch of a pipeline."""
+        if transaction.is_pipeline is True:
+            self._record_batch(client, cast("Sequence[Call]", transaction.calls), reply, seconds)
             return
-        self._count_each(calls, replies, seconds)
-        if calls and isinstance(calls[0], Call):
-            self._log_if_slow(client, calls[0].arguments, seconds, others=len(calls) - 1)
+        self.executed(client, ("EXEC",), reply, seconds)
+        if reply.startswith("*") and reply != "*-1\r\n":
+            for call in transaction.calls:
+                if isinstance(call, Call):
+                    self.commands.of(call.arguments).calls += 1
+            self._count_errors(transaction.calls, reply.partition("\r\n")[2])
 
-    def _count_each(self, calls: Sequence[Call | str], replies: str, seconds: float) -> None:
-        """Count the calls of a batch or transaction, and the errors among their replies."""
-        commands = self.commands
-        cached = commands.by_spelling.get
-        for call in calls:
-            if type(call) is Call:
-                counts = cached(call.arguments[0]) or commands.of(call.arguments)
-                counts.calls += 1
-                counts.seconds += seconds
-        if "-" in replies:
-            for position, error in errors_in(replies):
-                if isinstance(failed := calls[position], Call):
-                    commands.of(failed.arguments).failed += 1
-                    commands.count_error(error)
+    def _record_batch(self, client: Client, calls: Sequence[Call], reply: str, seconds: float) -> None:
+        """Record the commands of a batch that the reply covers. The others are sent again, and recorded then."""
+        replies, count = split_reply(reply, len(calls))
+        names = [call.arguments[0] for call in calls[:count]]
+        for name in set(names):
+            counts, times = self.commands.of((name,)), names.count(name)
+            counts.calls += times
+            counts.seconds += times * seconds
+        self._count_errors(calls, replies)
+        if count:
+            self._log_if_slow(client, calls[0].arguments, seconds, others=count - 1)
+
+    def _count_errors(self, calls: Sequence[Call | str], replies: str) -> None:
+        for position, error in errors_in(replies) if "-" in replies else ():
+            self.commands.count_error(error)
+            if isinstance(failed := calls[position], Call):
+                self.commands.of(failed.arguments).failed += 1
 
     def _log_if_slow(self, client: Client, arguments: Sequence[str], seconds: float, others: int = 0) -> None:
         if seconds >= self.slow_log.threshold_s:

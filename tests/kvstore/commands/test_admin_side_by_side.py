@@ -33,7 +33,7 @@ def test_replies_equal_those_of_redis(real: Real, case: str, protocol: str) -> N
     assert replies(mine)[1:] == replies(real.ask(b"".join(requests)))[1:]
 
 
-@pytest.mark.parametrize("write", ["SET k value", "HSET k a 1 b 22", "ZADD k 1 a 2 bb", "RPUSH k a bb"])
+@pytest.mark.parametrize("write", ["SET k value", "HSET k a 1 b 22", "ZADD k 1 a 2 bb", "RPUSH k a bb", "XADD k 1 a b"])
 def test_memory_usage_is_the_share_of_used_memory(write: str) -> None:
     ours = Ours()
     _, uncommitted = replies(ours.ask(request(*write.split()) + request("MEMORY", "USAGE", "k")))
