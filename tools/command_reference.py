@@ -53,7 +53,6 @@ DIFFERENCES: Final = {
         f"`MONITOR` shows up to {monitor.ARGUMENTS_MAX} arguments of {monitor.ARGUMENT_BYTES_MAX:,} bytes. A monitor "
         "that reads too slowly is disconnected.",
         "`CLIENT UNBLOCK` may return 1 for a client that is just being served; that client keeps its result.",
-        "`MEMORY USAGE` is the key's share of `used_memory`.",
         "`SAVE` and `BGSAVE` write no file and `LASTSAVE` returns the current time, since acknowledged writes are on "
         "disk.",
     ),

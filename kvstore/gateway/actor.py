@@ -151,7 +151,7 @@ class Gateway(Actor):
             stopwatch=stopwatch,
         )
         self._clients: Final = self._factory.clients
-        self._diagnostics: Final = self._factory.diagnostics
+        self._unrecorded: Final = self._factory.diagnostics.replies
         self._term = Term(0)
         self._leader: NodeId | None = None
         self._accepted = 0
@@ -257,8 +257,8 @@ class Gateway(Actor):
 
     def _advance(self, touched: Iterable[int]) -> None:
         """Start the next requests of these connections, send their replies, and forward requests to the leader."""
-        if self._diagnostics.replies:
-            self._diagnostics.record_replies()
+        if self._unrecorded:
+            self._factory.diagnostics.record_replies()
         self._serve(touched, self._now)
         while self._clients.affected:
             self._serve_affected()
@@ -366,9 +366,11 @@ class Gateway(Actor):
 
     def _send(self, connection: int, session: Session) -> None:
         data = session.outgoing()
-        if data or session.has_dropped_reply:
-            session.has_dropped_reply = False
+        if data:
             self._connections.send(connection, data)
+        elif session.has_dropped_reply:
+            session.has_dropped_reply = False
+            self._connections.send(connection, b"")
         if session.is_over:
             self._connections.close(connection)
             self._forget(connection)
@@ -381,7 +383,7 @@ class Gateway(Actor):
         """Deliver the reply to a request, at most once, if its client is still connected."""
         session = self._sessions.get(request.connection)
         if request.is_awaited and session is not None:
-            self._diagnostics.replies.append((session, request.call, text, request.asked_at))
+            self._unrecorded.append((session, request.call, text, request.asked_at))
             session.answer(
                 request.number, text if text != ZERO_REPLY else self._subscribers.with_receiver_count(request.call)
             )

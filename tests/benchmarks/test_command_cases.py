@@ -7,6 +7,7 @@ from benchmarks.support.nodes import ROOT
 from kvstore.commands.table import COMMANDS, find
 
 ALL = [each for command in COMMANDS.values() for each in command.subcommands or (command,)]
+ALL = [each for each in ALL if not each.name.endswith("|help")]  # their replies are constant
 ALL.remove(find(("FUNCTION", "KILL")))  # its only reply is an error
 CHANGE_THE_CLUSTER = {f"raft|{name}" for name in ("invite", "promote", "remove", "transfer", "upgrade")}
 
