@@ -48,7 +48,7 @@ DIFFERENCES: Final = {
         "cover one node and its clients, without the commands inside scripts. `MULTI` rejects those that affect other "
         "clients or return a log.",
         "Durations in `SLOWLOG` and `INFO commandstats` run from arrival to reply, including replication. Blocking "
-        "commands are not timed. A batched pipeline is one slow log entry.",
+        "commands are not timed. The slow log's default threshold is 100 ms, and a batched pipeline is one entry.",
         "`INFO` omits what is not measured, such as `keyspace_hits` and `expired_keys`.",
         f"`MONITOR` shows up to {monitor.ARGUMENTS_MAX} arguments of {monitor.ARGUMENT_BYTES_MAX:,} bytes. A monitor "
         "that reads too slowly is disconnected.",
