@@ -114,7 +114,7 @@ def _look_up(context: ExecutionContext, pattern: str, element: str) -> str | Non
     value = context.value(key)
     if value is None or value.type != (HASH if name else STRING):
         return None
-    return collections.for_read(context, key, HASH).get(name) if name else value.data
+    return collections.for_read(context, key, HASH, (name,)).get(name) if name else value.data
 
 
 def _lookups(patterns: Iterable[str]) -> int:

@@ -28,7 +28,7 @@ LOG: Final = (
     changing(("g/1", "1"), ("k/1.1/c", "s5::new")),
     changing(("m/0.0/6.0/x", "1"), ("k/0.0/h", "h6::6.0"), ("k/0.0/set", "u6::6.1"), ("m/0.0/6.1/a", "")),
     changing(("k/0.0/renamed", "h7::6.0"), ("k/0.0/h", None), ("m/0.0/6.0/x", "2")),
-    changing(("k/0.0/set", None)),
+    changing(("k/0.0/set", None), ("k/0.0/renamed", "h8::6.0"), ("m/0.0/f6.0/x", "5000")),
 )
 LAST: Final = len(LOG)
 
@@ -89,7 +89,7 @@ def test_what_has_changed_is_said_and_nothing_else(
     assert complaint in cluster.said
 
 
-@pytest.mark.parametrize("name", ["k/1.1/c", "m/0.0/6.0/x"])
+@pytest.mark.parametrize("name", ["k/1.1/c", "m/0.0/6.0/x", "m/0.0/f6.0/x"])
 def test_all_of_it_is_in_a_snapshot_that_a_leader_sends(cluster: Snapshotting, name: str) -> None:
     cluster.installs(LAST, without(ALL, name))
     assert cluster.broken == [Rule.SNAPSHOT_IS_STATE]

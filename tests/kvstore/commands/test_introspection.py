@@ -13,8 +13,9 @@ OURS = {"changes", "raft", "sentinel", "cluster", "role"}
 WITH_SCORE_SINCE_7_2 = {"zrank", "zrevrank"}
 IN_SCRIPTS_SINCE_7_2 = {"blmove", "blpop", "brpop", "brpoplpush", "bzpopmax", "bzpopmin"}
 BLOCKING_SINCE_8 = {"wait", "waitaof"}
+DENYOOM_UNTIL_8 = {"hexpire", "hexpireat", "hpexpire", "hpexpireat"}
 WITH_NOTES = {"eval", "eval_ro", "fcall", "fcall_ro", "getex", "set", "xadd"}
-WITH_NOTES |= {"bitfield", "pfcount", "sort", "sort_ro"}
+WITH_NOTES |= {"bitfield", "hgetex", "pfcount", "sort", "sort_ro"}
 """Commands whose keys Redis explains in a sentence."""
 
 
@@ -37,6 +38,8 @@ def test_a_command_is_described_as_in_redis(real: Real, name: str) -> None:
     mine, theirs = (described(server, "INFO", name)[1][0][1] for server in (Ours(), real))
     if name in BLOCKING_SINCE_8 and VERSION < (8,):
         pytest.skip("needs Redis 8 or newer in REDIS_SERVER")
+    if name in DENYOOM_UNTIL_8 and VERSION >= (8,):
+        pytest.skip("follows Redis 7.4")
     if name in WITH_SCORE_SINCE_7_2:
         theirs = (theirs[0], (":", b"-3"), *theirs[2:])
     if name in IN_SCRIPTS_SINCE_7_2:

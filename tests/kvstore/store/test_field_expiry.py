@@ -7,10 +7,12 @@ from kvstore.execution import field_expiry
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.records import MESSAGE
+from kvstore.store.change_buffer import ChangeBuffer, expand
 from kvstore.store.key_expiry import EXPIRED_MAX
 from messages.call import Call, Transaction, Watched
 from messages.ids import Instant
 from messages.leadership import Usable
+from messages.store import Follow
 from messages.versions import EDITS, NEWEST
 from tests.kvstore.alone import Leader, call
 
@@ -170,3 +172,16 @@ def test_rewriting_too_much_is_refused(monkeypatch: pytest.MonkeyPatch, line: st
     assert data.run("HSET h new 1", line).endswith("would rewrite 5 keys, members and field TTLs (maximum 4)")
     assert data.run("HDEL h new") == ":1"
     assert data.run(line) in {":1", "+OK"}
+
+
+def test_the_change_feed_reports_a_swap_as_a_flush_and_the_new_keys() -> None:
+    data, buffer = Data(), ChangeBuffer()
+    data.run("SET other 1", db=1)
+    batch = BatchExecutor(data.keyspace, index=9, now_ms=1000)
+    batch.execute(call("SWAPDB", "0", "1"))
+    buffer.add(expand(batch.changes, data.keyspace).changes, 0)
+    follow = Follow(connection=1, number=0, db=1, protocol=2, since=0, prefix="", waits=False)
+    assert [" ".join(item.split()) for item in buffer.read(0, follow).items] == [
+        "*5 :1 $-1 $4 none :-1 $-1",
+        "*5 :1 $1 h $4 hash :-1 *4 $3 old $1 1 $4 kept $1 2",
+    ]
