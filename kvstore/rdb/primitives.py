@@ -59,6 +59,7 @@ class Source:
         """The length of the last string that was too long to read; 0 if there was none."""
         self.inflated_bytes = 0
         """The total length of the strings that were decompressed."""
+        self.inflated_bytes_max: int | None = None
 
     @property
     def offset(self) -> int:
@@ -157,6 +158,9 @@ class Source:
             raise self.error(f"{stored} compressed bytes cannot hold {length} bytes")
         if max(stored, length) > STRING_BYTES_MAX:
             return self._skip(stored, length)
+        self.inflated_bytes += length
+        if self.inflated_bytes_max is not None and self.inflated_bytes > self.inflated_bytes_max:
+            raise self.error(f"more than {self.inflated_bytes_max} bytes after decompression")
         start = self.offset
         try:
             data = lzf.decompress(self.take(stored), length)
@@ -164,7 +168,6 @@ class Source:
             data = None
         if data is None or len(data) != length:
             raise RdbError("invalid compressed string", start)
-        self.inflated_bytes += length
         return data
 
     def _skip(self, stored: int, length: int) -> bytes:
