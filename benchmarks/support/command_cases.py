@@ -9,7 +9,9 @@ from collections.abc import Callable, Iterable
 from typing import Final, NamedTuple
 
 from kvstore.commands.keys import REWRITTEN_MAX
-from kvstore.rdb.primitives import FUNCTION, encode_string, seal_payload
+from kvstore.rdb.model import Value
+from kvstore.rdb.primitives import FUNCTION, VERSION, encode_string, seal_payload
+from kvstore.rdb.writer import encode_payload
 
 SCRIPT: Final = "return redis.call('sintercard', 1, KEYS[1])"
 LIBRARY: Final = """#!lua name=library
@@ -55,6 +57,7 @@ def words_of(line: str, size: int) -> tuple[str, ...]:
         "{script}": lambda: [SCRIPT],
         "{library}": lambda: [LIBRARY],
         "{libraries}": lambda: [seal_payload(bytes([FUNCTION]) + encode_string(LIBRARY))],
+        "{payload}": lambda: [encode_payload(Value("set", zip(map(member, range(size)))), VERSION)],
         "{sha}": lambda: [hashlib.sha1(SCRIPT.encode(), usedforsecurity=False).hexdigest()],
         "{members}": lambda: map(member, range(size)),
         "{movable-members}": lambda: map(member, range(min(size, REWRITTEN_MAX - 1))),
@@ -136,6 +139,7 @@ _LINEAR: Final = """
     GEORADIUS zset -180 -85 99 km STORE new; GEORADIUS_RO zset -180 -85 99 km WITHCOORD ASC
     GEORADIUSBYMEMBER zset {middle} 99 km; GEORADIUSBYMEMBER_RO zset {middle} 99 km COUNT 5
     GEOSEARCHSTORE new zset FROMMEMBER {middle} BYBOX 99 99 km; SORT list ALPHA STORE new; SORT_RO set BY w* GET v*
+    DUMP hash; DUMP stream; RESTORE new 0 {payload} REPLACE; RESTORE-ASKING new 0 {payload} REPLACE
     COPY hash new; COPY string new; DEL hash
     EVAL {script} 1 set; EVAL_RO {script} 1 set; EVALSHA {sha} 1 set; EVALSHA_RO {sha} 1 set
     FCALL count 1 set; FCALL_RO count 1 set

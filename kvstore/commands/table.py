@@ -9,6 +9,7 @@ from kvstore.commands.admin.replicas import WAIT_COMMANDS
 from kvstore.commands.admin.server import CONNECTION, PUBSUB, SERVER
 from kvstore.commands.bitmaps import BITMAPS
 from kvstore.commands.blocking import BLOCKING_LISTS, BLOCKING_SORTED_SETS
+from kvstore.commands.dump import DUMP
 from kvstore.commands.expire import EXPIRY
 from kvstore.commands.geo import GEO
 from kvstore.commands.hash_expiry import HASH_EXPIRY
@@ -43,7 +44,7 @@ GROUPS: Final = {
     "bitmap": BITMAPS,
     "hyperloglog": HYPERLOGLOG,
     "geo": GEO,
-    "generic": tuple(sorted((*KEYS, *EXPIRY, *SORT), key=lambda command: command.name)),
+    "generic": tuple(sorted((*KEYS, *EXPIRY, *SORT, *DUMP), key=lambda command: command.name)),
     "server": (*DATABASE_COMMANDS, *ACL, *DIAGNOSTICS, *SERVER),
     "connection": (*CONNECTION, *WAIT_COMMANDS),
     "transactions": TRANSACTIONS,

@@ -162,6 +162,7 @@ _RULES: Final[Mapping[str, _Rule]] = {
     "persist": _each("g", "persist"),
     "copy": _each("g", "copy_to"),
     "move": _moved,
+    **dict.fromkeys(("restore", "restore-asking"), _stored("g", "restore")),
     **dict.fromkeys(("hset", "hmset", "hsetnx"), _each("h", "hset")),
     **{name: _each("h", name) for name in ("hdel", "hincrby", "hincrbyfloat")},
     **{name: _each("s", name) for name in ("sadd", "srem", "spop")},

@@ -20,6 +20,8 @@ from typing import Final
 ENTRY: Final = "e"
 HEADER: Final = "h"
 GROUP: Final = "g"
+NAME_BYTES_MAX: Final = 16 * 1024
+"""Maximum length of a group or consumer name; a record name holds one of each."""
 
 SEQUENCE_BITS: Final = 64
 PART_MAX: Final = 2**SEQUENCE_BITS - 1

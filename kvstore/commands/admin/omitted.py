@@ -12,7 +12,7 @@ OMITTED: Final = {
         "cluster|slaves"
     ),
     "keys are not indexed by slot; use SCAN": "cluster|countkeysinslot cluster|getkeysinslot",
-    "a move between servers cannot be atomic; use DUMP and RESTORE": "migrate restore-asking",
+    "a move between servers cannot be atomic; use DUMP and RESTORE": "migrate",
     "a client's cache would serve stale reads; use CHANGES to follow keys": (
         "client|caching client|getredir client|tracking client|trackinginfo"
     ),

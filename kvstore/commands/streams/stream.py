@@ -13,14 +13,12 @@ from kvstore.keyspace import stream_records
 from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.records import STREAM
 from kvstore.keyspace.sorted_index import MAX_SUFFIX
-from kvstore.keyspace.stream_records import ENTRY, GROUP, HEADER, ID_MAX, id_in, name_with
+from kvstore.keyspace.stream_records import ENTRY, GROUP, HEADER, ID_MAX, NAME_BYTES_MAX, id_in, name_with
 from kvstore.keyspace.work import interruptible
 from messages.snapshot import Change
 
 UNKNOWN: Final = -1
 """The value of a counter that cannot be determined, or of a time that has not occurred."""
-NAME_BYTES_MAX: Final = 16 * 1024
-"""Maximum length of a group or consumer name; a record name holds one of each."""
 
 
 class Pending(NamedTuple):

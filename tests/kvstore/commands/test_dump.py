@@ -1,0 +1,99 @@
+"""DUMP and RESTORE, alone and in exchange with Redis."""
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from kvstore.commands import dump
+from kvstore.rdb.model import Value
+from kvstore.rdb.primitives import encode_length, open_payload, seal_payload
+from kvstore.rdb.reader import read_payload
+from kvstore.rdb.writer import FIELD_TTL_VERSION, encode_payload
+from tests.kvstore.commands.comparing import compare
+from tests.kvstore.commands.reference import Ours, Real, replies, request
+from tests.kvstore.commands.strategies_dump import AROUND_RESTORE
+from tests.kvstore.rdb.strategies import REDIS_7_VALUES, VALUES
+from tests.sizes import sized
+from tests.speed import WITH_FIXTURES
+
+
+def ask(server: Ours | Real, *words: str | bytes):
+    return replies(server.ask(request(*words)))[0][1]
+
+
+def restore(ours: Ours, type_: str, items: list[tuple[str, ...]], *options: str):
+    return ask(ours, "RESTORE", "k", "0", encode_payload(Value(type_, items), FIELD_TTL_VERSION), *options)
+
+
+def comparable(value: Value) -> Value:
+    items = [(float(item[0]), item[1]) if value.type == "zset" else item for item in value.items]
+    return value._replace(items=items if value.type in {"list", "stream"} else sorted(items))
+
+
+def dumped(server: Ours | Real) -> Value:
+    return comparable(read_payload(*open_payload(ask(server, "DUMP", "k").decode("latin-1"))))
+
+
+@settings(max_examples=sized(200), deadline=None)
+@given(VALUES)
+def test_a_restored_value_is_dumped_unchanged(value):
+    ours = Ours()
+    assert ask(ours, "RESTORE", "k", "0", encode_payload(value, FIELD_TTL_VERSION)) == b"OK"
+    assert dumped(ours) == comparable(value)
+
+
+@pytest.mark.processes
+@settings(max_examples=sized(200), deadline=None, suppress_health_check=WITH_FIXTURES)
+@given(REDIS_7_VALUES)
+def test_a_value_survives_the_way_to_redis_and_back(real: Real, value):
+    ours = Ours()
+    ask(ours, "RESTORE", "k", "0", encode_payload(value, FIELD_TTL_VERSION))
+    assert ask(real, "RESTORE", "k", "0", ask(ours, "DUMP", "k"), "REPLACE") == b"OK"
+    assert ask(ours, "RESTORE", "k", "0", ask(real, "DUMP", "k"), "REPLACE") == b"OK"
+    assert dumped(ours) == comparable(value)
+    if value.type == "stream":
+        for words in (("XRANGE", "k", "-", "+"), ("XREVRANGE", "k", "+", "-"), ("XINFO", "GROUPS", "k")):
+            assert ask(ours, *words) == ask(real, *words)
+
+
+@pytest.mark.processes
+@pytest.mark.parametrize("protocol", ["2", "3"])
+@settings(max_examples=sized(150), deadline=None, suppress_health_check=WITH_FIXTURES)
+@given(calls=st.lists(AROUND_RESTORE, min_size=1, max_size=20))
+def test_restore_replies_as_redis_does(real: Real, protocol, calls):
+    compare(real, [("DUMP", "missing"), *calls], protocol)
+
+
+def test_expired_fields_are_not_restored():
+    ours = Ours()
+    restore(ours, "hash", [("old", "v", "1"), ("new", "v")])
+    assert dumped(ours).items == [("new", "v")]
+    assert restore(ours, "hash", [("old", "v", "1")], "REPLACE") == b"OK"
+    assert ask(ours, "EXISTS", "k") == b"0"
+
+
+def test_a_value_beyond_a_limit_is_refused(monkeypatch):
+    ours = Ours()
+    assert b"member of 65,537 bytes" in restore(ours, "set", [("x" * 65_537,)])
+    assert b"the module type" in ask(ours, "RESTORE", "k", "0", seal_payload(b"\x07\x01\0"))
+    restore(ours, "list", [("x" * 100,)] * 10)
+    monkeypatch.setattr(dump, "PART_BYTES_MAX", 1000)
+    assert ask(ours, "DUMP", "k").startswith(b"ERR reply is too large")
+    assert restore(ours, "list", [("x" * 100,)] * 10, "REPLACE").startswith(b"ERR write is too large")
+
+
+def test_a_payload_is_refused_before_it_inflates_without_bound():
+    repeats = 2**20 // 264
+    compressed = b"\0a" + b"\xe0\xff\0" * repeats
+    element = b"\xc3" + encode_length(len(compressed)) + encode_length(1 + 264 * repeats) + compressed
+    reply = ask(Ours(), "RESTORE", "k", "0", seal_payload(b"\x01\x28" + element * 40))
+    assert reply == b"ERR payload exceeds 33554432 bytes after decompression"
+
+
+def test_restore_is_notified():
+    ours = Ours()
+    ours.ask(request("CONFIG", "SET", "notify-keyspace-events", "Eg"))
+    published = []
+    ours.keyspace.apply = published.extend
+    restore(ours, "set", [("a",)])
+    assert ("p/0/__keyevent@0__:restore", "k") in published
