@@ -29,6 +29,7 @@ SERVER: Final = {
     "large-values": Benchmark("1 min", "effect of 8 MB values on small requests"),
     "listeners": Benchmark("2 min", "CPU time of writes and PUBLISH beside subscribers, patterns and idle watchers"),
     "members": Benchmark("5 min", "cost of adding to and deleting collections of 1,000,000 members"),
+    "migration": Benchmark("3 min", "rate and memory of importing 1,000,000 keys, compared with pipelined SET"),
     "scaling": Benchmark("1 min", "growth of each command's CPU time, compared with the complexity in Redis"),
     "transfers": Benchmark("1 min", "write interruption during leadership transfers"),
 }

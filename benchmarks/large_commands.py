@@ -63,7 +63,7 @@ _LOCAL: Final = """
     CLUSTER SHARDS; CLUSTER SLOTS; SENTINEL CKQUORUM mymaster; SENTINEL GET-MASTER-ADDR-BY-NAME mymaster
     SENTINEL MASTER mymaster; SENTINEL MASTERS; SENTINEL MYID; SENTINEL REPLICAS mymaster
     SSUBSCRIBE {keys}, SUNSUBSCRIBE; PUBSUB SHARDNUMSUB {keys}; SPUBLISH channel {text}
-    SENTINEL SENTINELS mymaster; SENTINEL SLAVES mymaster
+    SENTINEL SENTINELS mymaster; SENTINEL SLAVES mymaster; REPLCONF capa eof
     ACL DRYRUN default DEL {keys}; ACL GENPASS 4096; ACL LOG; COMMAND GETKEYSANDFLAGS DEL {keys}; MEMORY STATS
     CLIENT KILL TYPE pubsub; CLIENT UNBLOCK 1; CLIENT NO-TOUCH ON; CLIENT REPLY OFF, ECHO {text}, CLIENT REPLY ON
     MONITOR, ECHO {text}, EXISTS {keys}, RESET; SLOWLOG GET -1; SLOWLOG LEN; SLOWLOG RESET; CONFIG RESETSTAT
@@ -128,7 +128,7 @@ def plan(*, is_quick: bool = False) -> list[list[str]]:
 
 def _request(commands: Sequence[tuple[str, ...]]) -> bytes:
     parts = (f"*{len(words)}\r\n" + "".join(f"${len(word)}\r\n{word}\r\n" for word in words) for words in commands)
-    return "".join(parts).encode()
+    return "".join(parts).encode("latin-1")
 
 
 def send(node: Node, commands: Sequence[tuple[str, ...]]) -> bytes:

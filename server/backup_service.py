@@ -1,4 +1,4 @@
-"""Server side of `typed-raft backup`: a child process reads the data, and a worker thread sends it."""
+"""Server side of backups and of `SYNC`: a child process reads the data, and a worker thread sends it."""
 
 import contextlib
 import fcntl
@@ -10,10 +10,12 @@ import subprocess
 import sys
 import threading
 import time
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
 from actors.clock import now
+from kvstore.resp import replies
 from kvstore.wiring import ServingActors
 from messages.gateway import ConfirmUsers
 from messages.ids import LogIndex
@@ -46,6 +48,18 @@ class BackupService:
         self._busy: Final = threading.Lock()
         self.take: Final = WorkerThreads("backup", self._serve).take
         """Callback that takes over a connection and sends a backup on it, if the user is authorized."""
+        self._exporters: Final = WorkerThreads[None]("export", self._serve_export)
+
+    def take_for_export(self, stream: socket.socket) -> None:
+        """Take over the connection of an authorized client, and send the reply to its `SYNC`."""
+        self._exporters.take(stream, None)
+
+    def _serve_export(self, stream: socket.socket, _: None) -> None:
+        try:
+            with self._exclusively():
+                self._stream_dump(stream, self._caught_up(), is_rdb=True)
+        except (ClusterError, TimeoutError) as error:
+            stream.sendall(replies.error(f"ERR {error}").encode())
 
     def _serve(self, stream: socket.socket, asked: BackupRequest) -> None:
         self._check(asked)
@@ -69,14 +83,19 @@ class BackupService:
             raise ClusterError(f"user {asked.user} does not have access to all data")
 
     def _send(self, stream: socket.socket) -> None:
-        """Send a backup, or refuse if one is running: two at once would only slow each other down."""
-        if not self._busy.acquire(blocking=False):
-            raise ClusterError("another backup is in progress")
-        try:
+        with self._exclusively():
             until = self._caught_up()
             stream.sendall(encode_hello(BackupReady()))
             if stream.recv(1):
                 self._stream_dump(stream, until)
+
+    @contextlib.contextmanager
+    def _exclusively(self) -> Iterator[None]:
+        """Raise ClusterError if a backup is running: two at once would only slow each other down."""
+        if not self._busy.acquire(blocking=False):
+            raise ClusterError("another backup is in progress")
+        try:
+            yield
         finally:
             self._busy.release()
 
@@ -99,9 +118,9 @@ class BackupService:
             _, place = self._core_query.run(look)
         return place
 
-    def _stream_dump(self, stream: socket.socket, until: LogPosition) -> None:
+    def _stream_dump(self, stream: socket.socket, until: LogPosition, *, is_rdb: bool = False) -> None:
         """Run the dump process. Without TLS it writes directly to the socket, so the data bypasses this process."""
-        reads = command(self._directory, VERSION, self._cluster, until)
+        reads = command(self._directory, VERSION, self._cluster, until, is_rdb=is_rdb)
         if isinstance(stream, ssl.SSLSocket):
             _send_over_tls(reads, stream)
             return

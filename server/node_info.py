@@ -4,6 +4,7 @@ import json
 import os
 import platform
 import secrets
+import socket as sockets
 import sys
 import time
 from collections.abc import Callable, Mapping
@@ -51,6 +52,7 @@ class NodeInfo:
     administration: MembershipAdmin
     network: Network
     guests: InviteService
+    send_export: Callable[[sockets.socket], None]
     gateway: DetachableActor | None = None
     """The gateway actor. It and the attributes above are assigned at start-up, once those components exist."""
 
@@ -188,6 +190,10 @@ class NodeInfo:
     def socket(self, connection: int) -> SocketState:
         """Return the state of a client's socket."""
         return self.network.connections.state(connection)
+
+    def export_to(self, connection: int) -> None:
+        """Pass a client's socket to the backup service once its session has ended."""
+        self.network.connections.hand_over_at_close(connection, self.send_export)
 
     def is_no_evict(self, connection: int) -> bool:
         """Return True if the client has sent `CLIENT NO-EVICT ON`."""

@@ -441,6 +441,7 @@ class NodeProcess:
         self._info.guests = self._guests = self._options.hosts(
             lambda joiner: core_query.run(lambda: network.admission.reply(joiner)), lambda: network.registry.identity
         )
+        self._info.send_export = backups.take_for_export
         network.set_request_handlers(backups.take, invite_handler(self._guests, refused))
         build = {"version": VERSION, "cluster": self._identity.cluster, "node": self._identity.node}
         self._info.monitor = Monitor(

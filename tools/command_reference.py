@@ -16,10 +16,10 @@ from kvstore.commands.changes import (
 from kvstore.commands.keys import REWRITTEN_MAX
 from kvstore.commands.scripting.libraries import FUNCTION_NAME_BYTES_MAX, FUNCTIONS_MAX, LIBRARIES_BYTES_MAX
 from kvstore.commands.scripting.script_cache import SCRIPTS_BYTES_MAX, SCRIPTS_MAX
-from kvstore.commands.streams.stream import NAME_BYTES_MAX
 from kvstore.commands.table import GROUPS
 from kvstore.execution.field_expiry import FIELDS_MAX
 from kvstore.keyspace.records import DATABASES, KEY_BYTES_MAX, VALUE_BYTES_MAX
+from kvstore.keyspace.stream_records import NAME_BYTES_MAX
 from kvstore.lua.engine import MEMORY_BYTES_MAX, TEXT_BYTES_MAX
 from kvstore.lua.runner import TIME_LIMIT_MS
 from kvstore.resp.parser import Limits
@@ -37,6 +37,7 @@ DIFFERENCES: Final = {
         "`CONFIG GET` knows only the few settings that clients ask for.",
         "`CONFIG SET` changes `notify-keyspace-events`, durably and for all nodes, or else the two `slowlog-*` "
         "settings, on one node until it restarts.",
+        "`SYNC` and `REPLCONF` serve only `redis-cli --rdb`, for a user with all permissions.",
         "`COMMAND` has no tips; `COMMAND DOCS` has no arguments or complexity.",
         "`TIME` returns [cluster time](guarantees.md), in whole milliseconds.",
         "`ACL SETUSER` has no selectors. Rules for unsupported Redis commands are stored without effect.",
@@ -64,6 +65,8 @@ DIFFERENCES: Final = {
         "Hash field TTLs follow Redis 7.4; `HGETEX`, `HSETEX` and `HGETDEL` follow Redis 8. `HLEN` never counts "
         f"expired fields; commands on a whole hash are briefly refused when over {FIELDS_MAX:,} have just expired. "
         "`CHANGES` reports a field's expiry, but not its TTL.",
+        "`DUMP` does not compress; a hash with field TTLs needs Redis 7.4. `RESTORE` ignores `IDLETIME` and `FREQ`. "
+        "Its payload counts as one value; [import](migrating.md) larger keys.",
         "`DBSIZE` does not count a key set with a past `EXAT` or `PXAT`.",
         "`KEYS` and `RANDOMKEY` are briefly refused when over 10,000 keys have just expired.",
         "`KEYS **` also matches the empty key.",

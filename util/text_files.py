@@ -33,3 +33,8 @@ def unmarked(content: bytes) -> bytes:
 def text_of(content: bytes) -> str:
     """Decode as UTF-8, or in the encoding that the byte-order mark names; raises `UnicodeDecodeError`."""
     return unmarked(content).decode()
+
+
+def marked_encoding(start: bytes) -> str:
+    """Return the encoding that the byte-order mark in a file's first four bytes names; UTF-8 if there is none."""
+    return next((encoding for mark, encoding in _MARKS if start.startswith(mark)), "utf-8")

@@ -59,6 +59,8 @@ class Connection:
     library_version: str = ""
     activity: Activity = field(default_factory=Activity)
     is_closing: bool = False
+    wants_only_rdb: bool = False
+    """True after `REPLCONF rdb-only 1`, by which a client shows that it is no replica."""
     reply_mode: Literal["on", "off", "skip"] = "on"
     """The mode from CLIENT REPLY; `skip` drops only the reply to the next request."""
     is_no_evict: bool = False

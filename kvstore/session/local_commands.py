@@ -8,7 +8,7 @@ from kvstore.commands.table import COMMANDS
 from kvstore.execution.spec import Command
 from kvstore.resp import replies
 from kvstore.resp.text import ascii_lower
-from kvstore.session import client_commands, connection, pubsub
+from kvstore.session import client_commands, connection, export, pubsub
 from kvstore.session.connection import Connection
 from kvstore.session.diagnostics import commands as diagnostics
 from kvstore.session.discovery import key_slot
@@ -80,6 +80,7 @@ LOCAL_HANDLERS: Final[Mapping[str, LocalHandler]] = {
     "raft|upgrade": raft,
     "readonly": connection.readonly,
     "readwrite": connection.readwrite,
+    "replconf": export.replconf,
     "reset": connection.reset,
     "role": lambda asking, _: asking.discovery.role(),
     "select": connection.select,

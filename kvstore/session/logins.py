@@ -12,7 +12,7 @@ from kvstore.execution.errors import CommandError
 from kvstore.execution.spec import Command
 from kvstore.session.connection import Connection
 
-ALWAYS_CONFIRMED: Final = frozenset({"auth", "hello", "raft|invite", "acl|dryrun"})
+ALWAYS_CONFIRMED: Final = frozenset({"auth", "hello", "raft|invite", "acl|dryrun", "sync"})
 """Commands for which the leader must confirm the ACL users to be up to date, even after a confirmed login.
 
 RAFT INVITE is among them because an invitation grants access to all data without involving the leader.

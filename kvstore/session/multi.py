@@ -19,7 +19,7 @@ NOT_QUEUED: Final = frozenset({"discard", "exec", "multi", "quit", "reset", "wat
 """Commands that run immediately inside MULTI; all others are queued until EXEC."""
 _NOT_ALLOWED: Final = frozenset(
     {
-        *("client|kill", "client|reply", "client|unblock", "config|resetstat", "monitor", "save"),
+        *("client|kill", "client|reply", "client|unblock", "config|resetstat", "monitor", "save", "sync"),
         *("acl|genpass", "acl|log", "memory|stats", "slowlog|get", "slowlog|len", "slowlog|reset"),
     }
 )

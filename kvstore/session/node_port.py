@@ -42,6 +42,9 @@ class NodePort(Protocol):
     def manage(self, words: tuple[str, ...]) -> str:
         """Run a cluster administration request and return its outcome as JSON; `words` are the arguments after RAFT."""
 
+    def export_to(self, connection: int) -> None:
+        """Send an RDB file to a client once its session has ended."""
+
 
 class StubNode:
     """A `NodePort` that has no information, for tests and replay."""
@@ -78,3 +81,6 @@ class StubNode:
         """Ignore the administration request, and return an empty JSON object."""
         del words
         return "{}"
+
+    def export_to(self, connection: int) -> None:
+        """Do nothing: there is no data directory."""

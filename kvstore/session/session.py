@@ -18,7 +18,7 @@ from kvstore.execution.spec import Command
 from kvstore.resp import replies
 from kvstore.resp.parser import UNAUTHENTICATED_LIMITS, Limits, ProtocolError, Request, RequestParser
 from kvstore.resp.text import ascii_lower
-from kvstore.session import multi, pipeline, pubsub
+from kvstore.session import export, multi, pipeline, pubsub
 from kvstore.session.activity import Activity, SessionClock
 from kvstore.session.auth import Users
 from kvstore.session.backpressure import IN_FLIGHT_MAX, SHORT_REPLY_MAX, UNREAD_MAX, Backpressure
@@ -421,8 +421,8 @@ class Session:
             self.answer(number, multi.enqueue(connection, command.name, arguments))
         elif command.name == "exec":
             return self._begin_transaction(number)
-        elif command.name == "changes":
-            return self._begin_changes(number, arguments)
+        elif command.name in {"changes", "sync"}:
+            return self._begin_sync(number) if command.name == "sync" else self._begin_changes(number, arguments)
         elif (handler := local_handler(connection, command, arguments)) is not None:
             self._run_locally(number, command, handler, arguments)
             connection.is_confirmed = connection.is_confirmed or self.gate.is_current(self._position)
@@ -556,6 +556,20 @@ class Session:
             waits_ms=waits_ms or 0,
             user=connection.call_user,
         )
+
+    def _begin_sync(self, number: int) -> Call:
+        """Start SYNC, which ends the session unless it fails."""
+        call = export.sync_call(self._connection)
+
+        def end(answer: str) -> str:
+            if answer.startswith("-"):
+                return answer
+            self._requests.clear()
+            export.end_session(self._connection)
+            return ""
+
+        self._awaited = number, end
+        return call
 
     def _reply_error(self, number: int, arguments: tuple[str, ...], refusal: CommandError) -> None:
         """Reply with an error, or close the connection without a reply if the request is HTTP.

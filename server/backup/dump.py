@@ -1,4 +1,4 @@
-"""The dump process: reads a node's data directory, and writes a backup to standard output.
+"""The dump process: reads a node's data directory, and writes a backup or an RDB file to standard output.
 
 It is a separate, low-priority process, because reading the records inside the node would compete with client requests
 for the GIL. The node starts it with `command`.
@@ -6,14 +6,21 @@ for the GIL. The node starts it with `command`.
 
 import os
 import signal
+import sqlite3
 import sys
+import tempfile
 import time
 from collections.abc import Iterable, Iterator
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Final
 
+from kvstore.rdb.writer import encode_file
+from kvstore.resp import replies
 from messages.ids import LogIndex, Term
-from server.backup.image import LogPosition, stream_backup
+from server.backup.export import open_export
+from server.backup.format import BLOCK_BYTES, BackupError
+from server.backup.image import LogPosition, open_image, stream_backup
 from util.installation import python_command
 
 NICENESS: Final = 10
@@ -25,9 +32,10 @@ BYTES_PER_SECOND: Final = 45_000_000
 """Maximum output rate, since the node serves clients from the same disk and processors."""
 
 
-def command(directory: Path, release: str, cluster: str, until: LogPosition) -> list[str]:
+def command(directory: Path, release: str, cluster: str, until: LogPosition, *, is_rdb: bool = False) -> list[str]:
     """Return the command line of the dump process; start it with `child_environment()`."""
-    return [*python_command(__name__), str(directory), release, cluster, str(until.index), str(until.term)]
+    arguments = [str(directory), release, cluster, str(until.index), str(until.term)]
+    return [*python_command(__name__), *arguments, *(["rdb"] if is_rdb else [])]
 
 
 def main() -> None:
@@ -35,16 +43,34 @@ def main() -> None:
     node = os.getppid()
     signal.pthread_sigmask(signal.SIG_SETMASK, ())
     os.nice(NICENESS)
-    directory, release, cluster, index, term = sys.argv[1:]
+    directory, release, cluster, index, term, *rdb = sys.argv[1:]
     until = LogPosition(index=LogIndex(int(index)), term=Term(int(term)))
+    pieces = sync_reply(Path(directory), until) if rdb else stream_backup(Path(directory), release, cluster, until)
     try:
         with sys.stdout.buffer as out:
-            for piece in throttle(stream_backup(Path(directory), release, cluster, until)):
+            for piece in throttle(pieces):
                 out.write(piece)
                 if os.getppid() != node:
                     os._exit(1)
     except (OSError, KeyboardInterrupt):
         os._exit(1)
+
+
+def sync_reply(directory: Path, until: LogPosition) -> Iterator[bytes]:
+    """Yield the reply to `SYNC`: the length of an RDB file and its bytes, or an error."""
+    with ExitStack() as stack:
+        try:
+            file = stack.enter_context(tempfile.TemporaryFile())
+            with open_image(directory, until) as image:  # closed early, since it makes the write-ahead log grow
+                export = stack.enter_context(open_export(image.rows))
+            file.writelines(encode_file(export.contents(), export.rdb_version()))
+            file.flush()
+        except (BackupError, OSError, sqlite3.Error) as error:
+            yield replies.error(f"ERR cannot export: {error}").encode(errors="replace")
+            return
+        yield b"$%d\r\n" % file.tell()
+        file.seek(0)
+        yield from iter(lambda: file.read(BLOCK_BYTES), b"")
 
 
 def throttle(pieces: Iterable[bytes]) -> Iterator[bytes]:

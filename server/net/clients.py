@@ -81,6 +81,7 @@ class ClientConnection:
         "outbox",
         "sent",
         "stream",
+        "successor",
         "unanswered",
     )
 
@@ -93,6 +94,8 @@ class ClientConnection:
         self.is_half_closed = False
         """True once the client has closed its sending side."""
         self.is_closing = False
+        self.successor: Callable[[socket.socket], None] | None = None
+        """A function that takes over the socket when the gateway closes the connection."""
         self.unanswered = 0
         """Bytes received from the client since anything was last sent to it."""
         self.sent = 0
@@ -180,8 +183,18 @@ class ClientConnections:
     def close(self, connection: int) -> None:
         """Close the connection once its buffered output has been sent."""
         client = self._by_number.pop(connection, None)
-        if client is not None:
+        if client is not None and client.successor is not None and client.outbox is None:
+            self._unanswered_bytes -= client.unanswered
+            del self._by_fd[client.stream.fileno()]
+            self.poller.unregister(client.stream.fileno())
+            client.successor(client.stream)
+        elif client is not None:
             self._begin_close(client)
+
+    def hand_over_at_close(self, connection: int, successor: Callable[[socket.socket], None]) -> None:
+        """Make `close` pass the open socket to `successor`, unless the client has left replies unread."""
+        if (client := self._by_number.get(connection)) is not None:
+            client.successor = successor
 
     def set_paused(self, connection: int, paused: bool) -> None:
         """Apply backpressure: pause reading from the client's socket if `paused`, or else resume."""

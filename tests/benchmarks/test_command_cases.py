@@ -9,6 +9,7 @@ from kvstore.commands.table import COMMANDS, find
 ALL = [each for command in COMMANDS.values() for each in command.subcommands or (command,)]
 ALL = [each for each in ALL if not each.name.endswith("|help")]  # their replies are constant
 ALL.remove(find(("FUNCTION", "KILL")))  # its only reply is an error
+ALL.remove(find(("SYNC",)))  # it starts a backup, which has its own benchmark
 CHANGE_THE_CLUSTER = {f"raft|{name}" for name in ("invite", "promote", "remove", "transfer", "upgrade")}
 
 

@@ -8,9 +8,9 @@ import ssl
 import sys
 from collections import deque
 from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager, suppress
+from contextlib import AbstractContextManager, closing, contextmanager, suppress
 from pathlib import Path
-from typing import BinaryIO, Final
+from typing import BinaryIO, Final, TypeAlias
 
 import hiredis
 
@@ -36,6 +36,8 @@ NICENESS: Final = 5
 SYNC_BYTES: Final = 1_000_000
 """Maximum unsynced bytes. A large fsync would stall other users of the disk, such as a node."""
 
+Write: TypeAlias = Callable[[bytes], object]
+
 
 def main(arguments: list[str]) -> int:
     """Run `backup`. Exit code 0 once the file is complete and durable; 2, with a message, on failure."""
@@ -45,10 +47,7 @@ def main(arguments: list[str]) -> int:
 
     def do() -> int:
         address, access = Address.parse(parsed.address), access_from(parsed)
-        if str(parsed.file) == STANDARD_STREAM:
-            sys.stderr.write(f"Wrote {describe_backup(*_to_standard_output(address, access))}\n")
-        else:
-            sys.stdout.write(f"{parsed.file}: {describe_backup(*fetch(address, access, parsed.file))}\n")
+        report_output(parsed.file, describe_backup(*fetch(address, access, parsed.file)))
         return 0
 
     return exit_code_of(do, ClusterError, BackupError)
@@ -69,6 +68,14 @@ def _parser() -> argparse.ArgumentParser:
     return parser
 
 
+def report_output(path: Path, summary: str) -> None:
+    """Print what was written to `path`; on standard error if standard output has the data."""
+    if str(path) == STANDARD_STREAM:
+        sys.stderr.write(f"Wrote {summary}\n")
+    else:
+        sys.stdout.write(f"{path}: {summary}\n")
+
+
 def describe_backup(head: Head, keys: KeyCounter, size: int) -> str:
     """Summarize a backup in one line: keys, size, cluster, last entry and time."""
     return (
@@ -82,14 +89,31 @@ def fetch(address: Address, access: Access, path: Path) -> tuple[Head, KeyCounte
 
     The data is verified as it arrives, and gets its final name only when complete. Raises ClusterError or BackupError.
     """
+    with open_output(path, f"the backup from {address}") as write, open_backup(address, access, write) as reader:
+        keys = KeyCounter()
+        deque(keys.among(reader.rows()), maxlen=0)
+    return reader.head, keys, reader.bytes
+
+
+def open_output(path: Path, subject: str, *, is_binary: bool = True) -> AbstractContextManager[Write]:
+    """Open a new private file, or standard output for `-`. `subject` names the data in errors. Raises BackupError."""
+    if str(path) != STANDARD_STREAM:
+        return _file_output(path, subject)
+    if is_binary and sys.stdout.isatty():
+        raise BackupError(f"Cannot show {subject}, which is binary; redirect standard output to a file or a pipe.")
+    return _standard_output(subject)
+
+
+@contextmanager
+def _file_output(path: Path, subject: str) -> Iterator[Write]:
+    """Yield a function that writes to a file, which gets its name only if the block ends without an error."""
     if path.exists():
         raise BackupError(f"{path} already exists; choose a new file name.")
-    _confirm_current(address, access)
     # A name of its own: the remains of a killed backup do not block the next one.
     part = path.with_name(f"{path.name}.{secrets.token_hex(4)}{UNFINISHED}")
     try:
         with _create_private(part) as file:
-            found = _download(address, access, _SyncingWriter(file).write)
+            yield _SyncingWriter(file).write
             file.flush()
             full_sync(file.fileno())
         part.rename(path)
@@ -98,26 +122,22 @@ def fetch(address: Address, access: Access, path: Path) -> tuple[Head, KeyCounte
     except OSError as error:
         if error.filename is not None:
             raise BackupError(f"Cannot write {path}: {(error.strerror or '').lower()}.") from None
-        raise BackupError(f"Cannot copy the backup from {address} to {path}: {error.strerror or error}.") from None
+        raise BackupError(f"Cannot copy {subject} to {path}: {error.strerror or error}.") from None
     finally:
         with suppress(OSError):
             part.unlink()
-    return found
 
 
-def _to_standard_output(address: Address, access: Access) -> tuple[Head, KeyCounter, int]:
-    """Stream a backup to standard output. After a failure the output is incomplete, and `restore` rejects it."""
-    if sys.stdout.isatty():
-        raise BackupError("A backup is binary data; redirect standard output to a file or a pipe.")
-    _confirm_current(address, access)
+@contextmanager
+def _standard_output(subject: str) -> Iterator[Write]:
+    """Yield a function that writes to standard output. After a failure the output is incomplete."""
     try:
-        found = _download(address, access, sys.stdout.buffer.write)
+        yield sys.stdout.buffer.write
         sys.stdout.buffer.flush()
     except BrokenPipeError:
         raise
     except OSError as error:
-        raise BackupError(f"Cannot copy the backup from {address} to stdout: {error.strerror or error}.") from None
-    return found
+        raise BackupError(f"Cannot copy {subject} to stdout: {error.strerror or error}.") from None
 
 
 def _confirm_current(address: Address, access: Access) -> None:
@@ -128,12 +148,12 @@ def _confirm_current(address: Address, access: Access) -> None:
         raise ClusterError(f"Cannot back up from {address}: it cannot confirm that its data is current: {answer}.")
 
 
-def _download(address: Address, access: Access, write: Callable[[bytes], object]) -> tuple[Head, KeyCounter, int]:
+@contextmanager
+def open_backup(address: Address, access: Access, keep: Write | None = None) -> Iterator[BackupReader]:
+    """Start to download a backup that has all acknowledged writes. `keep` receives its bytes."""
+    _confirm_current(address, access)
     with _request_backup(address, access) as stream, stream.makefile("rb") as source:
-        reader = BackupReader(source, f"The backup from {address}", write)
-        keys = KeyCounter()
-        deque(keys.among(reader.rows()), maxlen=0)
-    return reader.head, keys, reader.bytes
+        yield BackupReader(source, f"The backup from {address}", keep)
 
 
 class _SyncingWriter:

@@ -1,7 +1,8 @@
-"""A minimal blocking Redis client for the CLI: one request and one reply at a time."""
+"""A minimal blocking Redis client for the CLI: it sends requests, then waits for their replies."""
 
 import socket
 import ssl
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -16,6 +17,7 @@ from server.net.tls_handshake import ONLY_TLS
 
 TIMEOUT_S: Final = 5.0
 PING_TIMEOUT_S: Final = 1.0
+SEND_BYTES: Final = 256 * 1024
 TIMEOUTS_MAX: Final = 20
 """Maximum wait for one reply, as a multiple of `TIMEOUT_S`: enough for the longest `--election-timeout`."""
 
@@ -46,8 +48,10 @@ class Access:
 class NodeClient:
     """An authenticated connection to one node. Raises ClusterError if it cannot be opened, or breaks."""
 
-    def __init__(self, address: Address, access: Access) -> None:
+    def __init__(self, address: Address, access: Access, *, is_binary: bool = False) -> None:
+        """Connect and log in. Strings are UTF-8, or with `is_binary` Latin-1, which has one character per byte."""
         self._address: Final = address
+        self._encoding = "utf-8"
         self._reader: Final = hiredis.Reader(encoding="utf-8", errors="replace")
         self._access: Final = access
         self._context: Final = None if access.authority is None else tls_context(access.authority)
@@ -61,6 +65,9 @@ class NodeClient:
         except ClusterError:
             self.close()
             raise
+        if is_binary:
+            self._encoding = "latin-1"
+            self._reader.set_encoding(self._encoding)
 
     def _connect(self, timeout_s: float) -> socket.socket:
         stream = socket.create_connection((self._address.host, self._address.port), timeout=timeout_s)
@@ -88,10 +95,20 @@ class NodeClient:
         """Send a command and return its reply. Error replies are returned too, but login, TLS and startup
         errors raise.
         """
-        parts = [word.encode() for word in words]
-        request = b"*%d\r\n" % len(parts) + b"".join(b"$%d\r\n%b\r\n" % (len(part), part) for part in parts)
+        return self.ask_all([words])[0]
+
+    def ask_all(self, commands: Sequence[Sequence[str]]) -> list[object]:
+        """Send commands as a pipeline, and return their replies as `ask` does."""
+        request = memoryview(encode_commands(commands, self._encoding))
         try:
-            self._stream.sendall(request)
+            for start in range(0, len(request), SEND_BYTES):  # the timeout applies to each call
+                self._stream.sendall(request[start : start + SEND_BYTES])
+        except OSError as error:
+            raise ClusterError(f"No reply from {self._address}: {error.strerror or error}.") from None
+        return [self._next_reply() for _ in commands]
+
+    def _next_reply(self) -> object:
+        try:
             while (answer := self._reader.gets()) is False:
                 if not (data := self._receive()):
                     raise ClusterError(f"{self._address} closed the connection.")
@@ -121,6 +138,12 @@ class NodeClient:
     def close(self) -> None:
         """Close the connection."""
         self._stream.close()
+
+
+def encode_commands(commands: Iterable[Sequence[str]], encoding: str) -> bytes:
+    """Encode commands as RESP arrays."""
+    encoded = (tuple([word.encode(encoding) for word in words]) for words in commands)
+    return b"".join(map(hiredis.pack_command, encoded))  # type: ignore[arg-type] # its stub allows only one word
 
 
 def tls_context(authority: Path) -> ssl.SSLContext:

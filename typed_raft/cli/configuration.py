@@ -99,10 +99,13 @@ def unknown_variables(parser: argparse.ArgumentParser) -> Iterator[str]:
             yield f"Ignoring {name}: there is no such option.{hint}"
 
 
-def parse_client_arguments(parser: argparse.ArgumentParser, arguments: Sequence[str]) -> argparse.Namespace:
+def parse_client_arguments(
+    parser: argparse.ArgumentParser, arguments: Sequence[str], *, is_address_last: bool = False
+) -> argparse.Namespace:
     """Parse the command line of an administrative command; variables supply the address, the CA and the login.
 
-    The first positional argument is the address if it has the form HOST:PORT, or if no variable gives one.
+    The first positional argument is the address if it has the form HOST:PORT, or if no variable gives one. With
+    `is_address_last`, that holds for the last one instead.
     """
     options = options_of(parser)
     options["address"].help = f"{options['address'].help} (default: ${variable('address')})"
@@ -110,21 +113,22 @@ def parse_client_arguments(parser: argparse.ArgumentParser, arguments: Sequence[
         options[name].help = f"{options[name].help}; or set ${variable(name)}"
     parser.set_defaults(**{options[each.name].dest: each.value for each in _from_variables(CLIENT_OPTIONS)})
     for setting in _from_variables(["address"]):
-        if not _begins_with_address(options, arguments):
+        if not _has_address(options, arguments, -1 if is_address_last else 0):
             try:
-                arguments = [str(_value_of(setting, options["address"])), *arguments]
+                address = str(_value_of(setting, options["address"]))
+                arguments = [*arguments, address] if is_address_last else [address, *arguments]
             except ClusterError as error:
                 parser.error(str(error))
     return parser.parse_args(arguments)
 
 
-def _begins_with_address(options: Mapping[str, argparse.Action], arguments: Sequence[str]) -> bool:
+def _has_address(options: Mapping[str, argparse.Action], arguments: Sequence[str], place: int) -> bool:
     flags = argparse.ArgumentParser(add_help=False)
     for action in options.values():
         if action.option_strings and action.nargs != 0:
             flags.add_argument(*action.option_strings, nargs="?")
     positional = [each for each in flags.parse_known_args(arguments)[1] if not each.startswith("-")]
-    return bool(positional and re.fullmatch(r"[^/]+:[0-9]+", positional[0]))
+    return bool(positional and re.fullmatch(r"[^/]+:[0-9]+", positional[place]))
 
 
 def _from_variables(names: Sequence[str]) -> Iterator[Setting]:

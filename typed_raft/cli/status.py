@@ -100,13 +100,17 @@ def access_from(parsed: argparse.Namespace) -> Access:
     if authority is not None and authority.is_dir():
         beside = authority / PASSWORD_FILE
         authority, file = tls_files(authority).authority, beside if file is None and beside.exists() else file
+    return Access(user=parsed.user, password=None if file is None else read_password(file), authority=authority)
+
+
+def read_password(file: Path) -> str:
+    """Return the password in a file, or in standard input for `-`. Raises ClusterError."""
     try:
-        password = None if file is None else text_of(read_input(file)).rstrip("\r\n")
+        return text_of(read_input(file)).rstrip("\r\n")
     except OSError as error:
         raise ClusterError(f"Cannot read {file}: {(error.strerror or str(error)).lower()}.") from None
     except UnicodeDecodeError as error:
         raise ClusterError(f"{file} is not valid {error.encoding.upper()} text.") from None
-    return Access(user=parsed.user, password=password, authority=authority)
 
 
 def status_of(address: Address, access: Access) -> ClusterStatus:

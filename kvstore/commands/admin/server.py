@@ -200,4 +200,6 @@ SERVER: Final = (
     Command("config", -2, "", "2.0.0", "Read or change settings", subcommands=_CONFIG),
     Command("info", -1, "loading stale", "1.0.0", "Get node information and statistics", categories="dangerous"),
     Command("raft", -2, "", "7.0.0", "Manage cluster membership", subcommands=_RAFT),
+    Command("replconf", -1, f"{_ADMIN} allow_busy", "3.0.0", "Announce that SYNC is for an RDB file only"),
+    Command("sync", 1, "admin noscript no_async_loading no_multi", "1.0.0", "Send an export to redis-cli --rdb"),
 )

@@ -1,0 +1,81 @@
+"""Conversion of a backup's records into keys and values, for `typed-raft export` and `redis-cli --rdb`.
+
+The records arrive in no useful order, so they are sorted in a temporary SQLite file. One key at a time is in memory.
+"""
+
+import sqlite3
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from contextlib import closing, contextmanager
+from typing import Final
+
+from kvstore.execution.conversion import value_of
+from kvstore.keyspace import records
+from kvstore.keyspace.records import DATABASES, FIELD_EXPIRIES, HASH, STRING
+from kvstore.rdb.model import Key, Library, Value
+from kvstore.rdb.primitives import VERSION
+from kvstore.rdb.writer import FIELD_TTL_VERSION
+from server.backup.format import BackupError, Row
+
+_BETWEEN: Final = "SELECT name, content FROM records WHERE name >= ? AND name < ? ORDER BY name"
+
+
+class Export:
+    """The keys and function libraries of one backup. Users, cached scripts and settings are not exported."""
+
+    def __init__(self, connection: sqlite3.Connection) -> None:
+        self._connection: Final = connection
+        self._generations: Final = {int(db): int(number) for db, number in self._under(records.GENERATION)}
+        self.counts: Final[Counter[str]] = Counter()
+        """The number of keys of each type, and of libraries, that `contents` has yielded."""
+
+    def contents(self) -> Iterator[Key | Library]:
+        """Yield the libraries, then the keys, ordered by database and name."""
+        for _, content in self._under(records.LIBRARY):
+            self.counts["library"] += 1
+            yield Library(content)
+        for db in range(DATABASES):
+            for name, content in self._under(records.prefix(db, self._generations.get(db, 0))):
+                value = self._value(db, content)
+                self.counts[value.type] += 1
+                yield Key(db, name, records.expiry_of(content), value)
+
+    def rdb_version(self) -> int:
+        """Return the oldest RDB version of Redis that can hold the data."""
+        for db in range(DATABASES):
+            generation = self._generations.get(db, 0)
+            if any(self._under(records.members_prefix(db, generation) + FIELD_EXPIRIES)) and any(
+                content[0] == HASH and any(self._members(db, FIELD_EXPIRIES + records.collection_id_of(content)))
+                for _, content in self._under(records.prefix(db, generation))
+            ):
+                return FIELD_TTL_VERSION
+        return VERSION
+
+    def _value(self, db: int, content: str) -> Value:
+        code, data = content[0], content[records.data_start(content) :]
+        if code == STRING:
+            return Value("string", [(data,)])
+        expiries = self._members(db, FIELD_EXPIRIES + data) if code == HASH else ()
+        return value_of(code, dict(self._members(db, data)), {field: int(end) for field, end in expiries})
+
+    def _members(self, db: int, collection_id: str) -> Iterator[tuple[str, str]]:
+        return self._under(f"{records.members_prefix(db, self._generations.get(db, 0))}{collection_id}/")
+
+    def _under(self, prefix: str) -> Iterator[tuple[str, str]]:
+        """Iterate over the records whose names begin with a prefix, as the rest of the name and the content."""
+        start = prefix.encode()
+        rows = self._connection.execute(_BETWEEN, (start, start[:-1] + bytes((start[-1] + 1,))))
+        return ((name[len(start) :].decode("latin-1"), content.decode("latin-1")) for name, content in rows)
+
+
+@contextmanager
+def open_export(rows: Iterable[Row]) -> Iterator[Export]:
+    """Store all `rows` in a temporary file, which has no name and so cannot be left behind. Raises BackupError."""
+    try:
+        with closing(sqlite3.connect("")) as connection:
+            connection.execute("PRAGMA journal_mode = OFF")
+            connection.execute("CREATE TABLE records (name BLOB PRIMARY KEY, content BLOB)")
+            connection.executemany("INSERT INTO records VALUES (?, ?)", rows)
+            yield Export(connection)
+    except sqlite3.Error as error:
+        raise BackupError(f"Cannot sort the data in a temporary file: {error}; set TMPDIR to another disk.") from None

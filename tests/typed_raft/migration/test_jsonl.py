@@ -1,0 +1,77 @@
+"""The JSON Lines format: what `export` writes is read back, also after an editor has saved it."""
+
+import io
+
+import pytest
+from hypothesis import given, settings
+
+from kvstore.rdb.model import Key, Library, Value
+from tests.kvstore.rdb.parsing import listed
+from tests.kvstore.rdb.strategies import KEYS
+from tests.sizes import sized
+from typed_raft.migration.errors import InputError
+from typed_raft.migration.input_file import InputFile
+from typed_raft.migration.jsonl import encode_lines
+
+TEXT = '{"key":"é","value":"a\u2028b"}\n{"db":1,"key":"h","type":"hash","value":{"n":7}}\n'
+
+
+def read(data: bytes) -> list[Key | Library]:
+    found = InputFile(io.BytesIO(data), "file").contents()
+    return [each._replace(value=listed(each.value)) if isinstance(each, Key) else each for each in found]
+
+
+@settings(max_examples=sized(200), deadline=None)
+@given(KEYS)
+def test_what_is_written_is_read_back(keys):
+    contents = [Library("#!lua name=a\n"), *keys]
+    assert read(b"".join(encode_lines(contents))) == contents
+
+
+def test_a_large_value_takes_several_lines_and_must_be_complete():
+    key = Key(0, "k", 5, Value("list", [(str(number),) for number in range(4001)]))
+    lines = list(encode_lines([key]))
+    assert (len(lines), read(b"".join(lines))) == (3, [key])
+    with pytest.raises(InputError, match='line 2: "more" announces another line'):
+        read(b"".join(lines[:2]))
+
+
+@pytest.mark.parametrize(
+    "data",
+    [
+        *(TEXT.encode(encoding) for encoding in ("utf-8", "utf-8-sig", "utf-16", "utf-32")),
+        *(TEXT.replace("\n", end).encode() for end in ("\r\n", "\r", " \n\n\t")),
+        TEXT.rstrip().encode(),
+    ],
+)
+def test_a_file_is_read_as_editors_save_it(data):
+    assert read(data) == [
+        Key(0, "\xc3\xa9", None, Value("string", [("a\xe2\x80\xa8b",)])),
+        Key(1, "h", None, Value("hash", [("n", "7")])),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("line", "message"),
+    [
+        (b'{"key":"\xe9","value":""}', "not valid UTF-8"),
+        (b'{"key":"b",', "each line must be one JSON object"),
+        (b'{"key":"a","value":""}', 'key "a" occurs twice'),
+        (b'{"value":""}', '"key" is missing'),
+        (b'{"key":"b","value":"","ttl":1}', "unknown field `ttl`"),
+        (b'{"key":"b","value":["x"]}', 'invalid "value" for the type string'),
+        (b'{"key":"b","type":"zset","value":{"m":"nan"}}', "NaN"),
+        (b'{"key":"b","type":"stream","value":[{"id":"0-0","fields":["f","v"]}]}', "needs a higher ID"),
+    ],
+)
+def test_a_defect_is_reported_with_its_line(line, message):
+    with pytest.raises(InputError, match=f"^file, line 3: .*{message}"):
+        read(b'{"key":"a","value":""}\n\n' + line)
+
+
+@pytest.mark.parametrize(
+    ("data", "message"), [(b"\x1f\x8b", "compressed"), (b"typed-raft backup 1", "restore"), (b"x", "neither")]
+)
+def test_another_kind_of_file_is_named(data, message):
+    with pytest.raises(InputError, match=message):
+        read(data)

@@ -1,0 +1,180 @@
+"""`typed-raft import`: copy the keys of an RDB file, a JSON Lines file or a running Redis into a cluster."""
+
+import argparse
+import shutil
+import sys
+import tempfile
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing, contextmanager
+from dataclasses import replace
+from pathlib import Path
+from typing import BinaryIO, Final
+
+from rich.console import Console
+from rich.progress import BarColumn, DownloadColumn, Progress, TimeRemainingColumn
+
+from kvstore.rdb.primitives import RdbError
+from server.net.address import Address
+from server.net.errors import ClusterError
+from typed_raft.cli.configuration import parse_client_arguments
+from typed_raft.cli.status import access_from, add_access, read_password
+from typed_raft.migration.errors import InputError, RefusedError
+from typed_raft.migration.importer import Importer
+from typed_raft.migration.input_file import InputFile
+from typed_raft.migration.redis_source import URL, RedisSource, download, hide_password, parse_url
+from typed_raft.migration.summary import describe_counts
+from typed_raft.migration.target import Target
+from util.exit_codes import exit_code_of
+from util.text_files import STANDARD_STREAM
+
+_NOTHING_WRITTEN: Final = "Nothing was written."
+_INCOMPLETE: Final = "The import is incomplete; run it again to continue."
+
+
+def main(arguments: list[str]) -> int:
+    """Run `import`. Exit code 1 if it is refused or incomplete; 2 if the source or the node is unusable."""
+    # Only `parse_url` gets to see a password, so that no message can quote it.
+    urls = {each: hide_password(each) for each in arguments if URL.match(each) or _has_password(each)}
+    parser = _parser()
+    parsed = parse_client_arguments(parser, [urls.get(each, each) for each in arguments], is_address_last=True)
+    url = next((each for each, hidden in urls.items() if hidden == parsed.source and URL.match(each)), None)
+    if url is None and any(value for name, value in vars(parsed).items() if name.startswith("source_")):
+        parser.error("the --source-* options need a URL as SOURCE")
+    if parsed.source == STANDARD_STREAM == str(parsed.password_file):
+        parser.error("standard input cannot supply both SOURCE and --password-file")
+    return exit_code_of(lambda: _run(parsed, url), ClusterError, InputError)
+
+
+def _has_password(argument: str) -> bool:
+    """Return True for what may be a mistyped URL, such as `:secret@host:6379`."""
+    return ":" in argument.rpartition("@")[0] and not Path(argument).exists()
+
+
+def _run(parsed: argparse.Namespace, url: str | None) -> int:
+    server = None if url is None else _server(parsed, url)
+    with closing(Target(Address.parse(parsed.address), access_from(parsed))) as target, ExitStack() as files:
+        source = _open(parsed.source, files) if server is None else _download(server, files)
+        target.close()  # it may have been idle for long
+        importer = Importer(target, replaces=parsed.replace, skips_unsupported=parsed.skip_unsupported, say=_say)
+        state = _NOTHING_WRITTEN
+        try:
+            with _progress("Checking", source.size, lambda: source.position) as advance:
+                importer.check(source.contents(), advance)
+            if not parsed.dry_run:
+                state = _INCOMPLETE
+                with _progress("Importing", source.size, lambda: source.position) as advance:
+                    importer.write(source.contents(), advance)
+        except RefusedError as error:
+            _say(f"{error}\n{state}")
+            return 1
+        except RdbError as error:
+            raise InputError(f"Cannot read {source.name}: {error}.\n{state}") from None
+        except InputError as error:
+            raise InputError(f"{error}\n{state}") from None
+        except OSError as error:
+            raise InputError(f"Cannot import {source.name}: {error.strerror or error}.\n{state}") from None
+        except KeyboardInterrupt:
+            _say(state)
+            raise
+    sys.stdout.write(_summary(importer, is_dry_run=parsed.dry_run))
+    return 0
+
+
+def _server(parsed: argparse.Namespace, url: str) -> RedisSource:
+    source = parse_url(url)
+    if parsed.source_password_file is not None:
+        source = replace(source, password=read_password(parsed.source_password_file).encode().decode("latin-1"))
+    return replace(
+        source,
+        uses_tls=bool(source.uses_tls or parsed.source_tls or parsed.source_cert),
+        authority=parsed.source_tls,
+        certificate=parsed.source_cert,
+        key=parsed.source_key,
+    )
+
+
+def _open(path: str, files: ExitStack) -> InputFile:
+    """Open a file. A pipe is copied to a temporary file, because the input is read twice."""
+    name = "standard input" if path == STANDARD_STREAM else path
+    try:
+        file: BinaryIO = sys.stdin.buffer if path == STANDARD_STREAM else files.enter_context(Path(path).open("rb"))  # noqa: SIM115 - `files` closes it
+        if file.isatty():
+            raise InputError(f"Cannot read {name}: it is a terminal.")
+        if not file.seekable() or file.tell():
+            pipe, file = file, files.enter_context(tempfile.TemporaryFile())  # noqa: SIM115 - `files` closes it
+            shutil.copyfileobj(pipe, file)
+        return InputFile(file, name)
+    except OSError as error:
+        raise InputError(f"Cannot read {name}: {(error.strerror or str(error)).lower()}.") from None
+
+
+def _download(server: RedisSource, files: ExitStack) -> InputFile:
+    try:
+        file = files.enter_context(tempfile.TemporaryFile())  # noqa: SIM115 - `files` closes it
+    except OSError as error:
+        raise InputError(f"Cannot create a temporary file: {error.strerror}.") from None
+    with _progress("Downloading", None, file.tell) as advance:
+        download(server, file, _say, advance)
+    if server.db is not None:
+        _say(f"Importing only database {server.db}, which the URL names.")
+    return InputFile(file, f"the data of {server.address}", server.db)
+
+
+@contextmanager
+def _progress(title: str, total: int | None, position: Callable[[], int]) -> Iterator[Callable[[], None]]:
+    """Show a progress bar if standard error is a terminal, and yield a function that updates it."""
+    if not sys.stderr.isatty():
+        yield lambda: None
+        return
+    columns = (title, BarColumn(), DownloadColumn(), TimeRemainingColumn())
+    with Progress(*columns, console=Console(stderr=True), transient=True) as progress:
+        task = progress.add_task(title, total=total)
+        yield lambda: progress.update(task, completed=position())
+
+
+def _say(line: str) -> None:
+    sys.stderr.write(f"{line}\n")
+
+
+def _summary(importer: Importer, *, is_dry_run: bool) -> str:
+    lines = [f"{'Would import' if is_dry_run else 'Imported'} {describe_counts(importer.counts)}."]
+    notes = {
+        "Of these, already in the cluster": importer.unchanged,
+        "Left out as unsupported": importer.unsupported,
+        "Left out as expired or empty": importer.expired,
+    }
+    lines += (f"{note}: {count:,}." for note, count in notes.items() if count)
+    return "".join(f"{line}\n" for line in lines)
+
+
+def _parser() -> argparse.ArgumentParser:
+    parser = argparse.ArgumentParser(
+        prog="typed-raft import",
+        description="Copy keys and function libraries from Redis 5 to 8, Valkey, or an export into a running cluster. "
+        "Everything is checked before the first write. After an interruption, run the same command again. A pipe or "
+        "a server's data is first copied to a temporary file under $TMPDIR.",
+        epilog="A running server is read as a snapshot if it allows SYNC, and otherwise key by key, which is not a "
+        "snapshot. Later writes are not copied. Exit code: 1 if the import is refused or incomplete, 2 if the source "
+        "or the node is unusable.",
+    )
+    parser.add_argument(
+        "source",
+        metavar="SOURCE",
+        help="RDB or JSON Lines file; - for stdin; or redis://[[USER]:PASSWORD@]HOST[:PORT][/DB], rediss:// for TLS",
+    )
+    parser.add_argument("address", metavar="HOST:PORT", help="any node; the other members are discovered from it")
+    parser.add_argument("--replace", action="store_true", help="overwrite keys that exist with another value or TTL")
+    parser.add_argument(
+        "--skip-unsupported", action="store_true", help="leave out keys of other types, or above a limit"
+    )
+    parser.add_argument("--dry-run", action="store_true", help="check everything, and write nothing")
+    add_access(parser)
+    group = parser.add_argument_group("options for a running source")
+    for name, text in {
+        "password-file": "file that contains the password, which a URL would show to other users of this machine",
+        "tls": "CA certificate to trust (default for rediss://: the system's)",
+        "cert": "client certificate, if the source requires one",
+        "key": "private key of that certificate, unless it is in the same file",
+    }.items():
+        group.add_argument(f"--source-{name}", metavar="FILE", type=Path, help=text)
+    return parser

@@ -1,0 +1,54 @@
+"""The input of an import: an RDB or JSON Lines file that can be read more than once."""
+
+import os
+from collections.abc import Iterator
+from typing import BinaryIO, Final
+
+from kvstore.rdb.model import Key, Library
+from kvstore.rdb.primitives import Source
+from kvstore.rdb.reader import read_file
+from server.backup.format import MAGIC
+from typed_raft.migration.errors import InputError
+from typed_raft.migration.jsonl import LineReader
+
+_OTHER_FORMATS: Final = {
+    MAGIC: "a backup; use 'typed-raft restore'",
+    b"\x1f\x8b": "compressed; use 'gunzip -c FILE | typed-raft import -'",
+    b"PK\x03\x04": "a ZIP archive; unpack it first",
+    b"*": "an append-only file; let Redis write an RDB file with SAVE",
+}
+
+
+class InputFile:
+    """A seekable file, whose format is recognized by its first bytes. `name` is for messages."""
+
+    def __init__(self, file: BinaryIO, name: str, db: int | None = None) -> None:
+        """Read only the keys of database `db`, if one is given."""
+        self._file: Final = file
+        self.name: Final = name
+        self._db: Final = db
+        self.size: Final = file.seek(0, os.SEEK_END)
+        file.seek(0)
+        start = file.read(len(MAGIC))
+        self._is_rdb: Final = start.startswith((b"REDIS", b"VALKEY"))
+        if not start:
+            raise InputError(f"{name} is empty.")
+        for mark, description in _OTHER_FORMATS.items():
+            if start.startswith(mark):
+                raise InputError(f"{name} is {description}.")
+        if not self._is_rdb and start.lstrip(b"\xef\xbb\xbf\xfe\xff\0 \t\r\n")[:1] not in b"{[":
+            raise InputError(f"{name} is neither an RDB file nor JSON Lines: unexpected data at offset 0.")
+
+    @property
+    def position(self) -> int:
+        """The number of bytes that the current pass has read."""
+        return self._file.tell()
+
+    def contents(self) -> Iterator[Key | Library]:
+        """Start a pass over the keys and libraries. Reading them, or their values, may raise RdbError or InputError."""
+        self._file.seek(0)
+        if self._is_rdb:
+            found = read_file(Source(read=self._file.read, size=self.size))
+        else:
+            found = LineReader(self._file, self.name).contents()
+        return found if self._db is None else (each for each in found if type(each) is not Key or each.db == self._db)

@@ -1,0 +1,206 @@
+"""The writes of an import. Each key appears whole or not at all, and every request can be repeated safely."""
+
+import tempfile
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from itertools import chain
+from typing import Final
+
+import msgspec
+from hiredis import ReplyError
+
+from kvstore.keyspace.records import KEY_BYTES_MAX
+from kvstore.rdb.model import Item, Key, StreamState, Value, split_id
+from kvstore.rdb.writer import FIELD_TTL_VERSION, encode_payload
+from server.net.errors import ClusterError
+from typed_raft.migration import comparison
+from typed_raft.migration.errors import RefusedError, describe_key
+from typed_raft.migration.parts import Batch, LargeKey
+from typed_raft.migration.target import Command, Target, check_replies
+
+STAGING_SUFFIX: Final = ":typed-raft-import"
+"""A large key is built under its name with this suffix, which the ACL patterns for a prefix allow, and then renamed."""
+
+_ADD_COMMANDS: Final = {"list": "RPUSH", "set": "SADD", "zset": "ZADD", "hash": "HSET"}
+_CHUNK: Final = msgspec.json.Decoder(list[Item])
+
+
+def write_batch(target: Target, batch: Batch, *, replaces: bool) -> None:
+    """Write small keys. Unless `replaces`, raise RefusedError if one exists with another value."""
+    db, keys = batch
+    plain = [key for key in keys if _is_plain(key)]
+    if plain and target.ask(db, [_set_all(plain, replaces=replaces)])[0] in (1, "OK"):
+        keys = [key for key in keys if not _is_plain(key)]
+    taken = []
+    for key, reply in zip(keys, target.ask(db, [_set(key, replaces=replaces) for key in keys]), strict=True):
+        if reply is None or (isinstance(reply, ReplyError) and str(reply).startswith("BUSYKEY")):
+            taken.append(key)
+        elif reply != "OK":
+            check_replies([reply], describe_key(db, key.name))
+    if taken and (conflicts := comparison.differing(target, Batch(db, taken))):
+        raise _conflict(conflicts[0])
+
+
+def check_permissions(target: Target, part: Batch | LargeKey, *, replaces: bool) -> None:
+    """Raise RefusedError unless the user may write these keys. The commands are queued in MULTI, and discarded."""
+    if isinstance(part, Batch):
+        db, named = part.db, [(key, _set(key, replaces=replaces)) for key in part.keys]
+    else:
+        db, named = part.key.db, [(part.key, command) for command in _Staging(target, part.key).samples(replaces)]
+
+    def attempt() -> list[object]:
+        check_replies(target.ask_once([("MULTI",)]), "the check of permissions")
+        *replies, end = target.ask_once([*(command for _, command in named), ("DISCARD",)])
+        check_replies([end], "the check of permissions")
+        return replies
+
+    for (key, _), reply in zip(named, target.retry(db, attempt), strict=True):
+        if reply != "QUEUED":
+            check_replies([reply], describe_key(db, key.name))
+
+
+def write_large(target: Target, large: LargeKey, *, replaces: bool) -> None:
+    """Write a large key under its staging name, then rename it."""
+    staging = _Staging(target, large.key)
+    try:
+        if large.key.value.stream is None:
+            staging.begin(None)
+            staging.add_all(large.chunks)
+        else:
+            _stage_stream(staging, large.chunks, large.key.value.stream)
+        staging.finish(replaces=replaces)
+    except (RefusedError, KeyboardInterrupt):
+        staging.abandon()
+        raise
+
+
+def _stage_stream(staging: "_Staging", chunks: Iterable[list[Item]], state: StreamState) -> None:
+    """Write the groups first, as only RESTORE can. The input has them last, so the entries wait in a file."""
+    with tempfile.TemporaryFile() as file:
+        file.writelines(msgspec.json.encode(chunk) + b"\n" for chunk in chunks)
+        file.seek(0)
+        staging.begin(Value("stream", [], StreamState(groups=state.groups)))
+        staging.add_all(map(_CHUNK.decode, file))
+    deleted = min(state.max_deleted_id, state.last_id, key=split_id)
+    staging.run(
+        [("XSETID", staging.name, state.last_id, "ENTRIESADDED", str(state.entries_added), "MAXDELETEDID", deleted)]
+    )
+
+
+class _Staging:
+    """The temporary key in which a large value is built.
+
+    Every step is a transaction that watches this key, so a request that was given up cannot take effect later.
+    """
+
+    def __init__(self, target: Target, key: Key) -> None:
+        self._target: Final = target
+        self._key: Final = key
+        self._type: Final = key.value.type
+        self.name: Final = key.name[: KEY_BYTES_MAX - len(STAGING_SUFFIX)] + STAGING_SUFFIX
+        self._size_command: Final = (comparison.SIZE_COMMANDS[self._type], self.name)
+        self._count = 0
+        self._expiring = 0
+        """The number of added fields that have a TTL, and so may be gone."""
+
+    def samples(self, replaces: bool) -> list[Command]:
+        """Return commands that need the same permissions as writing the key."""
+        return [("DEL", self.name), self._size_command, *self._add([("0", "0", "0")]), *self._rename(replaces)]
+
+    def begin(self, value: Value | None) -> None:
+        """Remove what an earlier import has left, and start with `value` if one is given."""
+        start = [] if value is None else [("RESTORE", self.name, "0", encode_payload(value, FIELD_TTL_VERSION))]
+        self.run([("DEL", self.name), *start])
+
+    def add_all(self, chunks: Iterable[list[Item]]) -> None:
+        """Add each chunk once, even if the outcome of a request is unknown."""
+        for chunk in chunks:
+            is_appended = self._type in {"list", "stream"}
+            self.run(list(self._add(chunk)), done_at_size=self._count + len(chunk) if is_appended else None)
+            self._count += len(chunk)
+            self._expiring += sum(len(item) == 3 for item in chunk) if self._type == "hash" else 0
+
+    def finish(self, *, replaces: bool) -> None:
+        """Check the size of the value, and give it its name and its expiry time."""
+        db, name = self._key.db, self._key.name
+        sizes = range(self._count - self._expiring, self._count + 1)
+        if (size := self._target.ask(db, [self._size_command])[0]) not in sizes:
+            raise RefusedError(
+                f"The {describe_key(db, name)} got {size} of its {self._count} members: the source has duplicates, or "
+                "another client has interfered."
+            )
+        replies = self.run(self._rename(replaces), checks=False)
+        if replies[-1] == 0:
+            raise _conflict(self._key)
+        # The staging key is missing if an earlier attempt has renamed it, or if it has expired.
+        is_expired = self._key.expires_at_ms is not None and self._key.expires_at_ms <= self._target.now_ms() + 1000
+        if not is_expired and self._target.ask(db, [(self._size_command[0], name)])[0] not in sizes:
+            check_replies(replies, describe_key(db, name))
+
+    def abandon(self) -> None:
+        """Try once to delete the key. If that fails, the next import does."""
+        self._target.close()  # a reply may be outstanding
+        with suppress(RefusedError):
+            self._target.retry(self._key.db, lambda: self._target.ask_once([("DEL", self.name)]), timeout_s=0)
+
+    def run(self, commands: list[Command], *, done_at_size: int | None = None, checks: bool = True) -> list[object]:
+        """Execute a transaction and return its replies, unless the key's size shows that it has executed already."""
+        subject = describe_key(self._key.db, self._key.name)
+
+        def attempt() -> list[object]:
+            watched, size = self._target.ask_once([("WATCH", self.name), self._size_command])
+            check_replies([watched], subject)
+            if size == done_at_size:
+                return self._target.ask_once([("UNWATCH",)])
+            *queued, replies = self._target.ask_once([("MULTI",), *commands, ("EXEC",)])
+            if replies is None:
+                raise ClusterError(f"Another client keeps changing the {describe_key(self._key.db, self.name)}.")
+            check_replies([*queued, replies] if checks or not isinstance(replies, list) else queued, subject)
+            assert isinstance(replies, list)
+            return replies
+
+        return self._target.retry(self._key.db, attempt)
+
+    def _add(self, chunk: list[Item]) -> Iterator[Command]:
+        if self._type == "stream":
+            yield from (("XADD", self.name, *entry) for entry in chunk)
+            return
+        yield (_ADD_COMMANDS[self._type], self.name, *chain.from_iterable(item[:2] for item in chunk))
+        fields = defaultdict(list)
+        for item in chunk:
+            if self._type == "hash" and len(item) == 3:
+                fields[item[2]].append(item[0])
+        for end, names in fields.items():
+            yield ("HPEXPIREAT", self.name, end, "FIELDS", str(len(names)), *names)
+
+    def _rename(self, replaces: bool) -> list[Command]:
+        end = self._key.expires_at_ms
+        expire = [] if end is None else [("PEXPIREAT", self.name, str(end))]
+        return [*expire, ("RENAME" if replaces else "RENAMENX", self.name, self._key.name)]
+
+
+def _is_plain(key: Key) -> bool:
+    return key.value.type == "string" and key.expires_at_ms is None
+
+
+def _set_all(keys: list[Key], *, replaces: bool) -> Command:
+    """Return one command for many strings, which costs the cluster much less than one for each."""
+    words = ["MSET" if replaces else "MSETNX"]
+    for key in keys:
+        for (data,) in key.value.items:
+            words += (key.name, data)
+    return words
+
+
+def _set(key: Key, *, replaces: bool) -> Command:
+    if key.value.type == "string":
+        ((data,),) = key.value.items
+        expiry = () if key.expires_at_ms is None else ("PXAT", str(key.expires_at_ms))
+        return ("SET", key.name, data, *expiry, *(() if replaces else ("NX",)))
+    payload = encode_payload(key.value, FIELD_TTL_VERSION)
+    return ("RESTORE", key.name, str(key.expires_at_ms or 0), payload, "ABSTTL", *(("REPLACE",) if replaces else ()))
+
+
+def _conflict(key: Key) -> RefusedError:
+    return RefusedError(f"Another client has written the {describe_key(key.db, key.name)}; --replace overwrites it.")
