@@ -22,7 +22,17 @@ from messages.entry import Entry, Write
 from messages.forwarding import Asked
 from messages.framing import Framing
 from messages.ids import NOBODY, ClientId, DiskId, Instant, LogIndex, NodeId, RequestId, Term
-from messages.leadership import Confirm, Confirmed, ForSuperior, HandedOver, Leadership, Propose, Usable
+from messages.leadership import (
+    Confirm,
+    Confirmed,
+    DurableReported,
+    ForSuperior,
+    HandedOver,
+    Leadership,
+    Propose,
+    ReportDurable,
+    Usable,
+)
 from messages.log_store import (
     Acknowledge,
     Append,
@@ -141,6 +151,7 @@ __all__ = [
     "DiskId",
     "DiskWorking",
     "DropChunks",
+    "DurableReported",
     "ElectionTimeout",
     "ElectionTimerMessage",
     "EntriesRead",
@@ -199,6 +210,7 @@ __all__ = [
     "ReplaceMembers",
     "Replicate",
     "ReplicatorMessage",
+    "ReportDurable",
     "RequestId",
     "RequestVote",
     "Reset",
