@@ -6,6 +6,12 @@ from typing import Final
 
 from kvstore.rdb.primitives import RdbError, Source
 
+AMBIGUOUS_LENGTHS: Final = (2**14 - 6, 2**21 - 6)
+"""The lengths of the strings on whose listpack encoding servers disagree.
+
+Older ones pad the size after such a string with a zero byte; Redis 8.8 and Valkey 9.1 do not. Neither reads the other.
+"""
+
 _END: Final = 0xFF
 _UNKNOWN_COUNT: Final = 0xFFFF
 _LISTPACK_WIDTHS: Final = {0xF1: 2, 0xF2: 3, 0xF3: 4, 0xF4: 8}
@@ -74,12 +80,13 @@ def _listpack_element(data: bytes, at: int) -> tuple[str, int]:
         end = at + 1 + _LISTPACK_WIDTHS[first]
         return str(int.from_bytes(data[at + 1 : end], "little", signed=True)), end + 1
     end = start + length
-    return data[start:end].decode("latin-1"), end + _size_width(end - at)
+    is_padded = length in AMBIGUOUS_LENGTHS and data[end] == 0
+    return data[start:end].decode("latin-1"), end + _size_width(end - at) + is_padded
 
 
 def _size_width(size: int) -> int:
-    """Return the number of bytes in which a listpack stores an element's size. The odd bounds are those of Redis."""
-    return 1 if size <= 127 else 2 if size < 16383 else 3 if size < 2097151 else 4 if size < 268435455 else 5
+    """Return the number of bytes that an element's size needs, at seven bits each."""
+    return (size.bit_length() + 6) // 7
 
 
 def _ziplist_element(data: bytes, at: int) -> tuple[str, int]:
@@ -100,20 +107,18 @@ def _ziplist_element(data: bytes, at: int) -> tuple[str, int]:
     return data[start : start + length].decode("latin-1"), start + length
 
 
-def encode_listpack(elements: Sequence[str | int]) -> bytes:
-    """Encode strings and signed 64-bit integers as a listpack."""
-    body = b"".join(map(_encode_element, elements))
+def encode_listpack(elements: Sequence[str | int], *, pads: bool) -> bytes:
+    """Encode strings and signed 64-bit integers as a listpack. `pads` concerns only `AMBIGUOUS_LENGTHS`."""
+    body = b"".join([_encode_element(element, pads=pads) for element in elements])
     return struct.pack("<IH", len(body) + 7, min(len(elements), _UNKNOWN_COUNT)) + body + bytes((_END,))
 
 
-def _encode_element(element: str | int) -> bytes:
+def _encode_element(element: str | int, *, pads: bool) -> bytes:
     if isinstance(element, int):
         data = bytes((element,)) if 0 <= element < 0x80 else struct.pack("<Bq", 0xF4, element)
-    else:
-        head = bytes((0x80 | len(element),)) if len(element) < 0x40 else struct.pack("<BI", 0xF0, len(element))
-        data = head + element.encode("latin-1")
-    size = len(data)
-    if size <= 127:
-        return data + bytes((size,))
-    first, *others = (size >> 7 * place & 0x7F for place in reversed(range(_size_width(size))))
-    return data + bytes((first, *(0x80 | digit for digit in others)))
+        return data + bytes((len(data),))
+    head = bytes((0x80 | len(element),)) if len(element) < 0x40 else struct.pack("<BI", 0xF0, len(element))
+    size = len(head) + len(element)
+    width = _size_width(size) + (pads and len(element) in AMBIGUOUS_LENGTHS)
+    first, *others = (size >> 7 * place & 0x7F for place in reversed(range(width)))
+    return head + element.encode("latin-1") + bytes((first, *(0x80 | digit for digit in others)))

@@ -147,11 +147,11 @@ def _take(elements: Iterator[str], count: int) -> list[str]:
     return taken
 
 
-def encode_stream(entries: list[Item], state: StreamState, revision: int) -> Iterator[bytes]:
-    """Encode a stream in revision 2 or 3."""
+def encode_stream(entries: list[Item], state: StreamState, revision: int, *, pads: bool) -> Iterator[bytes]:
+    """Encode a stream in revision 2 or 3. `pads` is that of `encode_listpack`."""
     nodes = list(_nodes(entries))
     yield encode_length(len(nodes))
-    yield from map(_encode_node, nodes)
+    yield from (_encode_node(node, pads=pads) for node in nodes)
     yield encode_length(len(entries))
     yield from map(_encode_id, (state.last_id, entries[0][0] if entries else "0-0", state.max_deleted_id))
     yield encode_length(state.entries_added) + encode_length(len(state.groups))
@@ -174,7 +174,7 @@ def _nodes(entries: Iterable[Item]) -> Iterator[list[Item]]:
         yield node
 
 
-def _encode_node(entries: list[Item]) -> bytes:
+def _encode_node(entries: list[Item], *, pads: bool) -> bytes:
     base, names = split_id(entries[0][0]), entries[0][1::2]
     elements: list[str | int] = [len(entries), 0, len(names), *names, 0]
     for entry in entries:
@@ -183,7 +183,7 @@ def _encode_node(entries: list[Item]) -> bytes:
             elements += (_SAME_FIELDS, *steps, *entry[2::2], len(names) + 3)
         else:
             elements += (0, *steps, len(entry) // 2, *entry[1:], len(entry) + 3)
-    listpack = encode_listpack(elements)
+    listpack = encode_listpack(elements, pads=pads)
     return encode_length(_ID.size) + _ID.pack(*base) + encode_length(len(listpack)) + listpack
 
 

@@ -11,6 +11,7 @@ from kvstore.rdb.streams import REVISIONS, encode_stream
 
 FIELD_TTL_VERSION: Final = 12
 """The first RDB version of Redis that holds the TTLs of hash fields: that of Redis 7.4."""
+REDIS_8_8_VERSION: Final = 14
 
 _CODES: Final = {"string": 0, "list": 1, "set": 2, "hash": 4, "zset": 5}
 _STREAM_2, _STREAM_3, _VALKEY_EXPIRING_HASH, _EXPIRING_HASH = 19, 21, 22, 24
@@ -69,7 +70,7 @@ def _encode_value(value: Value, version: int) -> tuple[int, bytes]:
         return _CODES["string"], encode_string(items[0][0])
     if value.stream is not None:
         code = _STREAM_2 if version == VERSION else _STREAM_3
-        return code, b"".join(encode_stream(items, value.stream, REVISIONS[code]))
+        return code, b"".join(encode_stream(items, value.stream, REVISIONS[code], pads=version < REDIS_8_8_VERSION))
     if has_field_ttls(Value(value.type, items)):
         return _encode_expiring_hash(items, version)
     if value.type == "zset":

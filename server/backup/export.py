@@ -13,6 +13,7 @@ from kvstore.execution.conversion import value_of
 from kvstore.keyspace import records
 from kvstore.keyspace.records import DATABASES, FIELD_EXPIRIES, HASH, STRING
 from kvstore.rdb.model import Key, Library, Value
+from kvstore.rdb.packed import AMBIGUOUS_LENGTHS
 from kvstore.rdb.primitives import VERSION
 from kvstore.rdb.writer import FIELD_TTL_VERSION
 from server.backup.format import BackupError, Row
@@ -28,6 +29,8 @@ class Export:
         self._generations: Final = {int(db): int(number) for db, number in self._under(records.GENERATION)}
         self.counts: Final[Counter[str]] = Counter()
         """The number of keys of each type, and of libraries, that `contents` has yielded."""
+        self.has_ambiguous_streams = False
+        """True if `contents` has yielded a stream that old and new servers encode differently."""
 
     def contents(self) -> Iterator[Key | Library]:
         """Yield the libraries, then the keys, ordered by database and name."""
@@ -38,6 +41,9 @@ class Export:
             for name, content in self._under(records.prefix(db, self._generations.get(db, 0))):
                 value = self._value(db, content)
                 self.counts[value.type] += 1
+                if value.stream is not None and not self.has_ambiguous_streams:
+                    lengths = (len(word) for entry in value.items for word in entry)
+                    self.has_ambiguous_streams = any(length in AMBIGUOUS_LENGTHS for length in lengths)
                 yield Key(db, name, records.expiry_of(content), value)
 
     def rdb_version(self) -> int:

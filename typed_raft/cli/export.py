@@ -2,11 +2,11 @@
 
 import argparse
 import os
-from collections.abc import Iterator
 from pathlib import Path
+from typing import Final
 
 from kvstore.rdb.primitives import VALKEY_VERSION, VERSION
-from kvstore.rdb.writer import encode_file
+from kvstore.rdb.writer import REDIS_8_8_VERSION, encode_file
 from messages.versions import NEWEST
 from server.backup.export import Export, open_export
 from server.backup.format import BackupError
@@ -18,6 +18,8 @@ from typed_raft.cli.status import access_from, add_access
 from typed_raft.migration.jsonl import encode_lines
 from typed_raft.migration.summary import describe_counts
 from util.exit_codes import exit_code_of
+
+_VERSIONS: Final = {"redis-8.8": REDIS_8_8_VERSION, "valkey-9.1": VALKEY_VERSION}
 
 
 def main(arguments: list[str]) -> int:
@@ -36,24 +38,23 @@ def main(arguments: list[str]) -> int:
             if backup.head.version > NEWEST:
                 raise BackupError(f"{address} has data of a newer release, {backup.head.release}; export with that.")
             with open_export(backup.rows()) as export:
-                pieces, readers = _encode(export, format_)
-                for piece in pieces:
+                version = _VERSIONS.get(format_) or (export.rdb_version() if format_ == "rdb" else None)
+                contents = export.contents()
+                for piece in encode_lines(contents) if version is None else encode_file(contents, version):
                     write(piece)
+        readers = f", for {_readers(export, version)}" if format_ == "rdb" else ""
         report_output(parsed.file, f"{describe_counts(export.counts)}, up to entry {backup.head.index}{readers}")
         return 0
 
     return exit_code_of(do, ClusterError, BackupError)
 
 
-def _encode(export: Export, format_: str) -> tuple[Iterator[bytes], str]:
-    """Return the pieces of the output, and a note on the servers that can load it."""
-    if format_ == "jsonl":
-        return encode_lines(export.contents()), ""
-    if format_ == "valkey":
-        return encode_file(export.contents(), VALKEY_VERSION), ", for Valkey 9 or later"
-    version = export.rdb_version()
-    readers = "Redis 7.0 or later, or Valkey" if version == VERSION else "Redis 7.4 or later, as hash fields have TTLs"
-    return encode_file(export.contents(), version), f", for {readers}"
+def _readers(export: Export, version: int | None) -> str:
+    """Name the servers that can load a file of the format `rdb`."""
+    servers = "Redis 7.0 or later, or Valkey" if version == VERSION else "Redis 7.4 or later, as hash fields have TTLs"
+    if export.has_ambiguous_streams:
+        return f"{servers}, but NOT for Redis 8.8, Valkey 9.1 or later, which would misread a stream: use --format"
+    return servers
 
 
 def _parser() -> argparse.ArgumentParser:
@@ -67,8 +68,8 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument("file", metavar="FILE", type=Path, help="file to create, which must not exist; - for stdout")
     parser.add_argument(
         "--format",
-        choices=("rdb", "valkey", "jsonl"),
-        help="rdb for Redis and Valkey; valkey if hash fields have TTLs and Valkey is to load them; jsonl for people "
+        choices=("rdb", *_VERSIONS, "jsonl"),
+        help="rdb for the oldest Redis that can hold the data; an RDB file for a newer server; or jsonl for people "
         "and scripts (default: jsonl if FILE ends in .jsonl, otherwise rdb)",
     )
     add_access(parser)

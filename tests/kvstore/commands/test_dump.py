@@ -1,16 +1,17 @@
 """DUMP and RESTORE, alone and in exchange with Redis."""
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import assume, given, settings
 from hypothesis import strategies as st
 
 from kvstore.commands import dump
 from kvstore.rdb.model import Value
+from kvstore.rdb.packed import AMBIGUOUS_LENGTHS
 from kvstore.rdb.primitives import encode_length, open_payload, seal_payload
 from kvstore.rdb.reader import read_payload
 from kvstore.rdb.writer import FIELD_TTL_VERSION, encode_payload
 from tests.kvstore.commands.comparing import compare
-from tests.kvstore.commands.reference import Ours, Real, replies, request
+from tests.kvstore.commands.reference import VERSION, Ours, Real, replies, request
 from tests.kvstore.commands.strategies_dump import AROUND_RESTORE
 from tests.kvstore.rdb.strategies import REDIS_7_VALUES, VALUES
 from tests.sizes import sized
@@ -46,6 +47,8 @@ def test_a_restored_value_is_dumped_unchanged(value):
 @settings(max_examples=sized(200), deadline=None, suppress_health_check=WITH_FIXTURES)
 @given(REDIS_7_VALUES)
 def test_a_value_survives_the_way_to_redis_and_back(real: Real, value):
+    lengths = {len(word) for item in value.items for word in item}
+    assume(VERSION < (8, 8) or value.type != "stream" or lengths.isdisjoint(AMBIGUOUS_LENGTHS))
     ours = Ours()
     ask(ours, "RESTORE", "k", "0", encode_payload(value, FIELD_TTL_VERSION))
     assert ask(real, "RESTORE", "k", "0", ask(ours, "DUMP", "k"), "REPLACE") == b"OK"

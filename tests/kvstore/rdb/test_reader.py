@@ -8,7 +8,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kvstore.rdb import primitives, streams
-from kvstore.rdb.model import Key, Library, Value
+from kvstore.rdb.model import Key, Library, StreamState, Value
 from kvstore.rdb.primitives import VALKEY_VERSION, RdbError, Source, encode_string
 from kvstore.rdb.reader import read_file
 from kvstore.rdb.writer import FIELD_TTL_VERSION, encode_file
@@ -111,6 +111,13 @@ def test_a_rare_encoding_is_read(body, key):
 def test_a_defect_is_reported_with_its_offset(data, message):
     with pytest.raises(RdbError, match=f"^{re.escape(message)}$"):
         parsed(data)
+
+
+@pytest.mark.parametrize(("version", "size"), [(10, b"\0\xff\xff"), (14, b"\x7f\xff"), (VALKEY_VERSION, b"\x7f\xff")])
+def test_an_element_of_an_ambiguous_length_is_encoded_as_the_server_of_that_version_does(version, size):
+    key = Key(0, "k", None, Value("stream", [("1-1", "f", "x" * 16_378)], StreamState("1-1", entries_added=1)))
+    data = b"".join(encode_file([key], version))
+    assert (b"x" + size + b"\x04" in data, parsed(data)) == (True, [key])
 
 
 def test_the_mark_that_redis_cli_leaves_is_ignored():

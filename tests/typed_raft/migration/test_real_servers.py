@@ -128,7 +128,9 @@ def test_redis_has_the_same_digest_after_the_way_there_and_back(node: Node, run,
     assert run("import", tmp_path / "keys.jsonl", node.name) == (0, said)
     (tmp_path / "new").mkdir()
     path = tmp_path / "new" / "dump.rdb"
-    assert run("export", node.name, path, "--format", "valkey" if is_valkey else "rdb")[0] == 0
+    format_ = "rdb" if VERSION < (8, 8) else "valkey-9.1" if is_valkey else "redis-8.8"
+    code, said = run("export", node.name, path, "--format", format_)
+    assert (code, "NOT for Redis 8.8" in said) == (0, format_ == "rdb")  # a stream has a field of 16,378 bytes
     assert path.stat().st_mode & 0o777 == 0o600
     with real_redis(tmp_path / "new") as (client, _):
         assert state_of(client) == expected
