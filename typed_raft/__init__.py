@@ -11,18 +11,55 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from util.installation import ROOT as _ROOT
+from util.lazy_imports import lazy_attributes as _lazy_attributes
 from util.version import VERSION
 
-__all__ = ["VERSION"]
+__all__ = [
+    "VERSION",
+    "Change",
+    "Election",
+    "Item",
+    "Leader",
+    "Lease",
+    "Lock",
+    "LockLostError",
+    "LockTimeoutError",
+    "UnavailableError",
+    "UnknownOutcomeError",
+    "Update",
+    "connect",
+    "watch",
+]
 
 HOUSE: Path
 """Deprecated: the directory that contains the implementation packages, `node.py` and `docs`."""
 
-if not TYPE_CHECKING:  # a type checker that sees `__getattr__` accepts every misspelled name
+if TYPE_CHECKING:
+    from typed_raft.client.errors import LockLostError, LockTimeoutError, UnavailableError, UnknownOutcomeError
+    from typed_raft.client.feed import Leader
+    from typed_raft.client.mirror import Change, Item, Update
+    from typed_raft.client.sync import Election, Lease, Lock, watch
+    from typed_raft.client.sync_connection import connect
+else:  # a type checker that sees `__getattr__` accepts every misspelled name
+    _client_attribute = _lazy_attributes(
+        __name__,
+        {
+            "typed_raft.client.errors": (
+                "LockLostError",
+                "LockTimeoutError",
+                "UnavailableError",
+                "UnknownOutcomeError",
+            ),
+            "typed_raft.client.feed": ("Leader",),
+            "typed_raft.client.mirror": ("Change", "Item", "Update"),
+            "typed_raft.client.sync": ("Election", "Lease", "Lock", "watch"),
+            "typed_raft.client.sync_connection": ("connect",),
+        },
+    )
 
     def __getattr__(name: str) -> object:
         if name != "HOUSE":
-            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+            return _client_attribute(name)
         message = "typed_raft.HOUSE is deprecated: import from typed_raft, and start a replica with 'typed-raft node'"
         warnings.warn(message, DeprecationWarning, stacklevel=2)
         return _ROOT

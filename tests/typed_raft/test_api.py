@@ -12,7 +12,7 @@ from tests.layout import ROOT
 from typed_raft import actors, messages
 from typed_raft.testing import ManualTimer
 
-PUBLIC = ("actors", "history", "messages", "replay", "testing")
+PUBLIC = ("actors", "asyncio", "history", "messages", "replay", "testing")
 
 
 @pytest.mark.parametrize("name", PUBLIC)

@@ -1,0 +1,201 @@
+"""`connect`, with threads and with asyncio, against scripted nodes: failover, timeouts, and the meaning of errors."""
+
+import asyncio
+import inspect
+import math
+import socketserver
+import subprocess
+import sys
+import threading
+from contextlib import suppress
+
+import hiredis
+import pytest
+import redis
+
+import typed_raft
+import typed_raft.asyncio
+from tests.layout import ROOT
+from typed_raft import UnavailableError, UnknownOutcomeError
+from typed_raft.client.failover import time_limit
+from typed_raft.client.timeouts import blocking_s
+from typed_raft.testing.ports import reserved_ports
+
+CLOSE, SILENCE = None, b""
+UNAVAILABLE, UNKNOWN, ONE = b"-UNAVAILABLE no leader\r\n", b"-UNKNOWN leader lost\r\n", b":1\r\n"
+
+
+class ScriptedNode(socketserver.ThreadingTCPServer):
+    """A server that replies by a command's first two words or its name, and otherwise with OK."""
+
+    daemon_threads = True
+
+    def __init__(self, replies: dict) -> None:
+        super().__init__(("127.0.0.1", 0), Handler)
+        self.replies = {"ROLE": b"*1\r\n+master\r\n", **replies}
+        self.received: list[str] = []
+        threading.Thread(target=self.serve_forever, args=(0.005,), daemon=True).start()
+
+
+class Handler(socketserver.BaseRequestHandler):
+    def handle(self) -> None:
+        reader, replies = hiredis.Reader(encoding="utf-8"), self.server.replies
+        with suppress(OSError):
+            while data := self.request.recv(65536):
+                reader.feed(data)
+                while words := reader.gets():
+                    self.server.received.append(words[0])
+                    reply = replies.get(" ".join(words[:2]), replies.get(words[0], b"+OK\r\n"))
+                    if reply is CLOSE:
+                        return
+                    self.request.sendall(reply() if callable(reply) else reply)
+
+
+class Stage:
+    """Scripted nodes, and clients of one flavour. Calling it returns a result, or awaits it first."""
+
+    def __init__(self, module) -> None:
+        self.module, self.runner, self.nodes, self.stores = module, asyncio.Runner(), [], []
+
+    def __call__(self, result):
+        return self.runner.get_loop().run_until_complete(result) if inspect.isawaitable(result) else result
+
+    def connect(self, *scripts, before=(), **options):
+        self.nodes += map(ScriptedNode, scripts)
+        addresses = [*before, *(node.server_address for node in self.nodes)]
+        self.stores.append(self.module.connect(addresses, protocol=2, **options))
+        return self.stores[-1]
+
+    def counts(self, name: str) -> list[int]:
+        return [node.received.count(name) for node in self.nodes]
+
+
+@pytest.fixture(params=[typed_raft, typed_raft.asyncio], ids=["threads", "asyncio"])
+def stage(request):
+    stage = Stage(request.param)
+    yield stage
+    for store in stage.stores:
+        stage(store.connection_pool.disconnect())
+    stage.runner.close()
+    for node in stage.nodes:
+        node.shutdown()
+        node.server_close()
+
+
+def test_dead_frozen_and_isolated_nodes_are_skipped(stage):
+    scripts = {"ROLE": SILENCE}, {"ROLE": b"*1\r\n+slave\r\n"}, {"AUTH": UNAVAILABLE}, {"INCRBY": ONE}
+    with reserved_ports(1) as (dead,):
+        store = stage.connect(*scripts, before=[f"127.0.0.1:{dead}"], password="secret", failover_timeout_s=60)
+        assert stage(store.incr("n")) == 1
+    assert stage.counts("INCRBY") == [0, 0, 0, 1]
+
+
+def test_without_any_node_nothing_is_sent(stage):
+    store = stage.connect({"ROLE": b"*1\r\n+slave\r\n"}, failover_timeout_s=0.2)
+    with pytest.raises(UnavailableError, match=r"^UNAVAILABLE no node is available"):
+        stage(store.incr("n"))
+    assert stage.counts("INCRBY") == [0]
+
+
+@pytest.mark.parametrize(
+    ("reply", "error"),
+    [(UNAVAILABLE, UnavailableError), *((each, UnknownOutcomeError) for each in (UNKNOWN, CLOSE, SILENCE))],
+)
+def test_a_failed_request_is_not_resent_and_the_next_one_uses_another_node(stage, reply, error):
+    store = stage.connect({"INCRBY": reply}, {"INCRBY": ONE})
+    stage(store.ping())
+    limit_s = 0.1 if reply is SILENCE else 60
+    with pytest.raises(error), time_limit(limit_s):
+        stage(store.incr("n"))
+    assert stage(store.incr("n")) == 1
+    assert stage.counts("INCRBY") == [1, 1]
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "error"),
+    [
+        (UNAVAILABLE, UNAVAILABLE, UnavailableError),
+        (UNAVAILABLE, ONE, UnknownOutcomeError),
+        (ONE, UNAVAILABLE, UnknownOutcomeError),
+        (b"-ERR no integer\r\n", UNKNOWN, UnknownOutcomeError),
+        (UNAVAILABLE, CLOSE, UnknownOutcomeError),
+        (ONE, b"-OOM full\r\n", redis.exceptions.OutOfMemoryError),
+    ],
+)
+def test_a_pipeline_is_unavailable_only_if_none_of_it_has_executed(stage, first, second, error):
+    store = stage.connect({"INCRBY a": first, "INCRBY b": second})
+    with pytest.raises(error):
+        stage(store.pipeline(transaction=False).incr("a").incr("b").execute())
+
+
+@pytest.mark.parametrize(
+    ("reply", "error"), [(UNAVAILABLE, UnavailableError), (UNKNOWN, UnknownOutcomeError), (CLOSE, UnknownOutcomeError)]
+)
+def test_a_watched_transaction_is_not_repeated(stage, reply, error):
+    def increment(pipeline):
+        assert sum(stage.counts("EXEC")) == 0
+        pipeline.multi()
+        pipeline.incr("n")
+
+    store = stage.connect({"EXEC": reply})
+    with pytest.raises(error):
+        stage(store.transaction(increment, "n"))
+
+
+def test_a_blocking_command_may_outlast_the_timeout(stage):
+    def late():
+        threading.Event().wait(0.3)
+        return b"*2\r\n+jobs\r\n+1\r\n"
+
+    store = stage.connect({"BLPOP": late}, timeout_s=0.1)
+    assert list(stage(store.blpop(["jobs"], 60))) == [b"jobs", b"1"]
+    assert list(stage(store.pipeline(transaction=False).blpop(["jobs"], 0).execute())[0]) == [b"jobs", b"1"]
+
+
+def test_a_wrong_password_is_reported_at_once(stage):
+    store = stage.connect({"AUTH": b"-WRONGPASS invalid username-password pair\r\n"}, {}, password="wrong")
+    with pytest.raises(redis.AuthenticationError):
+        stage(store.ping())
+
+
+@pytest.mark.parametrize(
+    ("command", "seconds"),
+    [
+        ("GET BLOCK", 0),
+        ("blpop a b 1.5", 1.5),
+        ("BLMOVE a b LEFT LEFT 0", math.inf),
+        ("BZMPOP 7 1 a MIN COUNT 9", 7),
+        ("BLPOP a soon", 0),
+        ("BLPOP a -1", 0),
+        ("WAIT 1 250", 0.25),
+        ("XREAD COUNT 1 BLOCK 500 STREAMS a $", 0.5),
+        ("XREAD STREAMS BLOCK 0", 0),
+        ("XREADGROUP GROUP BLOCK 0 NOACK BLOCK 2000 STREAMS a >", 2),
+        ("CHANGES $ PREFIX BLOCK WITHCURSOR BLOCK 100", 0.1),
+    ],
+)
+def test_the_blocking_time_is_read_from_the_command(command, seconds):
+    assert blocking_s(command.split()) == blocking_s(command.encode().split()) == seconds
+
+
+@pytest.mark.parametrize("addresses", [[], "db1", "db1:port", "redis://db1:7001", ("db1", 7001), ["db1:70000"]])
+def test_a_wrong_address_is_refused(addresses):
+    with pytest.raises(ValueError, match="address"):
+        typed_raft.connect(addresses)
+
+
+def test_options_and_clients_that_would_break_the_guarantees_are_refused():
+    with pytest.raises(TypeError, match="could execute twice"):
+        typed_raft.connect("127.0.0.1:7001", retry_on_timeout=True)
+    with pytest.raises(TypeError, match=r"typed_raft\.connect"):
+        typed_raft.Lock(typed_raft.asyncio.connect("127.0.0.1:7001"), "name")
+    with pytest.raises(ValueError, match="ttl_s"):
+        typed_raft.Lock(typed_raft.connect("[::1]:7001"), "name", ttl_s=0.1)
+
+
+@pytest.mark.processes
+@pytest.mark.parametrize("use", ["from typed_raft import connect", "import typed_raft.asyncio"])
+def test_a_missing_library_is_explained(use):
+    program = f"import sys; sys.modules['redis'] = None; {use}"
+    ended = subprocess.run([sys.executable, "-c", program], cwd=ROOT, text=True, capture_output=True, check=False)
+    assert "pip install 'typed-raft[client]'" in ended.stderr.splitlines()[-1]

@@ -1,0 +1,59 @@
+"""The client's exceptions. Those of a failed request tell whether it may have executed."""
+
+from collections.abc import Sequence
+
+import redis
+
+
+class UnavailableError(redis.RedisError):
+    """The request was not executed, so a retry is safe."""
+
+
+class UnknownOutcomeError(redis.RedisError):
+    """The request may have executed, or may still execute."""
+
+
+class LockTimeoutError(TimeoutError):
+    """A lock or leadership was not acquired in time."""
+
+
+class LockLostError(Exception):
+    """A lease was lost before the end of its `with` block."""
+
+
+# redis-py continues to read a pipeline's replies after a ResponseError, but not after a ConnectionError.
+class UnavailableReplyError(UnavailableError, redis.ResponseError):
+    """A node replied `UNAVAILABLE`."""
+
+
+class UnknownReplyError(UnknownOutcomeError, redis.ResponseError):
+    """A node replied `UNKNOWN`, or a pipeline was executed in part."""
+
+
+class NoNodeError(UnavailableError, redis.ConnectionError):
+    """No node with a majority could be reached."""
+
+
+class NoReplyError(UnknownOutcomeError, redis.ConnectionError):
+    """The connection broke or timed out with a request in flight."""
+
+
+def is_transient(error: BaseException) -> bool:
+    """Return True for an error that a failover or a repair of the network can end."""
+    if isinstance(error, redis.AuthenticationError):
+        return False
+    return isinstance(error, UnavailableError | UnknownOutcomeError | redis.ConnectionError | redis.TimeoutError)
+
+
+def raise_for_pipeline(replies: Sequence[object]) -> None:
+    """Raise the error that describes a whole pipeline, if a command got `UNAVAILABLE` or `UNKNOWN`.
+
+    redis-py would raise the first error, which suggests a safe retry even if other commands have executed.
+    """
+    failed = [reply for reply in replies if isinstance(reply, UnavailableError | UnknownOutcomeError)]
+    if not failed:
+        return
+    if all(isinstance(reply, UnavailableError) for reply in replies):
+        raise failed[0]
+    message = f"UNKNOWN the pipeline may have executed in part: {len(failed)} of {len(replies)} commands failed"
+    raise UnknownReplyError(message) from failed[0]

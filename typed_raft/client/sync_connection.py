@@ -1,0 +1,127 @@
+"""`connect` for threads: redis-py's client, with connections that follow a `Route`."""
+
+import time
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from typing import Any
+
+import redis
+from redis.exceptions import NoPermissionError
+
+from typed_raft.client.errors import NoReplyError, raise_for_pipeline
+from typed_raft.client.failover import FAILOVER_TIMEOUT_S, TIMEOUT_S, Addresses, Nodes, Route, require_majority
+from typed_raft.client.runtime import run_blocking
+
+# ruff: noqa: ANN401  # the overrides pass on arguments that differ between the versions of redis-py
+# mypy: allow-untyped-calls
+
+
+async def sleep(seconds: float) -> None:
+    """Block the thread."""
+    time.sleep(seconds)
+
+
+class _Connection(redis.Connection):
+    def __init__(self, *, nodes: Nodes, **options: Any) -> None:
+        super().__init__(**options)
+        self._route = Route(nodes)
+
+    def connect(self) -> None:
+        if self._route.is_outdated:
+            self.disconnect()
+        self.connect_check_health()
+
+    def connect_check_health(self, *_: Any, **__: Any) -> None:
+        if self._sock is None:
+            run_blocking(self._route.open(self._connect_once, sleep))
+
+    async def _connect_once(self) -> None:
+        self.host, self.port = self._route.address
+        self.socket_timeout = self.socket_connect_timeout = self._route.send_timeout_s
+        # The callbacks restore subscriptions, after which ROLE is not allowed.
+        callbacks, self._connect_callbacks = self._connect_callbacks, []
+        try:
+            super().connect_check_health(check_health=False)
+            self.send_command("ROLE", check_health=False)
+            with suppress(NoPermissionError):
+                require_majority(self.read_response())
+            for reference in callbacks:
+                if callback := reference():
+                    callback(self)
+        except BaseException:
+            self.disconnect()
+            raise
+        finally:
+            self._connect_callbacks = callbacks
+
+    def send_command(self, *command: Any, **options: Any) -> None:
+        self._route.note([command])
+        super().send_command(*command, **options)
+
+    def pack_commands(self, commands: Iterable[Sequence[object]]) -> Any:
+        self._route.note(listed := list(commands))
+        return super().pack_commands(listed)
+
+    def send_packed_command(self, command: Any, check_health: bool = True) -> None:
+        with self._route.sending():
+            self.connect_check_health()
+            self._set_timeout(self._route.send_timeout_s)
+            super().send_packed_command(command, check_health)
+
+    def read_response(self, *arguments: Any, **options: Any) -> Any:
+        with self._route.translating_errors():
+            self._set_timeout(self._route.read_timeout_s)
+            return super().read_response(*arguments, **options)
+
+    def _set_timeout(self, seconds: float | None) -> None:
+        stream: Any = self._sock
+        if stream is not None:
+            stream.settimeout(seconds)
+
+
+class _TlsConnection(_Connection, redis.SSLConnection):
+    pass
+
+
+class _Pipeline(redis.client.Pipeline):
+    def raise_first_error(self, commands: Any, response: Any) -> None:
+        raise_for_pipeline(response)
+        super().raise_first_error(commands, response)
+
+    def execute(self, raise_on_error: bool = True) -> list[Any]:
+        try:
+            return super().execute(raise_on_error)
+        except redis.WatchError as error:
+            # redis-py reports a lost reply to EXEC as a conflict, and `transaction()` would repeat the writes.
+            if isinstance(lost := error.__context__, NoReplyError) and "while watching" in str(error):
+                raise lost from lost.__cause__
+            raise
+
+
+class Client(redis.Redis):
+    """The redis-py client that `connect` returns."""
+
+    def pipeline(self, transaction: bool = True, shard_hint: Any = None) -> redis.client.Pipeline:
+        """Return a pipeline whose errors describe the outcome of all its commands."""
+        return _Pipeline(self.connection_pool, self.response_callbacks, transaction, shard_hint)
+
+
+def connect(
+    addresses: Addresses,
+    *,
+    username: str | None = None,
+    password: str | None = None,
+    ssl: bool = False,
+    timeout_s: float = TIMEOUT_S,
+    failover_timeout_s: float = FAILOVER_TIMEOUT_S,
+    **options: Any,
+) -> redis.Redis:
+    """Return a redis-py client that fails over between `addresses`, and never resends a request.
+
+    A request waits up to `failover_timeout_s` for a node with a majority, and then up to `timeout_s` for its reply,
+    plus the time for which it may block. It raises UnavailableError if it was not executed, and UnknownOutcomeError if
+    it may have been. `options` are those of redis-py, such as `decode_responses`, `db` and `ssl_ca_certs`.
+    """
+    options = Nodes(addresses, timeout_s, failover_timeout_s).pool_options(options)
+    kind = _TlsConnection if ssl else _Connection
+    return Client.from_pool(redis.ConnectionPool(kind, username=username, password=password, **options))
