@@ -1,4 +1,4 @@
-"""Sorted set scores: 64-bit floats, parsed and formatted as Redis does with C's `strtod` and `%.17g`."""
+"""Sorted set scores: 64-bit floats, parsed as by C's `strtod`, and formatted as in Redis 7.2."""
 
 import math
 import re
@@ -62,8 +62,8 @@ def parse_bound(text: str) -> Bound:
 
 
 def format_score(number: float) -> str:
-    """Format a score for records and replies; 17 significant digits make it round-trip exactly."""
-    return f"{number + 0.0:.17g}"
+    """Format a score for records and replies; the text round-trips exactly."""
+    return replies.double_text(number + 0.0)
 
 
 def score_reply(text: str, protocol: Protocol) -> str:

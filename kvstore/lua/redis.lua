@@ -2,8 +2,8 @@
 local internal = ...
 
 local error, select, tonumber, tostring, type, unpack = error, select, tonumber, tostring, type, unpack
-local floor, format, sub = math.floor, string.format, string.sub
-local failure, value = internal.failure, internal.value
+local floor, sub = math.floor, string.sub
+local double_text, failure, value = internal.double_text, internal.failure, internal.value
 
 local CALL_STEPS = 1000 -- approximate cost of a command, in instructions
 local WORDS_MAX = 4000 -- arguments passed to Python at a time: `unpack` returns fewer than 8,000 values
@@ -35,7 +35,7 @@ local function wanted(...) -- returns a command's arguments and their count, or 
   for at = 1, number do
     local kind = type(words[at])
     if kind == "number" then
-      words[at] = format("%.17g", words[at])
+      words[at] = double_text(words[at])
     elseif kind ~= "string" then
       return nil, "Lua redis lib command arguments must be strings or integers"
     end

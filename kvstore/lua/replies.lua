@@ -10,6 +10,33 @@ local DEPTH_MAX = 1000
 local contents_of = {} -- the contents of each read-only table, by the empty proxy that scripts see
 internal.contents_of = contents_of
 
+-- Numbers -------------------------------------------------------------------------------------------------------------
+
+local function double_text(number) -- formats a number as `double_text` in kvstore/resp/replies.py does
+  if number ~= number then
+    return "nan"
+  elseif number - number ~= 0 or (number == floor(number) and -2 ^ 62 <= number and number <= 2 ^ 62) then
+    return format("%.0f", number) -- infinite, or an integer
+  end
+  local text
+  for precision = 14, 16 do
+    text = format("%." .. precision .. "e", number)
+    if tonumber(text) == number then
+      break
+    end
+  end
+  local sign, first, rest, power = match(text, "^(%-?)(%d)%.(%d-)0*e(.*)$")
+  power = tonumber(power)
+  local decimals = #rest - power
+  if -8 < decimals and decimals <= 0 then
+    return sign .. first .. rest .. sub("0000000", 1, -decimals)
+  elseif decimals > 0 and (decimals < 7 or (-4 < power and power < 4)) then
+    return format("%." .. decimals .. "f", number)
+  end
+  return format("%s%s%s%se%+d", sign, first, rest == "" and "" or ".", rest, power)
+end
+internal.double_text = double_text
+
 -- Errors --------------------------------------------------------------------------------------------------------------
 
 local function line(text) -- truncates at the first NUL, trims line breaks, and replaces inner ones by spaces
@@ -146,7 +173,7 @@ local function add_table(pieces, given, protocol, resp, depth)
   elseif type(ok) == "string" then
     pieces[#pieces + 1] = "+" .. gsub(gsub(ok, "%z.*", ""), "[\r\n]", " ") .. "\r\n"
   elseif type(double) == "number" then
-    local text = format("%.17g", double)
+    local text = double_text(double)
     pieces[#pieces + 1] = protocol == 2 and bulk(text) or "," .. text .. "\r\n"
   elseif type(big) == "string" then
     big = gsub(big, "[\r\n]", " ")

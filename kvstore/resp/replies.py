@@ -6,6 +6,7 @@ already be encoded.
 
 import math
 from collections.abc import Collection
+from decimal import Decimal
 from typing import Final, Literal, TypeAlias
 
 Protocol: TypeAlias = Literal[2, 3]
@@ -76,15 +77,23 @@ def boolean(value: bool, protocol: Protocol) -> str:
 
 def double(number: float, protocol: Protocol) -> str:
     """Encode a double; in RESP2, a bulk string."""
-    text = _double_text(number)
+    text = double_text(number)
     return bulk(text) if protocol == 2 else f",{text}\r\n"
 
 
-def _double_text(number: float) -> str:
-    """Format a double as Redis does: `inf`, `-inf`, `nan`, integers without a point, others so that they round-trip."""
-    if math.isfinite(number) and number == int(number) and abs(number) < 1e17:
+def double_text(number: float) -> str:
+    """Format a double as Redis 7.2 does: with the fewest digits that round-trip, and with an exponent if a plain
+    number would be long.
+    """
+    if not math.isfinite(number):
+        return repr(number)
+    if number == int(number) and abs(number) <= 2**62:
         return str(int(number))
-    return repr(number)
+    mantissa, _, power = repr(number).partition("e")
+    decimals = len(mantissa.partition(".")[2]) - int(power or 0)
+    if not power and (decimals < 7 or 1e-3 <= abs(number) < 1e4):
+        return mantissa
+    return format(Decimal(repr(number)), "f" if -8 < decimals < 7 else "e")
 
 
 def big_number(number: int, protocol: Protocol) -> str:

@@ -1,14 +1,17 @@
 """What must be equal in the answers of two servers, and by how much times may differ."""
 
 import os
+import re
 import time
 from itertools import pairwise
 
-from tests.kvstore.commands.reference import Ours, Real, Reply, replies, request
+from tests.kvstore.commands.reference import VERSION, Ours, Real, Reply, replies, request
 from tests.sizes import sized
 
 COMMANDS_IN_ALL = int(os.environ.get("REDIS_COMMANDS", sized(5000)))
 """So many are drawn of all commands together, and at most as many of clients that wait, half in each protocol."""
+
+_DOUBLE = re.compile(rb"-?\d+(\.\d+)?(e[+-]\d+)?")
 
 SCANS = {"SCAN": 1, "HSCAN": 2, "SSCAN": 2, "ZSCAN": 2}
 """Commands that go through something, and which argument is the cursor."""
@@ -35,7 +38,8 @@ def are_equal(words: tuple[str, ...], mine: Reply, theirs: Reply) -> bool:
 
 
 def _comparable(words: tuple[str, ...], reply: Reply) -> Reply:
-    name, (kind, content) = words[0].upper(), reply
+    name = words[0].upper()
+    kind, content = reply = with_plain_doubles(reply) if name.startswith(("Z", "BZ")) else reply
     if kind in "-+_" or content is None:
         return reply
     if name in OF_THE_NODE | OF_CHANCE or (name in SCANS and words[SCANS[name]] != "0"):
@@ -44,16 +48,23 @@ def _comparable(words: tuple[str, ...], reply: Reply) -> Reply:
         return kind, len(content) if kind == "*" else 0
     if name in SCANS:
         cursor, (inner_kind, found) = content
-        if name == "ZSCAN":
-            found = tuple(_with_exponent(part) if place % 2 else part for place, part in enumerate(found))
         return kind, (cursor, (inner_kind, _in_any_order(name, found)))
     return (kind, _in_any_order(name, content)) if name in UNORDERED | IN_PAIRS and kind in "*~%" else reply
 
 
-def _with_exponent(score: Reply) -> Reply:
-    """A very large one, however it was written; the table of differences has a line on that."""
-    kind, text = score
-    return (kind, b"%.17g" % float(text)) if abs(float(text)) >= 1e17 else score
+def with_plain_doubles(reply: Reply) -> Reply:
+    """The reply with its doubles in one spelling, where the server's may differ from ours.
+
+    Redis 7.0 prints 17 digits. Newer ones print as we do, but their algorithm (Grisu2) sometimes misses the shortest
+    form of a number with 16 or 17 digits.
+    """
+    kind, content = reply
+    if isinstance(content, tuple):
+        return kind, tuple(map(with_plain_doubles, content))
+    is_double = kind in "$," and content is not None and _DOUBLE.fullmatch(content)
+    if is_double and (VERSION < (7, 2) or len(content) > 16):
+        return kind, repr(float(content)).encode()
+    return reply
 
 
 def _in_any_order(name: str, parts: tuple[Reply, ...]) -> list[object]:

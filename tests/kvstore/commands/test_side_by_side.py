@@ -5,7 +5,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from tests.kvstore.commands.comparing import COMMANDS_IN_ALL, compare
-from tests.kvstore.commands.reference import Ours, Real, request
+from tests.kvstore.commands.reference import Ours, Real, needs_redis, request
 from tests.kvstore.commands.strategies import ANYHOW, DATA, ENDS, TOGETHER
 from tests.kvstore.commands.strategies_all import ALL
 from tests.kvstore.commands.strategies_collections import COLLECTIONS, ONE_TAKEN
@@ -104,6 +104,15 @@ def test_a_string_that_was_set_is_kept_as_in_redis(real: Real, text: str) -> Non
 @pytest.mark.parametrize("score", ["1e16", "1e17", "-123456789012345678", "1e19", "-inf"])
 def test_large_scores_are_scanned_as_the_same_numbers(real: Real, score: str) -> None:
     compare(real, [("ZADD", "a", score, "a"), ("ZSCAN", "a", "0"), ("ZSCORE", "a", "a")], "2")
+
+
+@needs_redis(7, 2)
+def test_doubles_are_formatted_as_in_redis(real: Real) -> None:
+    script = "redis.call('set', 'b', tonumber(ARGV[1])) return {redis.call('get', 'b'), {double = tonumber(ARGV[1])}}"
+    for score in (f"{digits}e{power}" for digits in ("1", "-25", "123456789") for power in range(-18, 21)):
+        data = request("ZADD", "a", score, "a") + request("ZSCORE", "a", "a") + request("EVAL", script, "0", score)
+        real.reset()
+        assert Ours().ask(data) == real.ask(data)
 
 
 NUMBERED = tuple(str(number) for number in range(1026))

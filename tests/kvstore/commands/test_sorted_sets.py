@@ -66,3 +66,9 @@ def test_a_rank_comes_with_its_score_as_in_redis_7_2(words: str, resp2: bytes, r
     assert ours.ask(request(*words.split())) == resp2
     ours.ask(request("HELLO", "3"))
     assert ours.ask(request(*words.split())) == resp3
+
+
+@pytest.mark.parametrize("text", ["0.1", "-1.5", "100000000000000000", "5e+18", "0.000001", "1e-7", "1.2345678e-4"])
+def test_a_score_and_a_lua_number_have_the_shortest_form_as_in_redis_7_2(text: str) -> None:
+    data = request("ZINCRBY", "a", text, "a") + request("EVAL", f"return redis.call('echo', {text})", "0")
+    assert replies(Ours().ask(data)) == [("$", text.encode())] * 2
