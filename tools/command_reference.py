@@ -7,6 +7,7 @@ from textwrap import TextWrapper
 from typing import Final
 
 from kvstore.commands.admin.omitted import OMITTED
+from kvstore.commands.bitmaps import BITOP_BYTES_MAX
 from kvstore.commands.changes import (
     CHANGED_CHARACTERS_MAX,
     CHANGED_ENTRIES_MAX,
@@ -16,8 +17,10 @@ from kvstore.commands.changes import (
 from kvstore.commands.keys import REWRITTEN_MAX
 from kvstore.commands.scripting.libraries import FUNCTION_NAME_BYTES_MAX, FUNCTIONS_MAX, LIBRARIES_BYTES_MAX
 from kvstore.commands.scripting.script_cache import SCRIPTS_BYTES_MAX, SCRIPTS_MAX
+from kvstore.commands.sort import SORT_LOOKUPS_MAX
 from kvstore.commands.table import GROUPS
 from kvstore.execution.field_expiry import FIELDS_MAX
+from kvstore.execution.subsequence import LCS_BYTES_MAX, LCS_CELLS_MAX
 from kvstore.keyspace.records import DATABASES, KEY_BYTES_MAX, VALUE_BYTES_MAX
 from kvstore.keyspace.stream_records import NAME_BYTES_MAX
 from kvstore.lua.engine import MEMORY_BYTES_MAX, TEXT_BYTES_MAX
@@ -33,14 +36,14 @@ DIFFERENCES: Final = {
         "master too, [while they reach a majority](connecting.md#what-a-node-tells-its-clients).",
         "`SENTINEL`, `CLUSTER` and `ROLE` serve [failover](connecting.md), and are in the ACL category `@connection`.",
         "`READONLY` enables [stale reads](clients.md#stale-reads) without cluster mode; writes still work.",
-        "`CLIENT SETINFO` works as in Redis 7.2.",
         "`CONFIG GET` knows only the few settings that clients ask for.",
         "`CONFIG SET` changes `notify-keyspace-events`, durably and for all nodes, or else the two `slowlog-*` "
         "settings, on one node until it restarts.",
         "`SYNC` and `REPLCONF` serve only `redis-cli --rdb`, for a user with all permissions.",
         "`COMMAND` has no tips; `COMMAND DOCS` has no arguments or complexity.",
         "`TIME` returns [cluster time](guarantees.md), in whole milliseconds.",
-        "`ACL SETUSER` has no selectors. Rules for unsupported Redis commands are stored without effect.",
+        "`ACL SETUSER` has no selectors, and ignores `sanitize-payload`. Rules for unsupported Redis commands are "
+        "stored without effect.",
         "`ACL LIST` omits the password from the password file. [Users](cluster.md#users) covers `resetpass`, login "
         "delays and closed connections.",
     ),
@@ -74,13 +77,14 @@ DIFFERENCES: Final = {
         "`OBJECT ENCODING` reports the encoding of a freshly set value, even after `APPEND`.",
         "`INCRBYFLOAT` rejects hexadecimal numbers and numbers of 4,000 digits.",
         "`ZADD` and `ZINCRBY` treat a score of -0 as 0.",
-        "`ZRANK` and `ZREVRANK` accept `WITHSCORE`, as in Redis 7.2.",
         "Lexicographic ranges are exact even if scores differ (unspecified in Redis); they then scan the set.",
-        "`ZSCAN` formats scores like `ZSCORE` (`1e+17`), even for small sets.",
+        "Scores always have their shortest form, which Redis sometimes misses. Those stored by earlier releases keep "
+        "17 digits.",
+        "`PFCOUNT` does not cache its result in the value.",
+        "`SORT` compares bytes, whatever the locale, and orders ties and unsorted sets alphabetically.",
         "Blocking commands skip clients whose node has disconnected or been silent for 3 seconds, until it returns.",
     ),
     "Streams": (
-        "Consumers are created and timed as in Redis 7.2, and blocked reads end with its errors.",
         "`~` trims in multiples of 100 entries, or of 4 kB, so the count can differ from Redis'.",
         "`XINFO STREAM` derives `radix-tree-keys` and `radix-tree-nodes` from the length.",
         "`XGROUP SETID` wakes blocked consumers. It and `XGROUP DESTROY` count as changes for `WATCH`.",
@@ -90,7 +94,6 @@ DIFFERENCES: Final = {
         "`EXEC` fails as a whole and changes nothing if a command has an internal error.",
         "`SUBSCRIBE` and its variants are not allowed in transactions.",
         "`PUBLISH` and `PUBSUB` count the subscribers of all nodes, and need a leader.",
-        "In RESP3, a message follows the reply to the command that published it, as in Redis 7.2.",
         "Shard channels span the whole cluster.",
         "`WAIT` and `WAITAOF` count the nodes that have the writes on disk, less one. A majority always has them. In "
         "transactions and scripts, the count may be too low.",
@@ -101,7 +104,6 @@ DIFFERENCES: Final = {
         "A script that exceeds a limit is aborted; other clients wait instead of getting `BUSY`.",
         "`SCRIPT LOAD` is refused when the cache is full. Scripts cached by `EVAL` are evicted, oldest first.",
         "Errors name an unknown command, but give no line number for a tail call.",
-        "Blocking commands are allowed and never block, as in Redis 7.2.",
         "`INFO`, `COMMAND`, `READONLY` and `READWRITE` are not allowed, because they concern one node.",
         "A vararg function with more than 3 named parameters is [rewritten](../SECURITY.md), which uses one of Lua's "
         "200 locals and one of its 60 upvalues.",
@@ -111,14 +113,14 @@ DIFFERENCES: Final = {
         "Each `FCALL` runs the library's top-level code again, so its variables keep no state. Keep that code short.",
     ),
 }
-"""The differences from Redis 7.0, by heading."""
+"""The differences from Redis 7.2, by heading."""
 
 _PAGE: Final = """\
 # Commands
 
 <!-- Generated by `python -m tools.command_reference > docs/commands.md`. -->
 
-These commands behave as in Redis 7.0, except as listed below. `COMMAND DOCS name` summarizes each, and `HELP` lists
+These commands behave as in Redis 7.2, except as listed below. `COMMAND DOCS name` summarizes each, and `HELP` lists
 subcommands. Two are not from Redis: `CHANGES` is the [change feed](clients.md#change-feed), and `RAFT` serves the
 [membership commands](cluster.md).
 
@@ -188,6 +190,10 @@ def text() -> str:
         "Arguments per request": Limits().arguments_max,
         "Bytes per request": Limits().request_bytes_max,
         "Encoded bytes of a request or transaction, its changes, or its reply": PART_BYTES_MAX,
+        "`BITOP`: sources times bytes of the longest": BITOP_BYTES_MAX,
+        "`LCS`: bytes per string": LCS_BYTES_MAX,
+        "`LCS`: product of both lengths": LCS_CELLS_MAX,
+        "`SORT`: lookups for `BY` and `GET`": SORT_LOOKUPS_MAX,
         "Bytes per script": TEXT_BYTES_MAX,
         "CPU milliseconds for a request's scripts (`--script-time-limit`)": TIME_LIMIT_MS,
         "Bytes of memory per script": MEMORY_BYTES_MAX,

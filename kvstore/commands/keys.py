@@ -24,7 +24,9 @@ _EMBSTR_BYTES_MAX = 44
 _COMPACT_MEMBERS_MAX = 512
 _COMPACT_SORTED_MEMBERS_MAX = 128
 _COMPACT_ITEM_BYTES_MAX = 64
-"""Redis' limits for compact encodings: members of a hash or integer set, members of a sorted set, bytes per item."""
+"""Redis' limits for compact encodings: members of a hash or integer set, members of other sets, bytes per item."""
+_LIST_NODE_BYTES_MAX = 8185
+"""Maximum total length of the elements that Redis pushes into one listpack."""
 REWRITTEN_MAX: Final = 100_000
 """Maximum number of keys, members and field TTLs that MOVE or SWAPDB rewrites; record names include the database."""
 _INT_MAX: Final = 2**31 - 1
@@ -143,7 +145,10 @@ def object_encoding(context: ExecutionContext, arguments: tuple[str, ...]) -> Ou
     small, is_small, large = _ENCODINGS[value.type]
     if value.type == HASH and _has_field_ttls(context, key):
         small = "listpackex"
-    return replies.bulk(small if is_small(collections.for_read(context, key, value.type)) else large), UNCHANGED
+    members = collections.for_read(context, key, value.type)
+    if value.type == SET and _fits_intset(members):
+        return replies.bulk("intset"), UNCHANGED
+    return replies.bulk(small if is_small(members) else large), UNCHANGED
 
 
 def object_refcount(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
@@ -281,6 +286,12 @@ def _fits_listpack(collection: CollectionView, count: int = _COMPACT_MEMBERS_MAX
     )
 
 
+def _fits_list_node(collection: CollectionView) -> bool:
+    return collection.count <= _LIST_NODE_BYTES_MAX and (
+        sum(len(element) for _, element in collection.items()) <= _LIST_NODE_BYTES_MAX
+    )
+
+
 def _fits_intset(collection: CollectionView) -> bool:
     return collection.count <= _COMPACT_MEMBERS_MAX and all(integer(member) is not None for member in collection)
 
@@ -292,9 +303,9 @@ def _check_flush_mode(arguments: tuple[str, ...]) -> None:
 
 _ENCODINGS: Final[Mapping[str, tuple[str, Callable[[CollectionView], bool], str]]] = {
     HASH: ("listpack", _fits_listpack, "hashtable"),
-    SET: ("intset", _fits_intset, "hashtable"),
+    SET: ("listpack", lambda collection: _fits_listpack(collection, _COMPACT_SORTED_MEMBERS_MAX), "hashtable"),
     SORTED_SET: ("listpack", lambda collection: _fits_listpack(collection, _COMPACT_SORTED_MEMBERS_MAX), "skiplist"),
-    LIST: ("quicklist", lambda _: True, ""),
+    LIST: ("listpack", _fits_list_node, "quicklist"),
     STREAM: ("stream", lambda _: True, ""),
 }
 """For each collection type: Redis' compact encoding, the test for using it, and the general encoding."""

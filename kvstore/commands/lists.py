@@ -232,7 +232,7 @@ def _find(collection: CollectionView, word: str, *, is_reversed: bool, scan_limi
 def _parse_rank(text: str) -> int:
     rank = parse_integer(text)
     if rank < -INTEGER_MAX:
-        return -1  # negating it overflows in C, so Redis returns the first match from the tail
+        raise CommandError(f"ERR value is out of range, value must between {-INTEGER_MAX} and {INTEGER_MAX}")
     if not rank:
         raise CommandError(_ZERO_RANK)
     return rank

@@ -15,8 +15,8 @@ from kvstore.execution.spec import Command
 from kvstore.resp.text import ascii_lower
 
 NO_AUTH: Final = "NOAUTH Authentication required."
-_NO_KEY: Final = "NOPERM this user has no permissions to access one of the keys used as arguments"
-_NO_CHANNEL: Final = "NOPERM this user has no permissions to access one of the channels used as arguments"
+_NO_KEY: Final = "NOPERM No permissions to access a key"
+_NO_CHANNEL: Final = "NOPERM No permissions to access a channel"
 _CHANNELS: Final = {
     **dict.fromkeys(("publish", "spublish"), slice(1, 2)),
     **dict.fromkeys(("subscribe", "psubscribe", "ssubscribe"), slice(1, None)),
@@ -40,7 +40,8 @@ def is_rule(named: str) -> bool:
 class Permissions:
     """The permissions of one user, compiled from the user's record."""
 
-    def __init__(self, content: str) -> None:
+    def __init__(self, content: str, name: str = DEFAULT) -> None:
+        self._name: Final = name
         user = user_from(content)
         self._commands: Final = frozenset(_allowed(user.rules))
         """The allowed command names, and `name|argument` for a command that is allowed only with that first
@@ -70,7 +71,7 @@ class Permissions:
             and "no_auth" not in command.flags
             and (len(arguments) < 2 or f"{command.name}|{ascii_lower(arguments[1])}" not in self._commands)
         ):
-            text = f"NOPERM this user has no permissions to run the '{command.name}' command"
+            text = f"NOPERM User {self._name} has no permissions to run the '{command.name}' command"
             raise AccessDeniedError(text, "command", command.name)
         if command.name == "changes" and not self._any_key:
             prefix = parse_changes(arguments).prefix
@@ -147,4 +148,4 @@ def permissions_of(name: str, users: Mapping[str, str]) -> Permissions | None:
         if name == DEFAULT:
             return None
         raise CommandError(NO_AUTH)
-    return _rights(content)
+    return _rights(content, name)

@@ -92,8 +92,8 @@ _CLIENT: Final = (
 _COMMAND: Final = (
     Command("command|count", 2, "loading stale", "2.8.13", "Count the supported commands"),
     Command("command|docs", -2, "loading stale", "7.0.0", "Get the summaries of commands", usage="[<name> ...]"),
-    Command("command|getkeys", -4, "loading stale", "2.8.13", "Extract the keys from a command", usage="<command> ..."),
-    Command("command|getkeysandflags", -4, "loading stale", "7.0.0", "Extract keys and flags", usage="<command> ..."),
+    Command("command|getkeys", -3, "loading stale", "2.8.13", "Extract the keys from a command", usage="<command> ..."),
+    Command("command|getkeysandflags", -3, "loading stale", "7.0.0", "Extract keys and flags", usage="<command> ..."),
     Command("command|info", -2, "loading stale", "2.8.13", "Get arity, flags and key positions", usage="[<name> ...]"),
     Command("command|list", -2, "loading stale", "7.0.0", "List command names", usage="[FILTERBY <kind> <value>]"),
 )

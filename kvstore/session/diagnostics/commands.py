@@ -186,7 +186,7 @@ def acl_dryrun(connection: Connection, arguments: tuple[str, ...]) -> str:
         connection.users.check(user, find(call), call)
     except AccessDeniedError as denial:
         action = "run" if denial.reason == "command" else "access"
-        return replies.bulk(f"This user has no permissions to {action} the '{denial.subject}' {denial.reason}")
+        return replies.bulk(f"User {user} has no permissions to {action} the '{denial.subject}' {denial.reason}")
     return OK
 
 

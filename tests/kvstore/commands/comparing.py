@@ -12,6 +12,10 @@ COMMANDS_IN_ALL = int(os.environ.get("REDIS_COMMANDS", sized(5000)))
 """So many are drawn of all commands together, and at most as many of clients that wait, half in each protocol."""
 
 _DOUBLE = re.compile(rb"-?\d+(\.\d+)?(e[+-]\d+)?")
+_DENIAL = re.compile(
+    rb"(\$\d+\r\n)?(?:[Tt]his user has no|User \S+ has no|No) permissions to \w+ (?:one of the |a |the )"
+    rb"(key|channel|'[^\r]*)[^\r]*"
+)
 
 SCANS = {"SCAN": 1, "HSCAN": 2, "SSCAN": 2, "ZSCAN": 2}
 """Commands that go through something, and which argument is the cursor."""
@@ -50,6 +54,11 @@ def _comparable(words: tuple[str, ...], reply: Reply) -> Reply:
         cursor, (inner_kind, found) = content
         return kind, (cursor, (inner_kind, _in_any_order(name, found)))
     return (kind, _in_any_order(name, content)) if name in UNORDERED | IN_PAIRS and kind in "*~%" else reply
+
+
+def without_denial_wording(data: bytes) -> bytes:
+    """Replies in which each ACL denial is reduced to its subject, if the server is older than its wording in 7.2."""
+    return data if VERSION >= (7, 2) else _DENIAL.sub(lambda found: (b"+" if found[1] else b"") + found[2], data)
 
 
 def with_plain_doubles(reply: Reply) -> Reply:

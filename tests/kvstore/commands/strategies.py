@@ -110,7 +110,7 @@ DATA = st.one_of(
     call("SCAN", st.just("0"), st.just("COUNT"), st.just("1000"), st.just("match"), PATTERNS),
     call("SCAN", st.just("0"), st.just("COUNT"), st.just("1000"), st.just("type"), st.sampled_from(["string", "Hash"])),
     call("DBSIZE"),
-    call("FLUSHDB"),
+    optional(call("FLUSHDB"), word("ASYNC", "sync")),
     call("FLUSHALL", st.sampled_from(["async", "SYNC", "now"])),
     call("SELECT", st.sampled_from(["0", "1", "15", "16", "-1", "x"])),
 )

@@ -3,6 +3,8 @@
 Each strategy yields a list of commands, since most need data that earlier commands have written.
 """
 
+from functools import cache
+
 from hypothesis import strategies as st
 
 from tests.kvstore.commands.reference import VERSION
@@ -18,7 +20,7 @@ def one_of(*choices: str) -> st.SearchStrategy[str]:
 
 def mostly(valid: st.SearchStrategy, *invalid: object) -> st.SearchStrategy:
     """A valid argument, or one time in twelve an invalid one."""
-    return st.sampled_from(range(12)).flatmap(lambda number: st.sampled_from(invalid) if number == 11 else valid)
+    return st.sampled_from([*[valid] * 11, st.sampled_from(invalid)]).flatmap(lambda chosen: chosen)
 
 
 def joined(*parts: st.SearchStrategy[Words]) -> st.SearchStrategy[Words]:
@@ -93,6 +95,32 @@ ORDER = st.one_of(
 DETAILS = word("WITHCOORD", "withdist", "WITHHASH")
 GEO_KEYS = mostly(st.just("a"), "b", "c")
 RESULT_KEYS = one_of("b", "c")
+NEARBY = "<nearby>"
+"""A placeholder for a longitude and a latitude near the other places."""
+POSITION = mostly(st.just((NEARBY,)), ("181", "0"), ("0", "x"))
+RADIUS = st.tuples(LENGTHS, LENGTH_UNIT)
+CENTER = st.tuples(st.just("FROMMEMBER"), PLACES) | joined(word("fromlonlat"), POSITION)
+SHAPE = joined(word("BYRADIUS"), RADIUS) | joined(word("bybox"), st.tuples(LENGTHS), RADIUS)
+AREA = mostly(
+    joined(CENTER, SHAPE) | joined(SHAPE, CENTER),
+    ("FROMMEMBER", "p0", "FROMLONLAT", "0", "0"),
+    ("BYRADIUS", "1", "m", "BYBOX", "1", "1", "m"),
+    ("FROMLONLAT", "0", "0", "ASC", "ASC"),
+    ("BYBOX", "1", "1", "m", "ASC"),
+)
+STORE = st.tuples(one_of("STORE", "storedist"), RESULT_KEYS)
+GEO_COMMANDS = st.one_of(
+    joined(optional(call("GEOADD", GEO_KEYS), word("NX", "xx", "CH")), POSITION, st.tuples(PLACES)),
+    on("GEOPOS", GEO_KEYS, many=PLACES),
+    on("GEOHASH", GEO_KEYS, many=PLACES),
+    optional(call("GEODIST", GEO_KEYS, PLACES, PLACES), st.tuples(LENGTH_UNIT)),
+    optional(joined(call("GEOSEARCH", GEO_KEYS), AREA), ORDER, DETAILS),
+    optional(joined(call("GEOSEARCHSTORE", RESULT_KEYS, GEO_KEYS), AREA), ORDER, word("STOREDIST", "withdist")),
+    optional(joined(call("GEORADIUS", GEO_KEYS), POSITION, RADIUS), ORDER, DETAILS, STORE),
+    optional(joined(call("GEORADIUS_RO", GEO_KEYS), POSITION, RADIUS), ORDER, mostly(DETAILS, ("STORE", "b"))),
+    optional(joined(call("GEORADIUSBYMEMBER", GEO_KEYS, PLACES), RADIUS), ORDER, DETAILS, STORE),
+    optional(joined(call("GEORADIUSBYMEMBER_RO", GEO_KEYS, PLACES), RADIUS), ORDER, DETAILS),
+)
 
 
 @st.composite
@@ -107,34 +135,10 @@ def geo(draw: st.DrawFn) -> list[Words]:
         east, north = (degrees + rng.uniform(-spread, spread) for degrees in (longitude, latitude))
         return repr((east + 180) % 360 - 180), repr(north if abs(north) < 85 else rng.uniform(-85, 85))
 
-    position = mostly(st.builds(nearby), ("181", "0"), ("0", "x"))
-    radius = st.tuples(LENGTHS, LENGTH_UNIT)
-    center = st.tuples(st.just("FROMMEMBER"), PLACES) | joined(word("fromlonlat"), position)
-    shape = joined(word("BYRADIUS"), radius) | joined(word("bybox"), st.tuples(LENGTHS), radius)
-    area = mostly(
-        joined(center, shape) | joined(shape, center),
-        ("FROMMEMBER", "p0", "FROMLONLAT", "0", "0"),
-        ("BYRADIUS", "1", "m", "BYBOX", "1", "1", "m"),
-        ("FROMLONLAT", "0", "0", "ASC", "ASC"),
-        ("BYBOX", "1", "1", "m", "ASC"),
-    )
-    store = st.tuples(one_of("STORE", "storedist"), RESULT_KEYS)
-    commands = st.one_of(
-        joined(optional(call("GEOADD", GEO_KEYS), word("NX", "xx", "CH")), position, st.tuples(PLACES)),
-        on("GEOPOS", GEO_KEYS, many=PLACES),
-        on("GEOHASH", GEO_KEYS, many=PLACES),
-        optional(call("GEODIST", GEO_KEYS, PLACES, PLACES), st.tuples(LENGTH_UNIT)),
-        optional(joined(call("GEOSEARCH", GEO_KEYS), area), ORDER, DETAILS),
-        optional(joined(call("GEOSEARCHSTORE", RESULT_KEYS, GEO_KEYS), area), ORDER, word("STOREDIST", "withdist")),
-        optional(joined(call("GEORADIUS", GEO_KEYS), position, radius), ORDER, DETAILS, store),
-        optional(joined(call("GEORADIUS_RO", GEO_KEYS), position, radius), ORDER, mostly(DETAILS, ("STORE", "b"))),
-        optional(joined(call("GEORADIUSBYMEMBER", GEO_KEYS, PLACES), radius), ORDER, DETAILS, store),
-        optional(joined(call("GEORADIUSBYMEMBER_RO", GEO_KEYS, PLACES), radius), ORDER, DETAILS),
-    )
     added = ("GEOADD", "a", *(each for number in range(6) for each in (*nearby(), f"p{number}")))
     calls = [("DEL", "a", "b", "c"), added]
-    for words in draw(st.lists(commands, min_size=1, max_size=8)):
-        calls.append(words)
+    for words in draw(st.lists(GEO_COMMANDS, min_size=1, max_size=8)):
+        calls.append(tuple(part for each in words for part in (nearby() if each == NEARBY else (each,))))
         if "STORE" in " ".join(words).upper():
             # Redis 7.0 rounds distances differently in the last bits.
             shown = ("WITHSCORES",) if VERSION >= (7, 2) else ()
@@ -163,6 +167,21 @@ SORT_OPTIONS = (
 )
 
 
+@cache
+def sort_commands(*, is_set: bool) -> st.SearchStrategy[Words]:
+    by = st.one_of(
+        NOTHING,
+        word("ALPHA"),
+        st.tuples(st.just("BY"), one_of("w_*", "h_*->f"), one_of("ALPHA", "asc")),
+        st.tuples(st.just("by"), one_of("none_*", "h_*") if is_set else one_of("nosort", "none_*")),
+    )
+    key = mostly(st.just("a"), "missing", "c")
+    stored = st.tuples(st.just("STORE"), st.just("b"))
+    return optional(joined(call("SORT", key), by, NOTHING | stored), *SORT_OPTIONS) | optional(
+        joined(call("SORT_RO", key), by, mostly(NOTHING, ("STORE", "b"))), *SORT_OPTIONS
+    )
+
+
 @st.composite
 def sorts(draw: st.DrawFn) -> list[Words]:
     """A collection with weights, and SORT on it. Redis leaves two orders undefined, which do not occur here: that of
@@ -174,18 +193,7 @@ def sorts(draw: st.DrawFn) -> list[Words]:
     calls = [("FLUSHDB",), (fill, "a", *members), ("SET", "c", "text")]
     for name, weight in zip(sorted(set(elements))[1:], draw(st.permutations("12345")), strict=False):
         calls += [("SET", f"w_{name}", weight), ("HSET", f"h_{name}", "f", f"-{weight}")]
-    by = st.one_of(
-        NOTHING,
-        word("ALPHA"),
-        st.tuples(st.just("BY"), one_of("w_*", "h_*->f"), one_of("ALPHA", "asc")),
-        st.tuples(st.just("by"), one_of("none_*", "h_*") if fill == "SADD" else one_of("nosort", "none_*")),
-    )
-    key = mostly(st.just("a"), "missing", "c")
-    stored = st.tuples(st.just("STORE"), st.just("b"))
-    commands = optional(joined(call("SORT", key), by, NOTHING | stored), *SORT_OPTIONS) | optional(
-        joined(call("SORT_RO", key), by, mostly(NOTHING, ("STORE", "b"))), *SORT_OPTIONS
-    )
-    for words in draw(st.lists(commands, min_size=1, max_size=8)):
+    for words in draw(st.lists(sort_commands(is_set=fill == "SADD"), min_size=1, max_size=8)):
         calls += [words, ("LRANGE", "b", "0", "-1")] if "STORE" in words else [words]
     return calls
 

@@ -87,9 +87,9 @@ FUNCTION_COMMANDS = st.one_of(
     _command("FUNCTION DELETE", LIBRARY_NAMES),
     st.sampled_from(
         [
-            *("FUNCTION STATS", "FUNCTION KILL", "FUNCTION FLUSH", "FUNCTION FLUSH async", "FUNCTION FLUSH x"),
+            *("FUNCTION STATS", "FUNCTION KILL", "FUNCTION FLUSH", "FUNCTION FLUSH async", "FUNCTION FLUSH SYNC"),
             *("FUNCTION FLUSH sync x", "FUNCTION RESTORE a b c", "FUNCTION other", "FUNCTION", "FLUSHALL", "FCALL f"),
-            "FUNCTION LIST LIBRARYNAME one WITHCODE",
+            *("FUNCTION LIST LIBRARYNAME one WITHCODE", "FUNCTION FLUSH x"),
         ]
     ).map(lambda line: tuple(line.split())),
 )

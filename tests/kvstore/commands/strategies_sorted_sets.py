@@ -2,6 +2,7 @@
 
 from hypothesis import strategies as st
 
+from tests.kvstore.commands.reference import VERSION
 from tests.kvstore.commands.strategies import KEYS, PATTERNS, call, optional, word
 from tests.kvstore.commands.strategies_collections import COUNTS, MEMBERS, WHOLE, on
 
@@ -20,6 +21,7 @@ NAMES = st.sampled_from(["-", "+", "[a", "(a", "[b", "(1", "[", "(", "[\xff\0", 
 PLACES = st.sampled_from(["0", "1", "2", "-1", "-2", "5", "-9", "x", "9223372036854775807", "-9223372036854775808"])
 LIMIT = st.tuples(st.sampled_from(["LIMIT", "limit"]), PLACES, PLACES)
 WITH_SCORES = word("WITHSCORES", "withscores")
+WITH_SCORE = word("WITHSCORE", "withscore", "x") if VERSION >= (7, 2) else st.just(())
 PAIRS = st.lists(st.tuples(GOOD | GOOD | SCORES, MEMBERS), min_size=1, max_size=4).map(
     lambda pairs: tuple(each for pair in pairs for each in pair)
 )
@@ -53,8 +55,8 @@ SORTED_SETS = st.one_of(
     on("ZMSCORE", KEYS, many=MEMBERS),
     call("ZCARD", KEYS),
     call("ZCOUNT", KEYS, BOUNDS, BOUNDS),
-    call("ZRANK", KEYS, MEMBERS),
-    call("ZREVRANK", KEYS, MEMBERS),
+    optional(call("ZRANK", KEYS, MEMBERS), WITH_SCORE),
+    optional(call("ZREVRANK", KEYS, MEMBERS), WITH_SCORE),
     optional(call("ZRANGE", KEYS, PLACES, PLACES), WITH_SCORES, word("REV", "rev")),
     optional(call("ZRANGE", KEYS, BOUNDS, BOUNDS, st.just("byscore")), WITH_SCORES, word("REV"), LIMIT),
     optional(call("ZRANGE", KEYS, PLACES | BOUNDS, PLACES), WITH_SCORES, word("byscore", "bylex", "x", "limit"), LIMIT),

@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.kvstore.commands.comparing import without_denial_wording
 from tests.kvstore.commands.reference import Ours, Real, replies, request
 
 CASES = (
@@ -30,7 +31,8 @@ def test_replies_equal_those_of_redis(real: Real, case: str, protocol: str) -> N
     for each in requests:
         mine += ours.ask(each)
         ours.session._connection.users.records = ours.keyspace.users
-    assert replies(mine)[1:] == replies(real.ask(b"".join(requests)))[1:]
+    theirs = real.ask(b"".join(requests))
+    assert replies(without_denial_wording(mine))[1:] == replies(without_denial_wording(theirs))[1:]
 
 
 @pytest.mark.parametrize("write", ["SET k value", "HSET k a 1 b 22", "ZADD k 1 a 2 bb", "RPUSH k a bb", "XADD k 1 a b"])

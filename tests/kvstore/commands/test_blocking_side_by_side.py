@@ -149,7 +149,7 @@ WAITING = st.one_of(
     on("BLMPOP", TIMEOUTS, KEYS.map(lambda key: ["1", key]), SIDES, st.just("COUNT"), WORDS),
     on("BZPOPMIN", FEW, TIMEOUTS),
     on("BZPOPMAX", FEW, TIMEOUTS),
-    on("BZMPOP", TIMEOUTS, KEYS.map(lambda key: ["1", key]), st.just("MIN"), st.just("COUNT"), WORDS),
+    on("BZMPOP", TIMEOUTS, KEYS.map(lambda key: ["1", key]), st.sampled_from(["MIN", "max"]), st.just("COUNT"), WORDS),
 )
 GIVING = st.one_of(
     on("RPUSH", KEYS, st.lists(WORDS, min_size=1, max_size=3)),

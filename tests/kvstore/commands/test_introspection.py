@@ -3,7 +3,7 @@
 import pytest
 
 from kvstore.commands.table import COMMANDS
-from tests.kvstore.commands.reference import VERSION, Ours, Real, Reply, replies, request
+from tests.kvstore.commands.reference import VERSION, Ours, Real, Reply, needs_redis, replies, request
 
 pytestmark = pytest.mark.processes
 
@@ -55,13 +55,16 @@ def test_subcommands_are_described_as_in_redis(real: Real) -> None:
     names = [row.name for command in commands for row in command.subcommands if row.name not in SINCE_7_2]
     for name in names:
         mine, theirs = (described(server, "INFO", name)[1][0][1] for server in (Ours(), real))
+        if name.startswith("command|getkeys") and VERSION < (7, 2):
+            theirs = (theirs[0], (":", b"-3"), *theirs[2:])
         assert [in_any_order(part) for part in mine[:7]] == [in_any_order(part) for part in theirs[:7]], name
 
 
 @pytest.mark.parametrize(
     "words",
     [
-        *("COUNT x", "DOCS nothing", "GETKEYS get", "GETKEYS get a", "GETKEYS mset a 1 b 2", "GETKEYS rename a b"),
+        *("COUNT x", "DOCS nothing", "GETKEYS get a", "GETKEYS mset a 1 b 2", "GETKEYS rename a b"),
+        pytest.param("GETKEYS get", marks=needs_redis(7, 2)),
         *(
             "GETKEYS nothing a",
             "GETKEYS ping a",

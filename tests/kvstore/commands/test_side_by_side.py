@@ -10,6 +10,7 @@ from tests.kvstore.commands.strategies import ANYHOW, DATA, ENDS, TOGETHER
 from tests.kvstore.commands.strategies_all import ALL
 from tests.kvstore.commands.strategies_collections import COLLECTIONS, ONE_TAKEN
 from tests.kvstore.commands.strategies_lists import LISTS
+from tests.kvstore.commands.strategies_server import SERVER_OPTIONS
 from tests.kvstore.commands.strategies_sorted_sets import ALL_OF_ONE_SCORE, SORTED_SETS
 from tests.sizes import sized
 from tests.speed import WITH_FIXTURES
@@ -77,6 +78,12 @@ def test_transactions_answer_as_redis_does(real: Real, calls: list[tuple[str, ..
 
 
 @settings(max_examples=sized(300), deadline=None, suppress_health_check=WITH_FIXTURES)
+@given(calls=SERVER_OPTIONS, protocol=st.sampled_from("23"))
+def test_server_commands_take_the_options_of_redis(real: Real, calls: list[tuple[str, ...]], protocol: str) -> None:
+    compare(real, calls, protocol)
+
+
+@settings(max_examples=sized(300), deadline=None, suppress_health_check=WITH_FIXTURES)
 @given(calls=st.lists(ANYHOW, min_size=1, max_size=10))
 def test_what_makes_no_sense_is_refused_as_redis_refuses_it(real: Real, calls: list[tuple[str, ...]]) -> None:
     compare(real, calls, "2")
@@ -127,7 +134,13 @@ NUMBERED = tuple(str(number) for number in range(1026))
         ("HSET", "a", *NUMBERED[:1024]),
         ("HSET", "a", *NUMBERED[:1026]),
         ("SADD", "a", "1", "-2"),
-        ("SADD", "a", "1", "01"),
+        *(
+            pytest.param(words, marks=needs_redis(7, 2))
+            for words in (
+                *(("SADD", "a", "1", "01"), ("SADD", "a", "x", *NUMBERED[:127]), ("SADD", "a", "x", *NUMBERED[:128])),
+                *(("SADD", "a", "x" * 65), ("RPUSH", "a", "x" * 8185), ("RPUSH", "a", "x" * 8186)),
+            )
+        ),
         ("SADD", "a", *NUMBERED[:512]),
         ("SADD", "a", *NUMBERED[:513]),
     ],

@@ -14,7 +14,8 @@ from kvstore.session.auth import Users
 from kvstore.session.node_port import StubNode
 from kvstore.session.session import Session
 from messages.call import Call
-from tests.kvstore.commands.reference import Real, replies, request, started
+from tests.kvstore.commands.comparing import without_denial_wording
+from tests.kvstore.commands.reference import VERSION, Real, Reply, replies, request, started
 
 
 @pytest.fixture(scope="module")
@@ -105,22 +106,29 @@ def sorted_words(reply: object) -> object:
     return sorted(reply.split()) if isinstance(reply, bytes) else reply
 
 
+def comparable(data: bytes) -> list[Reply]:
+    """The replies without the known differences. Redis 7.2 drops WRONGPASS while other replies are pending."""
+    found = [without_unsupported_flags(reply) for reply in replies(without_denial_wording(data))]
+    return [reply for reply in found if VERSION < (7, 2) or "WRONGPASS" not in str(reply)]
+
+
+def without_unsupported_flags(reply: Reply) -> Reply:
+    """The reply without `sanitize-payload`, and without the `nopass` of the default user."""
+    kind, content = reply
+    if isinstance(content, tuple):
+        return kind, tuple(without_unsupported_flags(part) for part in content if part[1] != b"sanitize-payload")
+    return kind, content and content.replace(b" sanitize-payload", b"").replace(b"default on nopass", b"default on")
+
+
 @pytest.mark.processes
 def test_users_are_as_in_redis(redis) -> None:
     here, different = Here(), []
     for talk in TALKS:
         data = b"".join(request(*line.encode().split()) for line in talk)
-        said = (
-            redis.ask(data)
-            .replace(b" sanitize-payload", b"")
-            .replace(b"$34\r\nuser default on nopass", b"$27\r\nuser default on")
-        )
-        ours, theirs = replies(here.ask(data)), replies(said)
-        said_both = zip(talk, ours, theirs, strict=True)
         different += [
-            each
-            for each in said_both
-            if sorted_words(each[1]) != sorted_words(each[2]) and b"server" not in str(each).encode()
+            (talk, ours, theirs)
+            for ours, theirs in zip(comparable(here.ask(data)), comparable(redis.ask(data)), strict=True)
+            if sorted_words(ours) != sorted_words(theirs) and "server" not in str(theirs)
         ]
     assert different == []
 
