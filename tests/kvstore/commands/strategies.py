@@ -134,6 +134,7 @@ NOT_ANYHOW |= {"sentinel", "cluster", "role", "asking"}  # a standalone Redis la
 NOT_ANYHOW |= {command.name for command in HASH_EXPIRY}  # these need a newer Redis, and have their own test
 NOT_ANYHOW |= {"monitor", "save", "bgsave", "lastsave"}  # they change the server or the connection, or tell the time
 NOT_ANYHOW |= {"dump", "sync", "replconf"}  # payloads differ for equal values, and there is no replication
+NOT_ANYHOW |= {"pfcount", "sort", "sort_ro"}  # see `DERIVED` in strategies_derived.py
 ANSWERED_PIECEMEAL = {"subscribe", "psubscribe", "ssubscribe", "unsubscribe", "punsubscribe", "sunsubscribe"}
 """What has an answer for each argument."""
 WAITING = {name for name, command in COMMANDS.items() if "blocking" in command.flags} | ANSWERED_PIECEMEAL

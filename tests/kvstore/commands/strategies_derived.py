@@ -157,13 +157,13 @@ ANY_POSITION = st.builds(
 )
 GEO = st.one_of(geo(), geo().map(list), ANY_POSITION)
 
-SORTABLE = mostly(one_of("1", "2", "3", "10", "-1.5", "1e1", " 2", "", "inf", "0x2"), "a", "1 ", "nan", "1e999")
+SORTABLE = mostly(one_of("1", "2", "3", "10", "-1.5", "1e1", " 2", "", "inf", "0x2"), "a", "1 ", "nan")
 SORT_PATTERNS = one_of("#", "w_*", "h_*->f", "h_*->none", "h_*->", "h_*", "w_*->f", "constant", "*")
 SORT_OPTIONS = (
     word("ASC", "desc"),
     st.tuples(st.just("LIMIT"), mostly(numbers(-1, 3), "x"), numbers(-1, 4)),
     st.tuples(st.just("GET"), SORT_PATTERNS),
-    mostly(NOTHING, ("by",), ("limit", "1"), ("x",)),
+    mostly(NOTHING, ("limit", "1"), ("x",)),
 )
 
 
@@ -208,5 +208,9 @@ LCS = after(
 )
 
 GROUPS = {"bitmaps": BITMAPS, "hyperloglog": HYPERLOGLOGS, "geo": GEO, "sort": sorts(), "lcs": LCS}
-DERIVED = st.one_of(BITMAPS, GEO, sorts(), LCS)
-"""The groups that may be mixed with any other command. GET of a HyperLogLog would show the count that Redis caches."""
+DERIVED = st.one_of(BITMAPS, GEO, LCS)
+"""The groups that may be mixed with any other command.
+
+GET of a HyperLogLog would show the count that Redis caches. Redis' SORT fails if an earlier command of the pipeline had
+a number out of range, because it does not reset `errno`.
+"""

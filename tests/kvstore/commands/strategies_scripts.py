@@ -3,11 +3,14 @@
 from hypothesis import strategies as st
 
 from tests.kvstore.commands.comparing import DRAWN, IN_PAIRS, OF_CHANCE, OF_THE_NODE, OF_TIME, UNORDERED
+from tests.kvstore.commands.reference import VERSION
 from tests.kvstore.commands.strategies import DATA, ENDS, KEYS, TEXTS, call
 from tests.kvstore.commands.strategies_collections import COLLECTIONS, MEMBERS
 
 INCOMPARABLE = {*OF_CHANCE, *OF_THE_NODE, *OF_TIME, *UNORDERED, *IN_PAIRS, *DRAWN, "FLUSHALL", "FLUSHDB"}
 NAMES = ("one", "two", "three")
+FRACTION, DOUBLE = ("0.1", "@") if VERSION >= (7, 2) else ("0.5", "2.5")
+"""Redis 7.0 prints doubles with 17 digits, so it gets only those that are exact."""
 
 
 def quoted(text: str) -> str:
@@ -34,7 +37,7 @@ ODD_CALLS = st.sampled_from(
     [
         *("redis.call()", "redis.pcall()", "redis.call('nothing')", "redis.pcall('get')", "redis.call('get', {})"),
         *("redis.call('multi')", "redis.pcall('eval', 'return 1', 0)", "redis.call('ping')", "redis.call('echo', 1.5)"),
-        *("redis.call('set', KEYS[1], 0.1)", "redis.call('set', KEYS[1], 3)", "redis.pcall('object', 'x')"),
+        *(f"redis.call('set', KEYS[1], {FRACTION})", "redis.call('set', KEYS[1], 3)", "redis.pcall('object', 'x')"),
     ]
 )
 WORDS = st.sampled_from([*NAMES, "nil", "true", "false", "KEYS[1]", "ARGV[1]", "ARGV[2]", "ARGV[9]", "#KEYS", "#ARGV"])
@@ -50,7 +53,7 @@ FORMS = st.sampled_from(
         *("bit.tohex(@)", "select('#', @)", "string.reverse(@)", "table.concat(@)", "string.byte(@)"),
         *("@ .. @", "@ + @", "@ == @", "@ < @", "@ and @", "@ or @", "@ % @", "string.find(@, @)", "math.max(@, @)"),
         *("string.gsub(@, '%w', @)", "string.sub(@, @)", "bit.bxor(@, @)", "{@}", "{@, @}", "{@, @, @}"),
-        *("{ok = @}", "{err = @}", "{double = @}", "{map = {a = @}}", "{set = {a = @}}", "{big_number = @}"),
+        *("{ok = @}", "{err = @}", f"{{double = {DOUBLE}}}", "{map = {a = @}}", "{set = {a = @}}", "{big_number = @}"),
     ]
 )
 """Expressions, with `@` in the place of any other."""

@@ -1,4 +1,4 @@
-"""Strategies for the options of connection and server commands, and for BLOCK where it cannot block."""
+"""Strategies for the options of connection and server commands and RESTORE, and for BLOCK where it cannot block."""
 
 from hypothesis import strategies as st
 
@@ -10,6 +10,9 @@ NO_CLIENT = "999999999"
 """An ID that no client has, so that CLIENT KILL and UNBLOCK leave the connections of the test alone."""
 CLIENT_TYPE = st.tuples(st.just("TYPE"), one_of("normal", "MASTER", "replica", "slave", "pubsub", "x"))
 SWITCH = word("ON", "off", "x")
+
+PAYLOAD = "\x00\x01v\n\x00\x91\x08\xce\xb2\x198\x8a\xce"
+"""The string `v`, as DUMP of Redis 7.0 returns it."""
 
 _SINCE_7_2 = (
     joined(st.just(("CLIENT", "NO-TOUCH")), SWITCH),
@@ -34,6 +37,11 @@ _COMMANDS = st.one_of(
         st.tuples(st.just("SETNAME"), one_of("a", "a b")),
     ),
     call("MEMORY", st.just("USAGE"), st.just("missing"), one_of("SAMPLES", "x"), NUMBERS),
+    optional(
+        call("RESTORE", one_of("a", "b"), one_of("0", "4102444800000", "-1"), st.just(PAYLOAD)),
+        word("REPLACE", "absttl", "x"),
+        st.tuples(one_of("IDLETIME", "freq"), NUMBERS),
+    ),
     call("ACL", st.just("LOG"), one_of("RESET", "0", "x")),
     call("SCRIPT", st.just("FLUSH"), one_of("ASYNC", "sync", "x")),
     *(_SINCE_7_2 if VERSION >= (7, 2) else ()),
