@@ -11,6 +11,7 @@ NO_CLIENT = "999999999"
 CLIENT_TYPE = st.tuples(st.just("TYPE"), one_of("normal", "MASTER", "replica", "slave", "pubsub", "x"))
 SWITCH = word("ON", "off", "x")
 
+TTLS = one_of("0", "4102444800000", "-1")
 PAYLOAD = "\x00\x01v\n\x00\x91\x08\xce\xb2\x198\x8a\xce"
 """The string `v`, as DUMP of Redis 7.0 returns it."""
 
@@ -38,7 +39,7 @@ _COMMANDS = st.one_of(
     ),
     call("MEMORY", st.just("USAGE"), st.just("missing"), one_of("SAMPLES", "x"), NUMBERS),
     optional(
-        call("RESTORE", one_of("a", "b"), one_of("0", "4102444800000", "-1"), st.just(PAYLOAD)),
+        joined(word("RESTORE", "restore-asking"), st.tuples(one_of("a", "b"), TTLS, st.just(PAYLOAD))),
         word("REPLACE", "absttl", "x"),
         st.tuples(one_of("IDLETIME", "freq"), NUMBERS),
     ),

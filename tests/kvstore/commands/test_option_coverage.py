@@ -40,6 +40,8 @@ EXEMPT = {
 """The options that need not be generated, with the reason."""
 COMMANDS_PER_ROUND = 200
 ROUNDS_MAX = 100
+SEARCH_ROUNDS = 3
+"""The number of rounds in which all strategies are sampled to find a command that none has generated yet."""
 IMPLEMENTED = {command.name for command in with_subcommands(COMMANDS.values())}
 
 Option = tuple[str, str]
@@ -95,9 +97,9 @@ def test_every_documented_option_is_generated(real: Real) -> None:
     missing = {option for option in options if " ".join(option) not in EXEMPT}
     random = Random(1)
     commands_of: list[set[str]] = [set() for _ in STRATEGIES]
-    for _ in range(ROUNDS_MAX):
+    for number in range(ROUNDS_MAX):
         wanted = {name for name, _ in missing}
-        is_any_unseen = bool(wanted.difference(*commands_of))
+        is_any_unseen = number < SEARCH_ROUNDS and bool(wanted.difference(*commands_of))
         for strategy, commands in zip(STRATEGIES, commands_of, strict=True):
             if is_any_unseen or wanted & commands:
                 found = set(options_in(islice(sample(strategy, random), COMMANDS_PER_ROUND)))
