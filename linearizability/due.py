@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Hashable
+from collections.abc import Callable, Collection, Hashable
 from dataclasses import dataclass
 
 
@@ -81,9 +81,18 @@ class InTurn:
         )
 
 
+@dataclass(frozen=True, slots=True)
+class Satisfies:
+    """A matcher for any reply that meets a condition."""
+
+    is_said_by: Callable[[object], bool]
+
+
 def is_said(due: object, answered: object) -> bool:
     """Check the received reply `answered` against `due`, which is the expected reply or a matcher."""
-    return due.is_said_by(answered) if isinstance(due, AllOf | SomeOf | Score | Scored | InTurn) else answered == due
+    if isinstance(due, AllOf | SomeOf | Score | Scored | InTurn | Satisfies):
+        return due.is_said_by(answered)
+    return answered == due
 
 
 def in_pairs(answered: object) -> object:

@@ -1,4 +1,4 @@
-"""The checker's model of typed values (hash, set, sorted set, list): type checks, dispatch and multi-key commands."""
+"""The checker's model of typed values (collections and streams): type checks, dispatch and multi-key commands."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from linearizability.hashes import CHANGE_HASHES, ON_HASHES, TELL_PAIRS
 from linearizability.lists import CHANGE_LISTS, ON_LISTS
 from linearizability.sets import CHANGE_SETS, COMBINED, IMPOSSIBLE, ON_SETS, STORED
 from linearizability.sorted_sets import CHANGE_SORTED_SETS, ON_SORTED_SETS, STORE_SORTED
+from linearizability.streams import CHANGE_STREAMS, ON_STREAMS, Stream, run_on_stream, stream_key
 
 
 class Hash(frozenset[tuple[bytes, bytes]]):
@@ -29,7 +30,7 @@ class Elements(tuple[bytes, ...]):
     """An immutable list value."""
 
 
-Contents: TypeAlias = bytes | Hash | Members | Scores | Elements
+Contents: TypeAlias = bytes | Hash | Members | Scores | Elements | Stream
 
 
 _MUTABLE: Final[dict[type[Contents], Callable[[Any], Any]]] = {Hash: dict, Members: set, Scores: dict, Elements: list}
@@ -39,7 +40,7 @@ _SINGLE_KEY: Final[dict[bytes, tuple[Any, Callable[[Any, Sequence[bytes]], objec
     for name, run in commands.items()
 }
 """Single-key commands by name: the value type that each requires, and its model."""
-_CHANGING: Final = CHANGE_HASHES | CHANGE_SETS | CHANGE_SORTED_SETS | CHANGE_LISTS
+_CHANGING: Final = CHANGE_HASHES | CHANGE_SETS | CHANGE_SORTED_SETS | CHANGE_LISTS | CHANGE_STREAMS
 
 
 class Life(NamedTuple):
@@ -123,6 +124,8 @@ def _run(name: bytes, keys: _Keys, arguments: Sequence[bytes], answered: object)
             there.difference_update(answered if isinstance(answered, tuple) else [answered])
         if name in _CHANGING:
             keys.keep(key, kind(there.items() if isinstance(there, dict) else there))
+    elif name in ON_STREAMS:
+        due = _on_stream(keys, (name, *arguments), answered)
     elif name in STORE_SORTED:
         united = STORE_SORTED[name](list(map(keys.scores, rest[1:])))
         keys.put(key, Life(Scores(united.items()), None) if united else None)
@@ -137,6 +140,19 @@ def _run(name: bytes, keys: _Keys, arguments: Sequence[bytes], answered: object)
         due = _ON_KEYS[name](keys, *arguments)
     else:
         raise ValueError(f"the checker has no model of {name!r} on a key that may hold a non-string value")
+    return due
+
+
+def _on_stream(keys: _Keys, command: Sequence[bytes], answered: object) -> object:
+    """Model a stream command. Unlike a collection, a stream still exists when it is empty."""
+    key = stream_key(command)
+    life = keys.life(key)
+    old = None if life is None else life.text
+    if not (old is None or isinstance(old, Stream)):
+        raise _WrongTypeError
+    due, new = run_on_stream(old, command, answered)
+    if new is not None:
+        keys.put(key, Life(new, life and life.deadline))
     return due
 
 
@@ -193,7 +209,8 @@ def _type(keys: _Keys, key: bytes) -> object:
     life = keys.life(key)
     if life is None:
         return b"none"
-    return {Hash: b"hash", Members: b"set", Scores: b"zset", Elements: b"list"}.get(type(life.text), b"string")
+    names = {Hash: b"hash", Members: b"set", Scores: b"zset", Elements: b"list", Stream: b"stream"}
+    return names.get(type(life.text), b"string")
 
 
 def _get(keys: _Keys, key: bytes) -> object:
@@ -260,7 +277,7 @@ _ON_KEYS: Final[dict[bytes, Callable[..., object]]] = {
 _BLOCKING: Final = frozenset({b"BLPOP", b"BRPOP", b"BZPOPMIN"})
 _MOVING: Final = frozenset({b"SMOVE", b"BLMOVE", b"LMOVE", b"RPOPLPUSH", b"RENAME", b"COPY"})
 
-TYPED_COMMANDS: Final = frozenset({*_SINGLE_KEY, *STORE_SORTED, *COMBINED, *STORED, *_ON_KEYS}) - {
+TYPED_COMMANDS: Final = frozenset({*_SINGLE_KEY, *STORE_SORTED, *COMBINED, *STORED, *_ON_KEYS, *ON_STREAMS}) - {
     b"GET",
     b"SET",
     b"DEL",
@@ -273,6 +290,8 @@ ONLY_READING: Final = (TYPED_COMMANDS | {b"GET", b"EXISTS"}) - _CHANGING - {*_MO
 def keys_of(command: Sequence[bytes]) -> Sequence[bytes]:
     """Return the key arguments of a command in `TYPED_COMMANDS`."""
     name = command[0]
+    if name in ON_STREAMS:
+        return [stream_key(command)]
     if name in COMBINED or name in STORED:
         return command[1:]
     if name == b"SINTERCARD":

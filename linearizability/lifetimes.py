@@ -17,6 +17,7 @@ from linearizability.deeds import UNKNOWN
 from linearizability.draws import DRAWN
 from linearizability.holdings import ONLY_READING, TYPED_COMMANDS, Life, explains, keys_of
 from linearizability.requests import ANYTHING, Action, Request, Values
+from linearizability.streams import added_fields, had_no_effect, revealed_ids
 
 ENDS: Final = "ENDS"
 """A pseudo-command, `("ENDS", key, ttl_id)`: the key expires."""
@@ -53,7 +54,7 @@ def with_ends(history: Iterable[Request], *, early_s: float, late_s: float | Non
 
 
 class Lifetimes:
-    """The model of a store with the string commands of `Commands`, plus TTLs, hashes, sets, sorted sets and lists.
+    """The model of a store with the string commands of `Commands`, plus TTLs, collections and streams.
 
     A TTL is set by SET with PX or EX, and by PEXPIRE and EXPIRE without options. It is kept by SET with KEEPTTL and by
     commands that modify a value in place, and removed by PERSIST and any other SET. A key that is ever used as a
@@ -70,6 +71,8 @@ class Lifetimes:
             key for command in commands if command[0] in TYPED_COMMANDS for key in keys_of(command)
         )
         self._expiring: Final = self._typed.union(command[1] for command in commands if _uses_ttl(command))
+        adds = any(command[0] == b"XADD" for command in commands)
+        self._entry_ids: Final = revealed_ids(pair for request in seen for pair in _replies(request)) if adds else {}
 
     def action(self, request: Request) -> Action:
         """Return the effect of `request`; raises ValueError for an unsupported command or option."""
@@ -97,7 +100,8 @@ class Lifetimes:
         return Action(
             keys=tuple(key.decode("utf-8", "surrogateescape") for key in keys),
             step=step,
-            only_reads=all(command[0] in ONLY_READING or command[0] == b"MGET" for command in commands),
+            only_reads=all(command[0] in ONLY_READING or command[0] == b"MGET" for command in commands)
+            or all(map(had_no_effect, commands, answers)),
             same_as=(commands, answered, _ttl_id(request, 0) if any(map(_ttl_s, commands)) else None),
         )
 
@@ -126,6 +130,8 @@ class Lifetimes:
             if isinstance(old, Life) and is_done:
                 held[command[1]] = Life(old.text, None if command[0] == b"PERSIST" else name)
             return answer is UNKNOWN or answer == is_done
+        if command[0] == b"XADD" and answer is UNKNOWN:
+            answer = self._entry_ids.get(added_fields(command), UNKNOWN)
         if command[0] in TYPED_COMMANDS or not self._typed.isdisjoint(command_keys(command)):
             return explains(command, answer, held)
         before = {key: held[key] for key in command_keys(command)}
@@ -200,6 +206,15 @@ def _commands(request: Request) -> Iterator[tuple[bytes, ...]]:
         name, *arguments = map(text, command)
         options = [each.upper() for each in arguments[2:]] if name.upper() == b"SET" else arguments[2:]
         yield name.upper(), *arguments[:2], *options
+
+
+def _replies(request: Request) -> Iterable[tuple[tuple[bytes, ...], object]]:
+    """Return each command of a request with its reply; nothing if the outcome is unknown."""
+    if request.returned_at is None:
+        return ()
+    answered = plain_answer(request.answered)
+    answers = answered if isinstance(request.asked[0], tuple) and isinstance(answered, tuple) else (answered,)
+    return zip(_commands(request), answers, strict=False)
 
 
 def command_keys(command: Sequence[bytes]) -> Sequence[bytes]:

@@ -102,6 +102,8 @@ class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
     """
     waiting: float = 0.0
     """Percentage of requests that are blocking pops, which mostly time out, or the pushes that serve them."""
+    streams: float = 0.0
+    """Percentage of requests that use streams and consumer groups. If not 0, all nodes run the newest release."""
     rewrites: float = 0.0
     """Percentage of writes that are pipelines which read string keys and then overwrite them."""
     logins: float = 0.0
@@ -182,6 +184,11 @@ class Config(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     def is_amnesiac(self) -> bool:
         """True if replicas restart under their old ids without their term, vote and log."""
         return not self.durable and any(isinstance(event, Restart | RestartAll | Wipe) for event in self.all_events)
+
+    @property
+    def uses_streams(self) -> bool:
+        """True if Redis clients use streams."""
+        return self.redis is not None and self.redis.streams > 0
 
     @property
     def gets(self) -> int:

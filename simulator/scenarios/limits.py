@@ -89,6 +89,7 @@ _REDIS_RANGES: Final[dict[str, tuple[float, float]]] = {
     "members": (0, 100),
     "ranked": (0, 100),
     "waiting": (0, 100),
+    "streams": (0, 100),
     "rewrites": (0, 100),
     "logins": (0, 100),
     "breaks": (0, 100),
@@ -182,6 +183,8 @@ def _redis_problems(config: Config) -> Iterator[str]:
         yield from _outside(f"redis.{field}", getattr(config.redis, field), low, high)
     if any(isinstance(event, Hostile) for event in config.all_events):
         yield "`redis` cannot be combined with hostile events: Redis nodes use connections, not datagrams."
+    if config.redis.streams and not config.durable:
+        yield "`redis.streams` requires `durable`: only nodes with disks have a data version."
     if config.redis.wrong_clocks_s and (config.founders or config.redis.dates_apart_s):
         yield "`redis.wrong_clocks_s` needs a fixed minority, so it excludes `founders` and `redis.dates_apart_s`."
 

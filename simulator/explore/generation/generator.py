@@ -34,6 +34,7 @@ from simulator.explore.generation.situations.lost_disks import lost_disks
 from simulator.explore.generation.situations.paused_leader import paused_leader
 from simulator.explore.generation.situations.small_clusters import is_small_cluster, small_cluster
 from simulator.explore.generation.situations.split_votes import split_votes
+from simulator.explore.generation.situations.streams import has_streams, with_streams
 from simulator.explore.generation.situations.wrong_clocks import has_wrong_clocks, wrong_clocks
 from simulator.explore.generation.transfers import with_transfers
 from simulator.scenarios.config import Config, LateStart, Tests
@@ -123,7 +124,7 @@ def _server_scenario(seed: int) -> Config:
         return focused(seed, name, common)
     if (name := work_situation(seed)) is not None:
         return with_work(seed, name, common)
-    return with_read_mode(seed, common)
+    return with_streams(seed, common) if has_streams(seed) else with_read_mode(seed, common)
 
 
 def _replica_scenario(seed: str, *, amnesia: bool = False) -> Config:
@@ -153,7 +154,8 @@ def situation(seed: int) -> str | None:
     if serves_redis(seed):
         if has_late_messages(seed):
             return "latecomers"
-        return "wrong_clocks" if has_wrong_clocks(seed) else focus(seed) or work_situation(seed) or "redis"
+        ordinary = "streams" if has_streams(seed) else "redis"
+        return "wrong_clocks" if has_wrong_clocks(seed) else focus(seed) or work_situation(seed) or ordinary
     rare = _rare(Random(f"{seed}/scenario").random())
     name = next((name for name, (_, generate) in _RARE.items() if generate is rare), None)
     return (coincidence(seed) or name) if name in {"feud", "laggards"} else name
@@ -180,7 +182,7 @@ _RARE: Final[Mapping[str, tuple[float, SituationGenerator]]] = {
 """Rare situations by name: the share of scenarios that consist of each, and its generator."""
 
 SITUATIONS: Final = frozenset(
-    {*_RARE, *FOCUSED, *COINCIDENCES, *WORK, "small_clusters", "latecomers", "wrong_clocks", "large_strings"}
+    {*_RARE, *FOCUSED, *COINCIDENCES, *WORK, "small_clusters", "latecomers", "wrong_clocks", "large_strings", "streams"}
 )
 
 

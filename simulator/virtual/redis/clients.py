@@ -46,6 +46,7 @@ class RedisClients:
         self.random_commands: Final = RandomCommands(rng, registers=config.shared_keys, size=config.value_size)
         self._dialogues: Final = Dialogues(options, self.random_commands, rng)
         self.random_queues: Final = self._dialogues.random_queues
+        self.random_streams: Final = self._dialogues.random_streams
         self.followers: Final = self._dialogues.followers
         self.subscribers: Final = [Subscriber(self) for _ in range(_SUBSCRIBERS)] if options.ranked else []
         self.logins: Final = Logins(self, options.logins, Random(f"{seed}/logins"))
@@ -132,8 +133,11 @@ class RedisClients:
         def was_steady(at: float) -> bool:
             return self._stable_leader.was_there(at, place)
 
+        def executed_by(at: float) -> float:
+            return self._stable_leader.executed_by(at)
+
         order = ProgramOrder(client, self._done_at, report)
-        return Transcript(client, order, self._note, report, was_steady, self._known_scripts)
+        return Transcript(client, order, self._note, report, was_steady, self._known_scripts, executed_by)
 
     def _note(self, request: Request) -> None:
         self.history.append(request)

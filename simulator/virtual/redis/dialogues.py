@@ -17,6 +17,7 @@ from simulator.virtual.redis.random_hashes_and_sets import RandomHashesAndSets
 from simulator.virtual.redis.random_large import RandomLarge
 from simulator.virtual.redis.random_ordered import RandomOrdered
 from simulator.virtual.redis.random_queues import RandomQueues
+from simulator.virtual.redis.random_streams import RandomStreams
 
 Dialogue: TypeAlias = Generator[Sequence[Command], Sequence[object], None]
 """A generator that yields batches of commands and is sent their replies; it is closed if the connection breaks."""
@@ -46,11 +47,14 @@ class Dialogues:
         self._random_ordered: Final = RandomOrdered(rng, random_commands.text)
         self._random_large: Final = RandomLarge(rng, random_commands.text)
         self.random_queues: Final = RandomQueues(rng, random_commands.text)
+        self.random_streams: Final = RandomStreams(rng, random_commands.text)
         self._rng: Final = rng
         self.followers: Final[list[ChangeFeedReader]] = []
 
     def next_one(self, kind: Kind) -> Dialogue:
-        """Generate a dialogue that reads or writes, according to `kind`, or one that uses a blocking queue."""
+        """Generate a dialogue that reads or writes, according to `kind`, or one that uses a stream or a queue."""
+        if self._happens(self._options.streams):
+            return self.random_streams.dialogue()
         if self._happens(self._options.large):
             return once(self._random_large.commands())
         if self._happens(self._options.waiting):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Hashable, Iterator
+from collections.abc import Hashable, Iterator, Mapping
 from typing import Final
 
 from kvstore.cluster_clock import AGREEMENT_MS
@@ -15,6 +15,7 @@ from simulator.virtual.redis.clients import RedisClients
 from simulator.virtual.redis.random_commands import COUNTERS, EXPIRING_KEYS
 from simulator.virtual.redis.random_hashes_and_sets import HASH_AND_SET_KEYS
 from simulator.virtual.redis.random_ordered import ORDERED_KEYS
+from simulator.virtual.redis.random_streams import GROUP
 from simulator.virtual.redis.serving import CLOCK_S
 from simulator.virtual.redis.subscribers import HEARD_IN_ORDER
 from simulator.virtual.redis.wall_clocks import WallClocks
@@ -78,12 +79,27 @@ def _last_reads(world: World, clients: RedisClients) -> Iterator[Request]:
     """Yield a read of the final committed value of each key that has no TTL."""
     records = world.monitor.records
     assert records is not None
-    keys = *clients.random_commands.registers, *clients.random_queues.keys
+    keys = *clients.random_commands.registers, *clients.random_queues.keys, *clients.random_streams.keys
     for key in (*keys, *COUNTERS, *EXPIRING_KEYS, *HASH_AND_SET_KEYS, *ORDERED_KEYS):
         held = records.under(key)
         if held is None or not held.deadline:
-            asked, answer = _as_asked(key, held)
-            yield Request(client="log", asked=asked, answered=answer, invoked_at=world.now, returned_at=world.now)
+            reads = _stream_reads(key, held.members) if held and held.type == "x" else [_as_asked(key, held)]
+            for asked, answer in reads:
+                yield Request(client="log", asked=asked, answered=answer, invoked_at=world.now, returned_at=world.now)
+
+
+def _stream_reads(key: str, members: Mapping[str, str]) -> Iterator[tuple[tuple[str, ...], Hashable]]:
+    """Yield the commands that list a stream's entries and pending entries, with the replies that its records imply."""
+
+    def records(prefix: str) -> Iterator[tuple[str, str]]:
+        for name in sorted(name for name in members if name.startswith(prefix)):
+            yield f"{int(name[-32:-16], 16)}-{int(name[-16:], 16)}", members[name]
+
+    yield ("XRANGE", key, "-", "+"), tuple((id_, tuple(text.split("\r\n")[2::2])) for id_, text in records("e"))
+    if f"g{GROUP}" in members:
+        pending = ((id_, *text.split()) for id_, text in records(f"p{len(GROUP)}:{GROUP}"))
+        reply = tuple((id_, consumer, 0, int(deliveries)) for id_, _, deliveries, consumer in pending)
+        yield ("XPENDING", key, GROUP, "-", "+", str(len(members))), reply
 
 
 def _as_asked(key: str, held: StoredValue | None) -> tuple[tuple[str, ...], Hashable]:

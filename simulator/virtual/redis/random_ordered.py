@@ -23,6 +23,8 @@ def waits_s(command: Command) -> float:
     """Return the seconds for which a command may block; 0 if it is not a blocking command."""
     if command[0] == "CHANGES":
         return int(command[-1]) / 1000
+    if command[0] in {"XREAD", "XREADGROUP"} and "BLOCK" in command:
+        return int(command[command.index("BLOCK") + 1]) / 1000
     return float(command[-1]) if command[0] in WAITING else 0.0
 
 

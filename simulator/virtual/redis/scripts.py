@@ -26,6 +26,9 @@ FAILING: Final = TOGETHER.replace("return answers", "error('in vain')")
 IF_SAME: Final = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call(unpack(ARGV, 2)) end"
 """A script that runs a command only if a key has a given value; used to release locks and take fencing tokens."""
 
+LIBRARY: Final = f"#!lua name=simulator\nredis.register_function('together', function(_, ARGV) {TOGETHER} end)"
+"""A library whose only function does the same as `TOGETHER`."""
+
 DIGESTS: Final = {
     hashlib.sha1(text.encode(), usedforsecurity=False).hexdigest(): text for text in (TOGETHER, FAILING, IF_SAME)
 }
@@ -53,6 +56,11 @@ def text_of(command: Command) -> str:
 def together(text: str, commands: Sequence[Command]) -> Command:
     """Return the EVALSHA command that makes the script `text` run `commands`."""
     return call(text, commands[0][1], *(word for command in commands for word in (str(len(command)), *command)))
+
+
+def function_call(commands: Sequence[Command]) -> Command:
+    """Return the FCALL command that makes the function of `LIBRARY` run `commands`."""
+    return "FCALL", "together", *together(TOGETHER, commands)[2:]
 
 
 def meant(command: Command, answer: object) -> Meaning:

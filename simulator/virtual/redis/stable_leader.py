@@ -24,6 +24,9 @@ A node retries a request only a few times within the 4 s in which it must reply 
 """
 _LATE_MS_MAX: Final = 300
 _HASTE_MAX: Final = 0.01
+_EXECUTED_WITHIN_S: Final = 0.1
+_HOPS_MAX: Final = 10
+"""Without any fault, a request is executed and answered within that many seconds plus this many network latencies."""
 
 
 def _serves(node: Node, leader: str, term: int) -> bool:
@@ -40,6 +43,9 @@ class StableLeader:
         self._leader: tuple[str, int] | None = None
         self._since = math.inf
         self._voting_since: dict[NodeId, float] = {}
+        self._calm: Final[dict[float, float]] = {}
+        """The end of each period with one leader and no fault at all, by its start."""
+        self._calm_since: float | None = None
         world.at(_POLL_INTERVAL_S, self._poll, None)
 
     def was_there(self, at: float, asked: NodeId | None) -> bool:
@@ -49,6 +55,14 @@ class StableLeader:
         since = max(self._since, self._voting_since.get(asked, math.inf) if asked in self._voters() else math.inf)
         return since + _POLL_INTERVAL_S < at and self._faults_are_tolerable() and self._leading() == self._leader
 
+    def executed_by(self, at: float) -> float:
+        """Return the time by which a request sent at `at` must have been executed; infinity if a fault was near."""
+        config = self._world.run.config
+        due = at + _EXECUTED_WITHIN_S + _HOPS_MAX * (config.virtual.latency_ms[1] + config.virtual.tick_ms) / 1000
+        was_calm = any(start <= at and due <= end for start, end in self._calm.items())
+        had_event = any(at - _POLL_INTERVAL_S <= config.start_wait + each.time <= due for each in config.all_events)
+        return due if was_calm and not had_event else math.inf
+
     def _poll(self, _: None) -> None:
         world = self._world
         world.at(world.now + _POLL_INTERVAL_S, self._poll, None)
@@ -57,6 +71,11 @@ class StableLeader:
             self._since = math.inf
         elif leader != self._leader:
             self._since = world.now
+        if leader is None or leader != self._leader or not self._is_faultless():
+            self._calm_since = None
+        else:
+            self._calm_since = self._calm_since or world.now
+            self._calm[self._calm_since] = world.now
         self._leader = leader
         self._voting_since = {name: self._voting_since.get(name, world.now) for name in self._voters()}
 
@@ -75,6 +94,12 @@ class StableLeader:
         if len(leaders) != 1 or not all(_serves(nodes[name], *leaders[0]) for name in self._voters()):
             return None
         return leaders[0]
+
+    def _is_faultless(self) -> bool:
+        """Return True if not even a tolerable fault, a busy node or a change of members can delay a request."""
+        config, faults = self._world.run.config, self._world.run.network.faults
+        is_slow = config.virtual.haste or config.founders or (config.redis is not None and config.redis.work_ms)
+        return not (is_slow or faults.drops or faults.delay)
 
     def _faults_are_tolerable(self) -> bool:
         world, network = self._world, self._world.run.network

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -10,6 +11,7 @@ from typing import Final
 import hiredis
 
 from linearizability import CHANGED, ERROR, Request
+from linearizability.streams import MARK, READ_MARKED, entries_in
 from simulator.virtual.redis import scripts
 from simulator.virtual.redis.order import ProgramOrder
 from simulator.virtual.redis.random_commands import Command
@@ -28,7 +30,7 @@ _LOOKS: Final = frozenset({"GET", "HGET", "SMEMBERS"})
 """The commands with which clients read keys that they WATCH."""
 _SURELY_WAITED: Final = 0.8
 """Minimum fraction of its timeout that a blocking command really waits, given the maximum clock error."""
-_TRUE: Final = ("WRONGTYPE ", "ERR no such key", "ERR changes up to ")
+_TRUE: Final = ("WRONGTYPE ", "ERR no such key", "ERR changes up to ", "NOGROUP ", "BUSYGROUP ", "ERR The XGROUP ")
 """Prefixes of error replies that depend on the stored data, and so go to the checker like any other result."""
 _OK: Final = b"OK"
 
@@ -56,11 +58,14 @@ class Transcript:
         report: Callable[[str, str], None],
         was_steady: Callable[[float], bool],
         known: dict[str, float],
+        executed_by: Callable[[float], float] = lambda _: math.inf,
     ) -> None:
         """Create a transcript; `was_steady(t)` is true if one leader has been reachable from all nodes since `t`.
 
         `known` maps each script's source to the time since which it must be cached; all clients share it.
+        `executed_by(t)` is the time by which the leader must have executed a command that was sent at `t`.
         """
+        self._executed_by: Final = executed_by
         self._known: Final = known
         self._was_steady: Final = was_steady
         self._client: Final = client
@@ -96,7 +101,7 @@ class Transcript:
         name = sent.command[0]
         if isinstance(answer, hiredis.ReplyError) and not str(answer).startswith(_TRUE):
             self._refused(sent, str(answer))
-        elif name in {"HELLO", "CHANGES", "PUBLISH", "KEYS"}:
+        elif name in {"HELLO", "CHANGES", "PUBLISH", "KEYS", "FUNCTION"}:
             pass
         elif name in _SCRIPTS:
             self._ran(sent, answer, at)
@@ -106,6 +111,8 @@ class Transcript:
             self._expected(sent, answer)
         elif name == "EXEC":
             self._executed(sent, answer, at)
+        elif name == "XREAD" and sent.command[-1] == "$":
+            self._read_new_entries(sent, plain(answer), at)
         else:
             if name in _LOOKS and sent.command[1] in self._watched:
                 self._watched[sent.command[1]] = sent.command, answer
@@ -116,6 +123,16 @@ class Transcript:
         """Record all pending commands as having an unknown outcome, because the connection broke."""
         while self._open:
             self._lost(self._open.popleft())
+
+    def _read_new_entries(self, sent: Sent, answer: object, at: float) -> None:
+        """Record a blocking XREAD with `$` as two operations: it takes the stream's last ID, and later reads from it.
+
+        Without a deadline for the first, a read that skips entries would pass for one that reached the leader late.
+        """
+        key, name = sent.command[-2], f"{self._client}@{sent.at}"
+        first_id = next((id_ for id_, _ in entries_in(answer)), None)
+        self._add((MARK, key, name), first_id, sent.at, min(at, self._executed_by(sent.at)))
+        self._add((READ_MARKED, key, name), answer, _asked_at(sent, answer, at), at)
 
     def _expected(self, sent: Sent, answer: object) -> None:
         """Check the reply to a command that affects only connection state, and so has exactly one correct reply."""
@@ -218,7 +235,7 @@ class Transcript:
             queue, _ = self._end_transaction()
             if queue:
                 self._add(tuple(queue), None, sent.at, None)
-        elif name in {"HELLO", "SCRIPT", "CHANGES", "PUBLISH", "KEYS"}:
+        elif name in {"HELLO", "SCRIPT", "CHANGES", "PUBLISH", "KEYS", "FUNCTION"}:
             pass
         elif name in _SCRIPTS:
             asked = scripts.maybe_done(sent.command)
@@ -242,7 +259,7 @@ class Transcript:
         )
 
 
-_SCRIPTS: Final = frozenset({"EVAL", "EVALSHA"})
+_SCRIPTS: Final = frozenset({"EVAL", "EVALSHA", "FCALL"})
 _EXPECTED: Final[dict[str, object]] = {
     "MULTI": _OK,
     "DISCARD": _OK,

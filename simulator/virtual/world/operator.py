@@ -23,6 +23,7 @@ from messages.members import (
     Remove,
     Ruled,
     Upgrade,
+    at_version,
 )
 from messages.versions import FIRST, NEWEST
 from simulator.scenarios.events import ChangeMembers as ChangeMembersAt
@@ -70,7 +71,8 @@ class Operator:
         draw: Callable[[], float],
     ) -> None:
         members = tuple(Member(node=name, disk=f"{name}-1", address=f"{name}:1") for name in names[:founders])
-        self._founded: Final = Configuration(members=members, next=founders)
+        self._oldest_release: Final = NEWEST if world.run.config.uses_streams else FIRST
+        self._founded: Final = at_version(Configuration(members=members, next=founders), self._oldest_release)
         self._founders: Final = frozenset(names[:founders])
         self._world: Final = world
         self._machines: Final = machines
@@ -113,7 +115,7 @@ class Operator:
         Every second joining node is upgraded only at its second restart.
         """
         is_forgotten = node.name not in self._founders and int(node.name, 16) % 2
-        return NEWEST if self._is_upgraded and node.incarnation > 1 + is_forgotten else FIRST
+        return NEWEST if self._is_upgraded and node.incarnation > 1 + is_forgotten else self._oldest_release
 
     def _tell_known(self, _: None) -> None:
         """Periodically send each running node the data versions of all running nodes, as peer handshakes do."""
@@ -173,7 +175,9 @@ class Operator:
                     votes=pending.change != "learn",
                     replaces=replica,
                     at=at,
-                    knows=self.release_of(self._machines.nodes[name]) if name in self._machines.nodes else FIRST,
+                    knows=self.release_of(self._machines.nodes[name])
+                    if name in self._machines.nodes
+                    else self._oldest_release,
                 )
             case "promote":
                 learner = self._learner()

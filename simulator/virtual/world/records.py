@@ -14,8 +14,8 @@ _MEMBER: Final = "m/"
 _GENERATION: Final = "g/"
 _MESSAGE: Final = "p/"
 _EDIT: Final = "e"
-_OWNING: Final = ("h", "u", "z", "l")
-"""Type prefixes of the records of hashes, sets, sorted sets and lists; such a record ends with its collection id."""
+_OWNING: Final = ("h", "u", "z", "l", "x")
+"""Type prefixes of the records of collections and streams; such a record ends with its collection id."""
 
 
 class StoredValue(NamedTuple):

@@ -155,6 +155,7 @@ def test_some_scenarios_are_made_of_one_rare_situation() -> None:
     assert found.pop("small_clusters") > 0
     assert found.pop("wrong_clocks") > 0
     assert found.pop("large_strings") > 0
+    assert found.pop("streams") > 0
     assert all(found.pop(name) > 0 for name in (*FOCUSED, *COINCIDENCES, *WORK))
     assert set(found) == {None, "feud", "naps", "laggards", "usurpers", "ballots", "strangers", "redis", "members"}
     assert all(count > SEEDS / 35 for count in found.values())
@@ -177,7 +178,7 @@ def test_some_leaders_are_heard_by_nobody_and_take_a_few_writes() -> None:
 
 def test_some_clusters_serve_redis_clients_and_mostly_have_disks() -> None:
     """All that can go wrong goes wrong there, too, but for datagrams of strangers."""
-    found = [config for name in ("redis", "wrong_clocks", *FOCUSED, *WORK) for config in of(name)]
+    found = [config for name in ("redis", "wrong_clocks", "streams", *FOCUSED, *WORK) for config in of(name)]
     assert SEEDS / 8 < len(found) < SEEDS / 5
     assert all(config.redis is not None for config in found)
     assert len(found) * 0.8 < sum(config.durable for config in found) < len(found)
